@@ -5,11 +5,10 @@
  * The goals: the throughput of NATS, 50 times that of gossipsub with its defaults, and 0.6 times that of the bare tree.
  * The median latency to the last peer must not exceed that of NATS. No message may be lost or delivered twice.
  *
- * Each system runs all its peers in one process. The systems take turns, and are compared turn by turn, so that other
- * load on the machine affects all of them.
+ * The systems take turns, and are compared turn by turn, so that other load on the machine affects all of them.
  */
 import { type Measured, type Round, type Row, rows } from "./broadcast/rows.js";
-import { SystemProcess } from "./broadcast/system-process.js";
+import { type Setting, SystemProcess } from "./broadcast/system-process.js";
 import { installRivals, isRival, type SystemName, system } from "./broadcast/systems.js";
 
 /** Options of the benchmark. */
@@ -19,6 +18,7 @@ export interface BroadcastBenchOptions {
   readonly peers: readonly number[];
   /** Payload sizes, at least 4 bytes. */
   readonly bytes: readonly number[];
+  readonly setting: Setting;
   readonly rounds: number;
   /** Time of a turn at full speed. */
   readonly throughputMs: number;
@@ -31,6 +31,8 @@ export interface BroadcastBenchOptions {
   readonly progress: (line: string) => void;
 }
 
+/** Most payload bytes under way. More would only wait in queues. */
+const windowMaxBytes = 8_388_608;
 const messagesPerSecond = 10;
 /** Time before each measurement at full speed. Buffers fill, code is compiled, and trees adapt. */
 const warmUpMs = 1_000;
@@ -54,7 +56,7 @@ async function measure(options: BroadcastBenchOptions, peers: number): Promise<M
   const processes: SystemProcess[] = [];
   for (const name of options.systems) {
     progress(`${peers} peers: starting ${name}`);
-    processes.push(await SystemProcess.start(system(name), peers, options.profileDir));
+    processes.push(await SystemProcess.start(system(name), peers, options.setting, options.profileDir));
   }
   const taken = new Map(processes.map((one) => [one, new Map(options.bytes.map((bytes) => [bytes, [] as Round[]]))]));
   for (const bytes of options.bytes) {
@@ -70,8 +72,10 @@ async function measure(options: BroadcastBenchOptions, peers: number): Promise<M
 }
 
 async function turn(one: SystemProcess, options: BroadcastBenchOptions, bytes: number): Promise<Round> {
-  const { window, throughputMs, latencyMs } = options;
-  const throughput = await one.throughput({ bytes, window, warmUpMs, lastsMs: throughputMs });
+  const { throughputMs, latencyMs } = options;
+  const { onePerTurn } = options.setting;
+  const window = Math.min(options.window, Math.floor(windowMaxBytes / bytes));
+  const throughput = await one.throughput({ bytes, window, onePerTurn, warmUpMs, lastsMs: throughputMs });
   const count = Math.max(1, Math.round((latencyMs * messagesPerSecond) / 1_000));
   return { throughput, latency: await one.latency({ bytes, count, intervalMs: 1_000 / messagesPerSecond }) };
 }

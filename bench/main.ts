@@ -30,7 +30,10 @@ interface BroadcastFlags {
   readonly rounds: number;
   readonly throughputSeconds: number;
   readonly latencySeconds: number;
-  readonly window: number;
+  readonly window?: number;
+  readonly allPublish?: boolean;
+  readonly processes?: boolean;
+  readonly onePerTurn?: boolean;
 }
 
 interface AskFlags {
@@ -97,7 +100,14 @@ program
   .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 3)
   .option("--throughput-seconds <n>", "seconds of each turn at full speed", integer(1, 60), 3)
   .option("--latency-seconds <n>", "seconds of each turn at ten messages a second", integer(1, 60), 5)
-  .option("--window <n>", "most messages under way at full speed", integer(1, 65_536), 256)
+  .option(
+    "--window <n>",
+    "most messages under way at full speed (default: 256; with --processes 4096)",
+    integer(1, 65_536),
+  )
+  .option("--all-publish", "let all peers publish, not only one")
+  .option("--processes", "give each peer a process of its own")
+  .option("--one-per-turn", "publish one message in each turn of the event loop")
   .option("--no-rivals", "leave out gossipsub, NATS and Redis, whose packages would be installed first")
   .option("--secret", "compare only Hearsay with and without a secret")
   .addOption(new Option("--systems <list>", "what to measure").argParser(systems).default(systemNames, "all"))
@@ -110,6 +120,7 @@ program
       if (missing !== undefined) progress(`${name} is left out: ${missing} is not installed`);
       return missing === undefined && (rivals || !isRival(name));
     });
+    const { allPublish = false, processes = false, onePerTurn = false } = plan;
     const measured = await benchBroadcast({
       systems: secret ? ["hearsay", "hearsay-secret"] : chosen,
       peers: plan.peers,
@@ -117,7 +128,8 @@ program
       rounds: quick ? 1 : plan.rounds,
       throughputMs: quick ? 1_000 : 1_000 * plan.throughputSeconds,
       latencyMs: quick ? 2_000 : 1_000 * plan.latencySeconds,
-      window: plan.window,
+      window: plan.window ?? (processes ? 4_096 : 256),
+      setting: { allPublish, processes, onePerTurn },
       profileDir: profile,
       progress,
     });

@@ -7,19 +7,13 @@ import { measured } from "./measured.mjs";
 /** Links of a peer to its parent and to four children, like Hearsay's active view. */
 const linksPerPeer = 5;
 
-measured(async (peers, heard) => {
-  const tree = [];
-  for (let i = 0; i < peers; i++) {
-    const peer = new BarePeer((payload) => heard(i, payload));
+measured({
+  async peer({ index, earlier, heard }) {
+    const peer = new BarePeer(heard);
     await peer.listen();
-    if (i > 0) {
-      const parent = tree[parentOf(i)];
-      await Promise.all([once(parent.server, "connection"), peer.join(parent.server.address().port)]);
-    }
-    tree.push(peer);
-  }
-  const root = tree[0];
-  return { publish: (payload) => root.publish(payload), duplicates: () => null };
+    if (index > 0) await peer.join(earlier[parentOf(index)]);
+    return { address: peer.server.address().port, publish: (payload) => peer.publish(payload) };
+  },
 });
 
 /** The root has five children, the others have four. Levels are filled from left to right. */
@@ -29,15 +23,13 @@ function parentOf(peer) {
 
 class BarePeer {
   server;
-  #children = [];
+  #links = [];
   #heard;
-  /** The beginning of an incomplete frame. */
-  #rest = Buffer.alloc(0);
   #isCorked = false;
 
   constructor(heard) {
     this.#heard = heard;
-    this.server = createServer({ noDelay: true }, (socket) => this.#children.push(socket));
+    this.server = createServer({ noDelay: true }, (socket) => this.#add(socket));
   }
 
   async listen() {
@@ -48,7 +40,23 @@ class BarePeer {
   async join(port) {
     const socket = connect({ port, host: "127.0.0.1", noDelay: true });
     await once(socket, "connect");
-    socket.on("data", (bytes) => this.#receive(bytes));
+    this.#add(socket);
+  }
+
+  #add(socket) {
+    this.#links.push(socket);
+    let rest = Buffer.alloc(0);
+    let later = [];
+    let missing = 0;
+    socket.on("data", (chunk) => {
+      // The pieces of a large frame are joined once, when the last one has arrived.
+      later.push(chunk);
+      missing -= chunk.length;
+      if (missing > 0) return;
+      rest = this.#receive(socket, rest.length === 0 ? chunk : Buffer.concat([rest, ...later]));
+      later = [];
+      missing = rest.length < 4 ? 0 : 4 + rest.readUInt32LE(0) - rest.length;
+    });
   }
 
   /** Messages of one turn of the event loop leave in one write. */
@@ -59,31 +67,30 @@ class BarePeer {
     this.#pass(frame);
   }
 
-  #pass(frame) {
+  #pass(frame, from) {
     if (!this.#isCorked) this.#cork();
-    for (const child of this.#children) child.write(frame);
+    for (const link of this.#links) if (link !== from) link.write(frame);
   }
 
   #cork() {
     this.#isCorked = true;
-    for (const child of this.#children) child.cork();
+    for (const link of this.#links) link.cork();
     process.nextTick(() => {
       this.#isCorked = false;
-      for (const child of this.#children) child.uncork();
+      for (const link of this.#links) link.uncork();
     });
   }
 
-  /** Passes frames on one by one, like any system that decides about each frame. */
-  #receive(chunk) {
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+  /** Passes frames on one by one, like any system that decides about each frame. Returns the incomplete rest. */
+  #receive(from, bytes) {
     let at = 0;
     while (at + 4 <= bytes.length) {
       const end = at + 4 + bytes.readUInt32LE(at);
       if (end > bytes.length) break;
-      this.#pass(bytes.subarray(at, end));
+      this.#pass(bytes.subarray(at, end), from);
       this.#heard(bytes.subarray(at + 4, end));
       at = end;
     }
-    this.#rest = bytes.subarray(at);
+    return bytes.subarray(at);
   }
 }

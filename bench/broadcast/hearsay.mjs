@@ -6,39 +6,30 @@ import { createPeer } from "../../lib/index.js";
 import { measured } from "./measured.mjs";
 
 const topic = "bench";
-const security = process.argv[2] === "secret" ? { secret: randomBytes(16).toString("hex") } : {};
 
-measured(async (count, heard) => {
-  const peers = [];
-  for (let i = 0; i < count; i++) {
+measured({
+  prepare: () => ({ shared: process.argv[2] === "secret" ? { secret: randomBytes(16).toString("hex") } : {} }),
+  async peer({ earlier, shared, heard }) {
     const peer = await createPeer({
       listen: { host: "127.0.0.1", port: 0 },
-      peers: i === 0 ? [] : [peers[0].address, peers[i - 1].address],
+      peers: earlier.length === 0 ? [] : [earlier[0], earlier.at(-1)],
       seeds: [],
       network: "bench",
-      ...security,
+      ...shared,
     });
-    peers.push(peer);
-    if (i > 0) void listen(peer, (payload) => heard(i, payload));
-  }
-  await linked(peers);
-  const counts = peers.every((peer) => typeof peer.counters === "function");
-  const duplicates = () => peers.reduce((sum, peer) => sum + peer.counters().duplicates, 0);
-  return {
-    publish: (payload) => peers[0].publish(topic, payload),
-    duplicates: () => (counts ? duplicates() : null),
-  };
+    if (heard !== undefined) void listen(peer, heard);
+    return {
+      address: peer.address,
+      publish: (payload) => peer.publish(topic, payload),
+      duplicates: () => peer.counters().duplicates,
+      /** Waits for a few neighbors. The first messages show whether that is enough. */
+      async linked(all) {
+        for (let i = 0; i < 100 && peer.neighbors().length < Math.min(3, all.length - 1); i++) await pause(100);
+      },
+    };
+  },
 });
 
 async function listen(peer, heard) {
   for await (const message of peer.subscribe(topic)) heard(message.payload);
-}
-
-/** Waits until all peers have a few neighbors. The first messages show whether that is enough. */
-async function linked(peers) {
-  const enough = Math.min(3, peers.length - 1);
-  for (let i = 0; i < 100; i++) {
-    if (peers.every((peer) => peer.neighbors().length >= enough)) return;
-    await pause(100);
-  }
 }

@@ -1,239 +1,42 @@
 // The common part of all system processes. Each one runs a whole network, and measures it when the parent process asks.
-// Peer 0 publishes, and is not expected to receive.
-import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
-
-/** Time after which missing messages count as lost. */
-const drainLimitMs = 40_000;
-/** Longest time until messages reach all peers. */
-const formLimitMs = 60_000;
+import { ManyProcesses, onePeer } from "./many-processes.mjs";
+import { OneProcess } from "./one-process.mjs";
 
 /**
- * Answers the questions of the parent process, one at a time. `open(peers, heard)` starts and links the peers. It must
- * call `heard(peer, payload)` for each delivery, and return `{ publish(payload), duplicates() }`. The promise of
- * `publish` may reject. `duplicates` returns the copies that were dropped since the start, or null if the system does
- * not count them. The optional `otherCpuMs()` returns the processor time of further processes of the system.
+ * Answers the questions of the parent process. A system has these functions:
+ *
+ * - `prepare()` is optional, and runs once. It returns `shared`, a JSON value for all peers. If it starts a server, it
+ *   also returns `cpuMs()`, the processor time of that server.
+ * - `peer({ index, earlier, shared, heard })` starts one peer. `earlier` has the addresses of the peers before it. If
+ *   there is `heard`, the peer subscribes, and calls it with each payload. The result has `publish(payload)`, which may
+ *   reject. It may have `address`, `duplicates()` for the copies dropped so far, and `linked(addresses)`, which is
+ *   awaited when all peers run.
  */
-export function measured(open) {
-  let bench;
-  const answers = {
-    async start({ peers }) {
-      const before = await memory();
-      bench = new Bench(peers);
-      await bench.form(open);
-      return { runtime: process.version, before, after: await memory() };
-    },
-    throughput: (plan) => bench.throughput(plan),
-    latency: (plan) => bench.latency(plan),
-    memory,
-  };
+export function measured(system) {
+  const answers = process.env.BENCH_ONE_PEER === undefined ? wholeNetwork(system) : onePeer(system);
   process.on("disconnect", () => process.exit(0));
-  process.on("message", async ({ question, plan }) => {
+  process.on("message", async ({ id, question, plan }) => {
     try {
-      process.send({ answer: await answers[question](plan) });
+      process.send({ id, answer: await answers[question](plan) });
     } catch (error) {
-      process.send({ error: error instanceof Error ? (error.stack ?? error.message) : String(error) });
+      process.send({ id, error: error instanceof Error ? (error.stack ?? error.message) : String(error) });
     }
   });
   process.send({ answer: "ready" });
 }
 
-class Bench {
-  #peers;
-  #network;
-  /** Message numbers are never reused, so that late messages do not count in the next run. */
-  #nextNumber = 0;
-  #run;
-
-  constructor(peers) {
-    this.#peers = peers;
-  }
-
-  /** Opens the network, and waits until five messages in a row have reached all peers. */
-  async form(open) {
-    this.#network = await open(this.#peers, (peer, payload) => this.#run?.heard(peer, payload));
-    const limit = performance.now() + formLimitMs;
-    for (let inRow = 0; inRow < 5; ) {
-      if (performance.now() > limit) throw new Error(`no network after ${formLimitMs / 1000} s`);
-      const run = this.#begin(64);
-      this.#publish(run);
-      await run.drained(1_000);
-      inRow = run.open === 0 && run.failed === 0 ? inRow + 1 : 0;
-      if (inRow === 0) await pause(100);
-    }
-  }
-
-  /** Publishes as fast as possible, with at most `window` messages under way. */
-  async throughput({ bytes, window, warmUpMs, lastsMs }) {
-    const run = this.#begin(bytes);
-    let isOpen = true;
-    let isDue = false;
-    const fill = () => {
-      isDue = false;
-      while (isOpen && run.open < window) this.#publish(run);
-    };
-    run.settled = () => {
-      if (isDue) return;
-      isDue = true;
-      setImmediate(fill);
-    };
-    fill();
-    await pause(warmUpMs);
-    const from = this.#reading(run);
-    await pause(lastsMs);
-    const to = this.#reading(run);
-    isOpen = false;
-    await run.drained(drainLimitMs);
-    const passed = (name) => (to[name] === null ? null : to[name] - from[name]);
-    return {
-      deliveries: passed("delivered"),
-      elapsedMs: passed("atMs"),
-      cpuMs: passed("cpuMs"),
-      duplicates: passed("duplicates"),
-      ...run.faults,
-    };
-  }
-
-  /** Publishes at a steady low rate. */
-  async latency({ bytes, count, intervalMs }) {
-    const run = this.#begin(bytes);
-    const startedAt = performance.now();
-    for (let i = 0; i < count; i++) {
-      this.#publish(run);
-      await pause(Math.max(1, startedAt + (i + 1) * intervalMs - performance.now()));
-    }
-    await run.drained(drainLimitMs);
-    return { lastMs: run.lastMs, ...run.faults };
-  }
-
-  #begin(bytes) {
-    this.#run = new Run(this.#peers, this.#nextNumber, bytes);
-    return this.#run;
-  }
-
-  #publish(run) {
-    const number = this.#nextNumber++;
-    const payload = run.made(number);
-    const fail = (error) => run.fail(number, error);
-    try {
-      Promise.resolve(this.#network.publish(payload)).catch(fail);
-    } catch (error) {
-      fail(error);
-    }
-  }
-
-  #reading(run) {
-    const { user, system } = process.cpuUsage();
-    return {
-      delivered: run.delivered,
-      atMs: performance.now(),
-      cpuMs: (user + system) / 1_000 + (this.#network.otherCpuMs?.() ?? 0),
-      duplicates: this.#network.duplicates(),
-    };
-  }
-}
-
-/** Records the deliveries of one run. */
-class Run {
-  /** Messages that have not reached all peers yet. */
-  open = 0;
-  delivered = 0;
-  failed = 0;
-  /** Time from the call of `publish` to the delivery at the last peer, for each complete message. */
-  lastMs = [];
-  /** Called when a message is no longer open. */
-  settled = () => {};
-  #peers;
-  #first;
-  #bytes;
-  #doubled = 0;
-  #made = 0;
-  /** The first error of `publish`, as text. */
-  #problem = null;
-  /** By message: number of peers without it. */
-  #missing = new Uint16Array(256);
-  #publishedAt = new Float64Array(256);
-  /** By message and peer. */
-  #seen;
-
-  constructor(peers, first, bytes) {
-    this.#peers = peers;
-    this.#first = first;
-    this.#bytes = bytes;
-    this.#seen = new Uint8Array(256 * peers);
-  }
-
-  /** A payload that begins with its number. */
-  made(number) {
-    const index = number - this.#first;
-    if (index === this.#missing.length) this.#grow();
-    this.#missing[index] = this.#peers - 1;
-    this.#publishedAt[index] = performance.now();
-    this.#made++;
-    this.open++;
-    const payload = new Uint8Array(this.#bytes);
-    for (let i = 0; i < 4; i++) payload[i] = number >>> (8 * i);
-    return payload;
-  }
-
-  heard(peer, payload) {
-    const number = (payload[0] | (payload[1] << 8) | (payload[2] << 16) | (payload[3] << 24)) >>> 0;
-    const index = number - this.#first;
-    if (index < 0) return;
-    if (payload.length !== this.#bytes || index >= this.#made) throw new Error("a message that nobody published");
-    if (this.#seen[index * this.#peers + peer]++ > 0) {
-      this.#doubled++;
-      return;
-    }
-    this.delivered++;
-    if (--this.#missing[index] > 0) return;
-    this.lastMs.push(performance.now() - this.#publishedAt[index]);
-    this.open--;
-    this.settled();
-  }
-
-  fail(number, error) {
-    this.failed++;
-    this.#problem ??= String(error);
-    // All peers may have the message in spite of the error.
-    const index = number - this.#first;
-    if (this.#missing[index] === 0) return;
-    this.open--;
-    this.settled();
-  }
-
-  /** Waits until all messages have reached all peers, or until the limit. */
-  async drained(limitMs) {
-    const limit = performance.now() + limitMs;
-    // Each check costs a little time, which would be measured on a slow network.
-    while (this.open > 0 && performance.now() < limit) await pause(this.#bytes === 64 ? 1 : 5);
-  }
-
-  /** Lost and repeated deliveries, and failed publishes. */
-  get faults() {
-    const lost = this.#made * (this.#peers - 1) - this.delivered;
-    return { lost, doubled: this.#doubled, failed: this.failed, problem: this.#problem };
-  }
-
-  #grow() {
-    this.#missing = grown(this.#missing, Uint16Array);
-    this.#publishedAt = grown(this.#publishedAt, Float64Array);
-    this.#seen = grown(this.#seen, Uint8Array);
-  }
-}
-
-function grown(full, Kind) {
-  const larger = new Kind(2 * full.length);
-  larger.set(full);
-  return larger;
-}
-
-/** Memory in use after garbage collection. */
-async function memory() {
-  // The second collection is needed because closed objects hold memory until their callbacks have run.
-  for (let i = 0; i < 2; i++) {
-    globalThis.gc();
-    await turn();
-  }
-  const { heapUsed, external, rss } = process.memoryUsage();
-  return { usedBytes: heapUsed + external, rssBytes: rss };
+function wholeNetwork(system) {
+  let network;
+  return {
+    async start({ peers, allPublish, processes }) {
+      const server = (await system.prepare?.()) ?? {};
+      network = new (processes ? ManyProcesses : OneProcess)(peers, allPublish ? peers : 1, server);
+      const before = await network.memory();
+      await network.form(system);
+      return { runtime: process.version, before, after: await network.memory() };
+    },
+    throughput: (plan) => network.throughput(plan),
+    latency: (plan) => network.latency(plan),
+    memory: () => network.memory(),
+  };
 }

@@ -1,10 +1,18 @@
-/**
- * Runs a network of one system. All its peers are in one process, so that the measurement contains only that system.
- */
+/** Runs a network of one system in processes of its own, so that the measurement contains only that system. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { ended } from "../ending.js";
 import type { System } from "./systems.js";
+
+/** How a network runs. */
+export interface Setting {
+  /** Whether all peers publish, in turns. Otherwise only the first one does. */
+  readonly allPublish: boolean;
+  /** Whether each peer has a process of its own. Otherwise all share one. */
+  readonly processes: boolean;
+  /** Whether a process publishes only one message in each turn of its event loop. */
+  readonly onePerTurn: boolean;
+}
 
 /** Memory in use after garbage collection. */
 export interface Memory {
@@ -67,7 +75,7 @@ export class SystemProcess {
   }
 
   /** Starts a network, and waits until its messages reach all peers. */
-  static async start(system: System, peers: number, profileDir?: string): Promise<SystemProcess> {
+  static async start(system: System, peers: number, setting: Setting, profileDir?: string): Promise<SystemProcess> {
     const profile = profileDir === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${profileDir}`];
     const child = spawn(system.runtime, ["--expose-gc", ...profile, system.program, ...system.args], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
@@ -75,7 +83,7 @@ export class SystemProcess {
     const started = new SystemProcess(system, peers, child);
     SystemProcess.#running.add(started);
     await started.#answer();
-    started.#start = await started.#ask<Start>("start", { peers });
+    started.#start = await started.#ask<Start>("start", { peers, ...setting });
     return started;
   }
 
@@ -95,7 +103,13 @@ export class SystemProcess {
   }
 
   /** Measures at full speed, with at most `window` messages under way. */
-  throughput(plan: { bytes: number; window: number; warmUpMs: number; lastsMs: number }): Promise<Throughput> {
+  throughput(plan: {
+    bytes: number;
+    window: number;
+    onePerTurn: boolean;
+    warmUpMs: number;
+    lastsMs: number;
+  }): Promise<Throughput> {
     const window = Math.max(1, Math.min(plan.window, Math.floor(this.system.underWayMax / this.peers)));
     return this.#ask("throughput", { ...plan, window });
   }

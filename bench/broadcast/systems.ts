@@ -14,6 +14,7 @@ export const systemNames = [
   "hearsay-secret",
   "bare-tree",
   "nats",
+  "nats-tls",
   "redis",
   "gossipsub",
   "gossipsub-fast",
@@ -53,7 +54,11 @@ export function system(name: SystemName): System {
 }
 
 /** Server programs of the brokers. */
-const servers: { readonly [Name in SystemName]?: string } = { nats: "nats-server", redis: "redis-server" };
+const servers: { readonly [Name in SystemName]?: string } = {
+  nats: "nats-server",
+  "nats-tls": "nats-server",
+  redis: "redis-server",
+};
 
 /** Whether a system must be installed first. */
 export function isRival(name: SystemName): boolean {

@@ -8,6 +8,7 @@ import { noise } from "@libp2p/noise";
 import { plaintext } from "@libp2p/plaintext";
 import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
+import { multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
 import { measured } from "../broadcast/measured.mjs";
 
@@ -45,10 +46,9 @@ const oneProcess = {
 /** By default, more than ten peers with one address count as an attack, and are ignored. */
 const scoreParams = { IPColocationFactorWhitelist: new Set(["127.0.0.1"]) };
 
-measured(async (count, heard) => {
-  const peers = [];
-  let duplicates = 0;
-  for (let i = 0; i < count; i++) {
+measured({
+  async peer({ heard }) {
+    let duplicates = 0;
     const peer = await createLibp2p({
       addresses: { listen: ["/ip4/127.0.0.1/tcp/0"] },
       transports: [tcp()],
@@ -59,7 +59,7 @@ measured(async (count, heard) => {
     });
     const { pubsub } = peer.services;
     pubsub.subscribe(topic);
-    if (i > 0) pubsub.addEventListener("message", ({ detail }) => detail.topic === topic && heard(i, detail.data));
+    if (heard) pubsub.addEventListener("message", ({ detail }) => detail.topic === topic && heard(detail.data));
     // gossipsub's metrics would count duplicates, too, but also a hundred other things that slow it down.
     const { score } = pubsub;
     const original = score.duplicateMessage;
@@ -67,24 +67,23 @@ measured(async (count, heard) => {
       duplicates++;
       return original.apply(this, given);
     };
-    peers.push(peer);
-  }
-  for (const peer of peers) {
-    for (const other of shuffled(peers.filter((one) => one !== peer)).slice(0, dialsPerPeer)) {
-      await peer.dial(other.getMultiaddrs());
-    }
-  }
-  await meshed(peers);
-  return {
-    publish: (payload) => peers[0].services.pubsub.publish(topic, payload),
-    duplicates: () => duplicates,
-  };
+    const address = peer.getMultiaddrs()[0].toString();
+    return {
+      address,
+      publish: (payload) => pubsub.publish(topic, payload),
+      duplicates: () => duplicates,
+      async linked(all) {
+        const others = shuffled(all.filter((other) => other !== address));
+        for (const other of others.slice(0, dialsPerPeer)) await peer.dial(multiaddr(other));
+        await meshed(pubsub, Math.min(meshMin, others.length));
+      },
+    };
+  },
 });
 
-async function meshed(peers) {
-  const enough = Math.min(meshMin, peers.length - 1);
+async function meshed(pubsub, enough) {
   const limit = performance.now() + meshLimitMs;
-  while (peers.some(({ services }) => services.pubsub.getMeshPeers(topic).length < enough)) {
+  while (pubsub.getMeshPeers(topic).length < enough) {
     if (performance.now() > limit) throw new Error("no mesh");
     await pause(100);
   }
