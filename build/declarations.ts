@@ -44,7 +44,12 @@ async function copyReached(entries: readonly string[], from: string, to: string)
     // package.
     const isInternal = !exported.has(file) && /^export declare (?:abstract )?class /m.test(text);
     await mkdir(dirname(join(to, file)), { recursive: true });
-    await writeFile(join(to, file), isInternal ? text.replace(/^ *\/\*\*[\s\S]*?\*\/\n/gm, "") : text);
+    const shown = isInternal ? text.replace(/^ *\/\*\*[\s\S]*?\*\/\n/gm, "") : text;
+    // Tabs, as in the bundles, make the package smaller.
+    await writeFile(
+      join(to, file),
+      shown.replace(/^(?: {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4)),
+    );
   }
 }
 
