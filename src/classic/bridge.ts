@@ -50,8 +50,8 @@ export class ClassicBridge extends ClassicMember implements ClassicSide {
     return this.links.all.length > 0 || this.#classicPeers(new Set()).length > 0;
   }
 
-  isText({ count, topics, messages }: Batch): boolean {
-    return count === 1 && topics[0] === classicTopic && gossipOf(messages[0]!) !== undefined;
+  isText(batch: Batch): boolean {
+    return batch.count === 1 && batch.topics[0] === classicTopic && gossipOf(batch.messages[0]!) !== undefined;
   }
 
   neighbors(): NeighborState[] {
@@ -79,6 +79,7 @@ export class ClassicBridge extends ClassicMember implements ClassicSide {
 
   becameNative(now: number, address: Address): void {
     this.#known.delete(address);
+    this.registrations.remove(address);
     this.links.drop(now, address, "disowned");
   }
 
@@ -142,6 +143,9 @@ export class ClassicBridge extends ClassicMember implements ClassicSide {
         else if (linked.isHearsay) this.#io.emit(now, { type: "may-be-native", address: event.peer });
         break;
       }
+      case "alive":
+        if (new Set(this.#io.members()).has(event.peer)) this.becameNative(now, event.peer);
+        break;
       case "unlinked": {
         const neighbor = this.#linked.get(event.peer)!;
         this.#linked.delete(event.peer);
@@ -162,6 +166,7 @@ export class ClassicBridge extends ClassicMember implements ClassicSide {
   /** All known addresses that may be classic peers. Original seeds name peers of both kinds. */
   #classicPeers(natives: ReadonlySet<Address>): Address[] {
     const all = new Set([...this.registrations.union(), ...this.#known.keys()]);
+    if (all.size > 0) for (const member of this.#io.members()) all.delete(member);
     return [...all].filter((address) => !natives.has(address) && !this.isOwn(address));
   }
 

@@ -104,8 +104,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
   get nextWake(): number {
     if (this.hasLeft) return Number.POSITIVE_INFINITY;
     const answerAt = this.#requests.values().next().value?.answerAt ?? Number.POSITIVE_INFINITY;
-    const parts = [this.#exchanges, this.links, this.registrations];
-    return parts.reduce((next, { nextWake }) => Math.min(next, nextWake), answerAt);
+    return Math.min(answerAt, this.#exchanges.nextWake, this.links.nextWake, this.registrations.nextWake);
   }
 
   wake(now: number): void {

@@ -133,7 +133,9 @@ export class Neighbors {
   }
 
   get nextWake(): number {
-    return this.all.reduce((next, { testAt }) => Math.min(next, testAt), this.#retryAt);
+    let next = this.#retryAt;
+    for (const { testAt } of this.#all.values()) next = Math.min(next, testAt);
+    return next;
   }
 
   wake(now: number): void {
@@ -293,6 +295,7 @@ export class Neighbors {
       neighbor.silences = 0;
       neighbor.rttMs = outcome.roundTripMs;
       this.#emit(now, { type: "alive", peer, roundTripMs: outcome.roundTripMs });
+      if (!this.#all.has(peer)) return;
       if (askedAt >= neighbor.disownedAt) {
         this.drop(now, peer, "disowned");
         return;

@@ -74,7 +74,9 @@ export class Registrations {
   }
 
   get nextWake(): number {
-    return this.#all.reduce((next, { askAt }) => Math.min(next, askAt), Number.POSITIVE_INFINITY);
+    let next = Number.POSITIVE_INFINITY;
+    for (const { askAt } of this.#seeds.values()) next = Math.min(next, askAt);
+    return next;
   }
 
   /** Registers with a random majority of these seeds. */
@@ -89,6 +91,11 @@ export class Registrations {
     const seed = unasked(address);
     this.#seeds.set(address, seed);
     this.#ask(now, seed);
+  }
+
+  /** Ends the registration with a seed, and forgets its list. */
+  remove(address: Address): void {
+    this.#seeds.delete(address);
   }
 
   /** All peers on the latest lists of the seeds, with this peer's own addresses. */

@@ -158,7 +158,7 @@ export interface ClassicSide extends Core<ClassicMessage> {
    * peers of the same answer must be known before. Both decide which classic peers this one links to.
    */
   know(now: number, addresses: readonly Address[]): void;
-  /** A peer has become a neighbor in Hearsay's own protocol. Its classic link ends, if there is one. */
+  /** A peer or seed has answered in Hearsay's own protocol. A classic link or registration with it ends. */
   becameNative(now: number, address: Address): void;
   /** Registers with a seed that speaks the classic dialect only. */
   registerWith(now: number, seed: Address): void;
@@ -178,6 +178,8 @@ export interface ClassicIo {
   readonly random: Random;
   /** The Hearsay peers that this one knows: its neighbors and its passive view. */
   hearsayPeers(): Iterable<Address>;
+  /** The living peers in the directory. They get all messages without a classic link. */
+  members(): Iterable<Address>;
   emit(now: number, event: ClassicSideEvent): void;
 }
 

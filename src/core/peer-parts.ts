@@ -24,7 +24,7 @@ import type { Contact, Neighbor } from "./identity.js";
 import { helloOf } from "./links/handshake.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { LocalHealth } from "./local-health.js";
-import { type Loss, Overlay, type OverlayEvent, overlayTimers } from "./membership/overlay.js";
+import { type Loss, Overlay, type OverlayEvent } from "./membership/overlay.js";
 import { failures, Registration, type RegistrationEvent } from "./membership/registration.js";
 import type { Message } from "./message.js";
 import { Pace, Stillness } from "./pace.js";
@@ -36,7 +36,7 @@ import type { PeerRecord, PeerState } from "./record.js";
 import { noSignatures, type Signatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
-import { type TimerName, Timers } from "./timers.js";
+import { Timers } from "./timers.js";
 
 /** The outside world of a peer. */
 export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent> {
@@ -72,8 +72,6 @@ type PartEvent =
 export class PeerParts {
   readonly overlay: Overlay;
   readonly watch: Keepalive;
-  /** Timers, and parts with a `nextWake` of their own. Those that are due at the same time run in this order. */
-  readonly inWakeOrder: readonly (TimerName | { readonly nextWake: number; wake(now: number): void })[];
   readonly timers = new Timers();
   /** The time of the current input. */
   now = 0;
@@ -185,29 +183,9 @@ export class PeerParts {
       random,
       hearsayPeers: () =>
         [...this.overlay.neighbors.map(({ contact }) => contact), ...this.overlay.passive].map(addressOf),
+      members: () => [...this.#known()].map(addressOf),
       emit: (now, event) => this.#on(now, event),
     });
-    const { classic } = this;
-    this.inWakeOrder = [
-      ...(["keepalive", ...overlayTimers, "acks", "publish", "registration"] as const),
-      ...([classic, "refute", "pulse", "check", "sweep", "suspicion", "compare", "doubt", "forget"] as const),
-      ...([
-        "stranger",
-        "news",
-        "direct",
-        "entries",
-        "tidy",
-        "announce",
-        "prune",
-        "fetch",
-        "inquire",
-        "grow",
-        "serve",
-        "gaps",
-        "retention",
-        "past",
-      ] as const),
-    ];
   }
 
   /** Passes each event to the parts that need it. Parts meet nowhere else. */
@@ -361,6 +339,8 @@ export class PeerParts {
         this.effects.notify({ type: "registered", seed, contacts: contacts.length });
         this.overlay.meet(now, contacts);
         this.directory.met(now, contacts);
+        // A seed that was slow before has been taken for a classic one.
+        this.classic.becameNative(now, seed);
         this.classic.know(now, classic);
         this.overlay.checkAlone(now);
         break;

@@ -22,7 +22,7 @@ import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
 import type { PeerRecord, PeerState, Tags } from "./record.js";
 import type { EntryRequest } from "./state/state.js";
-import type { TimerName } from "./timers.js";
+import { type TimerName, timerNames } from "./timers.js";
 
 export type { Beginning, PeerCounters, PeerSelf } from "./peer-events.js";
 export type { PeerEffects } from "./peer-parts.js";
@@ -71,11 +71,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** When to call {@link wake} next. */
   get nextWake(): number {
     if (this.#hasLeft) return this.#parts.timers.at("registration");
-    let { next } = this.#parts.timers;
-    for (const one of this.#parts.inWakeOrder) {
-      if (typeof one !== "string" && one.nextWake < next) next = one.nextWake;
-    }
-    return next;
+    return Math.min(this.#parts.timers.next, this.#parts.classic.nextWake);
   }
 
   /** Joins the network. Without seeds and peers, this is the first peer, and others will join it. */
@@ -246,12 +242,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       this.#parts.registration.timeout(now);
       return;
     }
-    // Keepalive comes first. It notices if this process was stopped, and then others must not be judged.
-    for (const one of this.#parts.inWakeOrder) {
-      if (typeof one !== "string") {
-        if (one.nextWake <= now) one.wake(now);
-      } else if (this.#parts.timers.at(one) <= now) this.#timeout(now, one);
-    }
+    const { timers, classic } = this.#parts;
+    for (const name of timerNames) if (timers.at(name) <= now) this.#timeout(now, name);
+    if (classic.nextWake <= now) classic.wake(now);
   }
 
   #timeout(now: number, name: TimerName): void {

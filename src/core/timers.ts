@@ -1,37 +1,14 @@
 /** The timers of one peer. A part sets a timer by name, and the peer calls that part when it is due. */
 
-/** All timers. `inWakeOrder` in `peer-parts.ts` has the order in which they run if several are due. */
+/**
+ * All timers, in the order in which they run if several are due. Keepalive comes first: it notices if this process was
+ * stopped, and then others must not be judged.
+ */
 export const timerNames = [
-  "keepalive",
-  "registration",
-  "refute",
-  "pulse",
-  "check",
-  "sweep",
-  "suspicion",
-  "compare",
-  "doubt",
-  "forget",
-  "stranger",
-  "news",
-  "direct",
-  "entries",
-  "tidy",
-  "acks",
-  "publish",
-  "announce",
-  "prune",
-  "fetch",
-  "serve",
-  "gaps",
-  "retention",
-  "past",
-  "inquire",
-  "grow",
-  "handshake",
-  "shuffle",
-  "recall",
-  "search",
+  ...["keepalive", "handshake", "shuffle", "recall", "search", "acks", "publish", "registration"],
+  ...["refute", "pulse", "check", "sweep", "suspicion", "compare", "doubt", "forget", "stranger", "news"],
+  ...["direct", "entries", "tidy"],
+  ...["announce", "prune", "fetch", "inquire", "grow", "serve", "gaps", "retention", "past"],
 ] as const;
 
 /** The name of a timer. */

@@ -63,6 +63,7 @@ export class ToyPeer implements Core<Wire> {
       effects: classicEffects,
       random,
       hearsayPeers,
+      members: hearsayPeers,
       emit: (now, event) => {
         if (event.type === "classic-message") this.#take(now, event.batch);
       },

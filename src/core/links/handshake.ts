@@ -249,8 +249,21 @@ export class Handshakes extends Conversations<Handshake> {
   }
 
   #begin(now: number, one: Pick<Handshake, "link" | "purpose" | "address" | "contact" | "state">): void {
-    const times = { deadline: now + timeoutMs, saidAt: now, rttMs: 0, since: now };
-    this.begin({ ...one, ...times, links: [one.link], epoch: 0 });
+    const { link, purpose, address, contact, state } = one;
+    const deadline = now + timeoutMs;
+    this.begin({
+      link,
+      links: [link],
+      purpose,
+      address,
+      contact,
+      state,
+      deadline,
+      saidAt: now,
+      rttMs: 0,
+      since: now,
+      epoch: 0,
+    });
   }
 
   protected failed(now: number, handshake: Handshake, reason: DownReason): void {

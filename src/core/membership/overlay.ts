@@ -40,7 +40,7 @@ const hurryMs = 250;
  * may all be near each other.
  */
 const exchangeAfterMs = 5_000;
-/** The overlay's timers, in the order in which they run if several are due. */
+/** The overlay's timers. */
 export const overlayTimers = ["handshake", "shuffle", "recall", "search"] as const;
 
 /**
