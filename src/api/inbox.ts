@@ -156,10 +156,7 @@ export class PeerInbox {
 
   /** Delivers to all subscribers of the topic, whatever their `order`: direct messages are always in order. */
   #direct(batch: Batch): void {
-    const open = () => batch.open().map((message) => ({ ...message, isDirect: true }));
-    const { topics, count } = batch;
-    for (const routes of [this.#inOrder, this.#inAnyOrder])
-      routes.deliver({ topics, count, open }, Number.POSITIVE_INFINITY);
+    for (const routes of [this.#inOrder, this.#inAnyOrder]) routes.deliver(batch, Number.POSITIVE_INFINITY, true);
   }
 
   #tell<Event extends ToldEvent>(event: Event): void {

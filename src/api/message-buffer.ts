@@ -4,7 +4,8 @@
  * Messages from history don't count, because they need little memory: the history holds their batches anyway.
  */
 
-import type { Batch, Envelope } from "../core/batch.js";
+import type { Batch, Content } from "../core/batch.js";
+import { messagesOf, type ReceivedMessage } from "./received-message.js";
 import { isWantedTopic } from "./topic.js";
 
 /** What happens when the buffer of a subscription is full. */
@@ -38,8 +39,8 @@ export class MessageBuffer {
   #past: Batch[];
   /** Wanted messages in `#past` and `#opened`. */
   #pastCount = 0;
-  #opened: Envelope[] = [];
-  #queue: (Envelope | undefined)[] = [];
+  #opened: ReceivedMessage[] = [];
+  #queue: (ReceivedMessage | undefined)[] = [];
   /** Index of the first message in the queue. Moving it is cheaper than `Array.shift`. */
   #first = 0;
   #bytes = 0;
@@ -51,8 +52,8 @@ export class MessageBuffer {
     this.#topic = topic;
     const isWanted = (one: string) => isWantedTopic(topic, one);
     this.#past = past.filter(({ topics }) => topics.some(isWanted)).reverse();
-    for (const { count, topics, messages } of this.#past) {
-      this.#pastCount += topics.every(isWanted) ? count : this.#wanted(messages).length;
+    for (const batch of this.#past) {
+      this.#pastCount += batch.topics.every(isWanted) ? batch.count : this.#wanted(batch.messages).length;
     }
   }
 
@@ -75,9 +76,9 @@ export class MessageBuffer {
    *
    * @returns number of messages lost: this one, or older ones
    */
-  add(envelope: Envelope): number {
+  add(message: ReceivedMessage): number {
     const before = this.#lost;
-    const bytes = envelope.payload.length;
+    const bytes = message.payload.length;
     if (this.#isFull(bytes) || this.isBroken) {
       if (this.#limits.overflow === "drop-oldest") this.#makeRoom(bytes);
       else {
@@ -85,14 +86,14 @@ export class MessageBuffer {
         return 1;
       }
     }
-    this.#queue.push(envelope);
+    this.#queue.push(message);
     this.#bytes += bytes;
     return this.#lost - before;
   }
 
-  shift(): Envelope | undefined {
+  shift(): ReceivedMessage | undefined {
     if (this.#pastCount > 0) {
-      while (this.#opened.length === 0) this.#opened = this.#wanted(this.#past.pop()!.open()).reverse();
+      while (this.#opened.length === 0) this.#opened = this.#wanted(messagesOf(this.#past.pop()!)).reverse();
       this.#pastCount--;
       return this.#opened.pop();
     }
@@ -110,7 +111,7 @@ export class MessageBuffer {
     return this.#queue.length - this.#first;
   }
 
-  #wanted(messages: readonly Envelope[]): Envelope[] {
+  #wanted<Message extends Content>(messages: readonly Message[]): Message[] {
     return messages.filter(({ topic }) => isWantedTopic(this.#topic, topic));
   }
 
@@ -127,14 +128,14 @@ export class MessageBuffer {
     }
   }
 
-  #shiftQueue(): Envelope {
-    const envelope = this.#queue[this.#first]!;
+  #shiftQueue(): ReceivedMessage {
+    const message = this.#queue[this.#first]!;
     this.#queue[this.#first++] = undefined;
-    this.#bytes -= envelope.payload.length;
+    this.#bytes -= message.payload.length;
     if (this.#first > emptyMax && this.#first * 2 > this.#queue.length) {
       this.#queue = this.#queue.slice(this.#first);
       this.#first = 0;
     }
-    return envelope;
+    return message;
   }
 }

@@ -12,6 +12,21 @@ const encoder = new TextEncoder();
 // `ignoreBOM` keeps a byte order mark in the text, so that subscribers read exactly the published text.
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** A `Buffer` where the runtime has that class, as Node.js, Bun and Deno do. Otherwise a plain `Uint8Array`. */
+export type Bytes = typeof globalThis extends { Buffer: { alloc(size: number): infer Made } } ? Made : Uint8Array;
+
+const RuntimeBuffer = (globalThis as { Buffer?: { from: typeof viewOf } }).Buffer;
+
+/** A part of some memory as a payload for an application, without a copy. */
+export function viewOf(memory: ArrayBuffer, offset: number, length: number): Bytes {
+  return RuntimeBuffer?.from(memory, offset, length) ?? (new Uint8Array(memory, offset, length) as Bytes);
+}
+
+/** A payload for an application, in memory of its own. */
+export function copyOf(bytes: Uint8Array): Bytes {
+  return viewOf(new Uint8Array(bytes).buffer, 0, bytes.length);
+}
+
 /** Turns text into a payload: UTF-8. `publish` does the same with a string. Half surrogate pairs become U+FFFD. */
 export function text(text: string): Uint8Array {
   return encoder.encode(text);
@@ -43,7 +58,7 @@ const sharedBytesMax = 2_048;
 /** Copies payloads, because the caller may change its bytes while the message still travels. */
 export class PayloadCopies {
   readonly #maxPayloadBytes: number;
-  #block = new Uint8Array(0);
+  #block = new ArrayBuffer(0);
   #used = 0;
 
   constructor(maxPayloadBytes: number) {
@@ -90,11 +105,11 @@ export class PayloadCopies {
   }
 
   #room(bytes: number): Uint8Array {
-    if (this.#used + bytes > this.#block.length) {
-      this.#block = new Uint8Array(blockBytes);
+    if (this.#used + bytes > this.#block.byteLength) {
+      this.#block = new ArrayBuffer(blockBytes);
       this.#used = 0;
     }
-    return this.#block.subarray(this.#used, this.#used + bytes);
+    return new Uint8Array(this.#block, this.#used, bytes);
   }
 
   #mustFit(bytes: number): void {
@@ -149,7 +164,12 @@ function nameOf(value: unknown): string {
 
 /** Has a payload that can be read as text or JSON. */
 export abstract class WithPayload {
-  abstract readonly payload: Uint8Array;
+  abstract readonly payload: Bytes;
+
+  /** The payload without a further copy, for reading only. */
+  protected get bytes(): Uint8Array {
+    return this.payload;
+  }
 
   /**
    * The payload as UTF-8 text.
@@ -157,7 +177,7 @@ export abstract class WithPayload {
    * @throws HearsayError `bad-payload` if it is not UTF-8
    */
   text(): string {
-    return readText(this.payload);
+    return readText(this.bytes);
   }
 
   /**
@@ -166,6 +186,6 @@ export abstract class WithPayload {
    * @throws HearsayError `bad-payload` if it is not JSON
    */
   json<T = unknown>(): T {
-    return readJson<T>(this.payload);
+    return readJson<T>(this.bytes);
   }
 }

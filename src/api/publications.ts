@@ -73,7 +73,8 @@ export class Publications {
       batch.bytes += content.payload.length;
       const publication = { resolve, reject };
       batch.publications.push(signal === undefined ? publication : abortable(signal, publication));
-      if (isFirst) {
+      if (batch.bytes >= batchMaxBytes) this.flush(runner);
+      else if (isFirst) {
         runner.soon(() => {
           if (this.#open === batch) this.flush(runner);
         });

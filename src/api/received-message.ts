@@ -1,13 +1,21 @@
 import type { Address } from "../core/address.js";
-import type { Envelope } from "../core/batch.js";
+import type { Batch, BatchHead } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
-import { WithPayload } from "./payload.js";
+import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
 
 /** Makes a readable id for logs: `1704067200.123:10.0.0.1:5000:#7` has the time, the publisher's address, and `seq`. */
-export function printMessageId(message: Pick<Envelope, "publishedAt" | "address" | "seq">): string {
+export function printMessageId(message: Pick<BatchHead, "publishedAt" | "address" | "seq">): string {
   const { publishedAt, address, seq } = message;
   const milliseconds = String(publishedAt % 1000).padStart(3, "0");
   return `${Math.floor(publishedAt / 1000)}.${milliseconds}:${address}:#${seq}`;
+}
+
+/** The messages of a batch for one subscriber. Their payloads share one new copy of the batch. */
+export function messagesOf(batch: Batch, isDirect = false): ReceivedMessage[] {
+  return batch.open(
+    (seq, topic, memory, offset, length) =>
+      new ReceivedMessage(batch, seq, topic, viewOf(memory, offset, length), isDirect),
+  );
 }
 
 /** A message as a subscriber gets it. */
@@ -31,15 +39,15 @@ export class ReceivedMessage extends WithPayload {
    * The payload: a copy for this subscriber. Messages that were published together share one buffer of up to 64 KiB. To
    * keep a few of them for long, use {@link copy}.
    */
-  readonly payload: Uint8Array;
+  readonly payload: Bytes;
 
-  constructor({ origin, epoch, seq, address, publishedAt, topic, payload, isDirect = false }: Envelope) {
+  constructor(batch: BatchHead, seq: number, topic: string, payload: Bytes, isDirect: boolean) {
     super();
-    this.origin = origin;
-    this.epoch = epoch;
+    this.origin = batch.origin;
+    this.epoch = batch.epoch;
     this.seq = seq;
-    this.address = address;
-    this.publishedAt = publishedAt;
+    this.address = batch.address;
+    this.publishedAt = batch.publishedAt;
     this.topic = topic;
     this.payload = payload;
     this.isDirect = isDirect;
@@ -52,6 +60,6 @@ export class ReceivedMessage extends WithPayload {
 
   /** The same message, with its payload in a buffer of its own. */
   copy(): ReceivedMessage {
-    return new ReceivedMessage({ ...this, payload: new Uint8Array(this.payload) });
+    return new ReceivedMessage(this, this.seq, this.topic, copyOf(this.payload), this.isDirect);
   }
 }

@@ -15,8 +15,8 @@ import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
-import { PayloadCopies, WithPayload } from "./payload.js";
-import { ReceivedMessage } from "./received-message.js";
+import { type Bytes, PayloadCopies, WithPayload } from "./payload.js";
+import { messagesOf, type ReceivedMessage } from "./received-message.js";
 import type { PeerRunner } from "./runner.js";
 import { isWantedTopic } from "./topic.js";
 
@@ -35,9 +35,9 @@ export type Responder = (
 export class Answer extends WithPayload {
   /** State of the peer when it was asked. */
   readonly peer: PeerState;
-  readonly payload: Uint8Array;
+  readonly payload: Bytes;
 
-  constructor(peer: PeerState, payload: Uint8Array) {
+  constructor(peer: PeerState, payload: Bytes) {
     super();
     this.peer = peer;
     this.payload = payload;
@@ -184,7 +184,7 @@ export class Requests {
   notify(event: RequestEvent): void {
     switch (event.type) {
       case "direct":
-        for (const envelope of event.message.batch.open()) void this.#answer(new ReceivedMessage(envelope));
+        for (const question of messagesOf(event.message.batch)) void this.#answer(question);
         break;
       case "answered":
         this.#answered(event.token, event.message);
@@ -224,7 +224,7 @@ export class Requests {
 
   #answered(token: number, { kind, batch }: Direct): void {
     const asked = this.#take(token);
-    const payload = batch.open()[0]!.payload;
+    const payload = messagesOf(batch)[0]!.payload;
     if (kind === "answer") asked?.answered(new Answer(asked.peer, payload));
     else if (kind === "no-handler") asked?.missing("no-handler", "it answers no questions on this topic");
     else asked?.missing("failed", new TextDecoder().decode(payload));

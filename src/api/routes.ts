@@ -1,5 +1,6 @@
 /** Finds the subscriptions that get the messages of a batch. */
 import type { Batch } from "../core/batch.js";
+import { messagesOf } from "./received-message.js";
 import type { LiveSubscription } from "./subscription.js";
 import { isBroad, isWantedTopic } from "./topic.js";
 
@@ -40,14 +41,17 @@ export class Routes {
   }
 
   /** Delivers the messages of a batch. `arrivedAt`: when the batch came to the network, by this peer's clock. */
-  deliver(batch: Pick<Batch, "topics" | "count" | "open">, arrivedAt: number): void {
-    if (this.#isEmpty || !batch.topics.some((topic) => this.#takersOf(topic).length > 0)) return;
+  deliver(batch: Batch, arrivedAt: number, isDirect = false): void {
+    if (this.#isEmpty) return;
+    const { topics } = batch;
+    const takersByTopic = topics.map((topic) => this.#takersOf(topic));
+    if (takersByTopic.every(({ length }) => length === 0)) return;
     // Each subscriber gets a copy of its own.
-    const copies = [batch.open()];
+    const copies = [messagesOf(batch, isDirect)];
     for (let i = 0; i < batch.count; i++) {
-      const takers = this.#takersOf(copies[0]![i]!.topic);
+      const takers = takersByTopic[topics.length === 1 ? 0 : topics.indexOf(copies[0]![i]!.topic)]!;
       for (let taker = 0; taker < takers.length; taker++) {
-        if (taker === copies.length) copies.push(batch.open());
+        if (taker === copies.length) copies.push(messagesOf(batch, isDirect));
         takers[taker]!.take(copies[taker]![i]!, arrivedAt);
       }
     }

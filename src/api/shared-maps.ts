@@ -12,7 +12,7 @@ import { type Entry, valueMaxBytes } from "../core/message.js";
 import type { PeerState } from "../core/record.js";
 import { isPresent } from "../core/state/state.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
-import { PayloadCopies, WithPayload } from "./payload.js";
+import { type Bytes, copyOf, PayloadCopies, WithPayload } from "./payload.js";
 import type { PeerRunner, Snapshot } from "./runner.js";
 import { checkTopic, isBroad, isWantedTopic } from "./topic.js";
 
@@ -21,16 +21,25 @@ export class SharedValue extends WithPayload {
   /** Name of the map. */
   readonly map: string;
   readonly key: string;
-  readonly payload: Uint8Array;
   /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
+  readonly #kept: Uint8Array;
 
   constructor({ map, key, value, time }: Entry) {
     super();
     this.map = map;
     this.key = key;
-    this.payload = value!;
+    this.#kept = value!;
     this.writtenAt = time;
+  }
+
+  /** A new copy of the value at each access. Writing into it does not change what this peer keeps and passes on. */
+  get payload(): Bytes {
+    return copyOf(this.#kept);
+  }
+
+  protected override get bytes(): Uint8Array {
+    return this.#kept;
   }
 }
 

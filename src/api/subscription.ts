@@ -7,10 +7,10 @@
  * for await (const message of peer.subscribe("news")) console.log(message.text());
  * ```
  */
-import type { Batch, Envelope } from "../core/batch.js";
+import type { Batch } from "../core/batch.js";
 import { abortError, HearsayError } from "./errors.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
-import { ReceivedMessage } from "./received-message.js";
+import type { ReceivedMessage } from "./received-message.js";
 
 /** Options of `peer.subscribe`. */
 export interface SubscribeOptions {
@@ -140,13 +140,13 @@ export class LiveSubscription implements Subscription {
   }
 
   /** Takes a message that came to the network at `arrivedAt`. */
-  take(envelope: Envelope, arrivedAt: number): void {
+  take(message: ReceivedMessage, arrivedAt: number): void {
     if (arrivedAt < this.request.since) return;
     if (this.#readers.length > 0) {
-      this.#readers.shift()!.resolve({ done: false, value: new ReceivedMessage(envelope) });
+      this.#readers.shift()!.resolve({ done: false, value: message });
       return;
     }
-    const lost = this.#buffer.add(envelope);
+    const lost = this.#buffer.add(message);
     if (lost === 0) return;
     if (this.#untoldLosses === 0) this.#owner.overflowed(this);
     this.#untoldLosses += lost;
@@ -169,8 +169,8 @@ export class LiveSubscription implements Subscription {
   }
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
-    const envelope = this.#buffer.shift();
-    if (envelope !== undefined) return Promise.resolve({ done: false, value: new ReceivedMessage(envelope) });
+    const message = this.#buffer.shift();
+    if (message !== undefined) return Promise.resolve({ done: false, value: message });
     if (this.#buffer.isBroken && !this.#isOver) this.#fail(this.#overflowError());
     const failure = this.#failure;
     if (failure !== undefined) {

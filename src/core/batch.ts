@@ -28,10 +28,16 @@ export interface BatchHead extends MessageId {
 }
 
 /** One published message. */
-export interface Envelope extends BatchHead, Content {
-  /** Whether the message was sent to this peer alone. `seq` then counts the messages from its origin to this peer. */
-  readonly isDirect?: boolean;
-}
+export interface Envelope extends BatchHead, Content {}
+
+/** Makes an application's message. Its payload is `length` bytes of `memory`, from `offset` on. */
+export type Opener<Opened> = (
+  seq: number,
+  topic: string,
+  memory: ArrayBuffer,
+  offset: number,
+  length: number,
+) => Opened;
 
 /** Messages `seq` to `seq + count - 1` of one epoch of their origin. */
 export interface Batch extends BatchHead {
@@ -41,10 +47,10 @@ export interface Batch extends BatchHead {
   readonly topics: readonly string[];
   /** Bytes of all payloads together. */
   readonly payloadBytes: number;
-  /** The messages, in order. Read-only: their memory is shared by all parts that keep or relay the batch. */
+  /** The messages, in order; decoded at each access. Read-only: all parts that keep or relay the batch share them. */
   readonly messages: readonly Envelope[];
   /** Copies of the messages, for an application. */
-  open(): readonly Envelope[];
+  open<Opened>(opener: Opener<Opened>): Opened[];
 }
 
 /** The most messages in one batch. */
@@ -93,7 +99,9 @@ export class NewBatch implements Batch {
     return this.messages.length;
   }
 
-  open(): readonly Envelope[] {
-    return this.messages.map((message) => ({ ...message, payload: new Uint8Array(message.payload) }));
+  open<Opened>(opener: Opener<Opened>): Opened[] {
+    return this.messages.map(({ seq, topic, payload }) =>
+      opener(seq, topic, new Uint8Array(payload).buffer, 0, payload.length),
+    );
   }
 }

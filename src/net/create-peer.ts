@@ -20,7 +20,7 @@ import {
 } from "../core/peer-config.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import type { Tags } from "../core/record.js";
-import { noSignatures } from "../core/signatures.js";
+import { unsigned } from "../wire/native/signed.js";
 import { now } from "./clock.js";
 import { Driver, type Turned } from "./driver.js";
 import { environment, listenPlace, reachableAddress } from "./environment.js";
@@ -222,7 +222,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       joining.listensAt(port);
       const address = advertised(options, port) ?? ownAddress(host, port);
       const secrets = security?.secrets ?? [];
-      const signatures = security === undefined ? noSignatures : signaturesOf(identity, insecure);
+      const signatures = security === undefined ? unsigned : signaturesOf(identity, insecure);
       const self = { contact: { id: identity.id, address }, epoch, network, tags, secrets, signatures };
       const { onArrival } = watching;
       return new PeerCore(self, config, ClassicBridge, systemRandom(options.randomSeed), {

@@ -14,6 +14,7 @@ import { ByteWriter, frameHeadBytes } from "./native/byte-writer.js";
 import { type Codec, codecs, firstSkippable } from "./native/messages.js";
 import { distrustAlert, framingVersion, preamble, preambleMagic } from "./native/preamble.js";
 import { Malformed, type NativeRefusal } from "./native/refusal.js";
+import { rawMemory } from "./native/segments.js";
 
 export { encodeBatch } from "./native/batch.js";
 export type { NativeRefusal } from "./native/refusal.js";
@@ -54,7 +55,7 @@ export function encodeNative(message: Message): Uint8Array {
 
 /**
  * Writes the messages for one link into few buffers: {@link add} those of one turn of the event loop, {@link take} them
- * all, and send them together. Holds nothing in between.
+ * all, and send them together.
  */
 export class FrameWriter {
   readonly #to = new ByteWriter();
@@ -115,6 +116,8 @@ export interface NativeReaderOptions {
 type Part = "preamble" | "head" | "body" | "skip";
 
 const codecByCode: readonly (Codec<Message> | undefined)[] = codecTable();
+/** An incomplete frame gets room for this many times the bytes so far. One read of a socket then makes room for 1 MiB. */
+const growth = 20;
 const nothing = new Uint8Array(0);
 
 /**
@@ -236,7 +239,7 @@ export class NativeReader {
   }
 
   /**
-   * Keeps the bytes of an incomplete part. The buffer grows fourfold as bytes arrive. So a false length costs no
+   * Keeps the bytes of an incomplete part. The buffer grows as bytes arrive. So a false length costs little
    * memory, and a frame in many small pieces is copied only a few times. A complete part fills its buffer exactly.
    */
   #hold(bytes: Uint8Array, start: number, end: number): void {
@@ -246,7 +249,7 @@ export class NativeReader {
     }
     const total = this.#heldBytes + end - start;
     if (total > this.#held.length) {
-      const larger = new Uint8Array(Math.min(this.#wanted, Math.max(total, 4 * this.#heldBytes, 1024)));
+      const larger = rawMemory(Math.min(this.#wanted, Math.max(growth * total, 1024)));
       larger.set(this.#held.subarray(0, this.#heldBytes));
       this.#held = larger;
     }

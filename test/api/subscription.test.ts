@@ -213,7 +213,7 @@ describe("a message", () => {
     const message = (await subscription.next()).value!;
     expect(() => message.text()).toThrow(expect.objectContaining({ code: "bad-payload" }));
     expect(() => message.json()).toThrow(expect.objectContaining({ code: "bad-payload" }));
-    expect(message.payload).toEqual(new Uint8Array([0xff]));
+    expect(message.payload).toEqual(Buffer.of(0xff));
   });
 });
 

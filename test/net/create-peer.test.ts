@@ -157,3 +157,22 @@ test("a seed refuses options that it doesn't know", async () => {
     message: expect.stringMatching(/^there is no option port; there are listen, network, /),
   });
 });
+
+test.each([0, 10, 5_000, 200_000])("a payload of %i bytes is a Buffer that its reader may overwrite", async (bytes) => {
+  const expected = Buffer.alloc(bytes, "abc");
+  const value = expected.subarray(0, 5_000);
+  const read = async (peer: Awaited<ReturnType<typeof start>>) => {
+    const message = (await peer.subscribe("t").next()).value!;
+    await peer.latest("map").ready();
+    const payloads = [message.payload, message.copy().payload, peer.latest("map").get("key")!.payload];
+    expect([expected, expected, value].map((one, i) => payloads[i]!.equals(one))).toEqual([true, true, true]);
+    for (const { buffer } of payloads) new Uint8Array(buffer).fill(0);
+  };
+  const first = await start({});
+  first.latest("map").set("key", value);
+  await first.publish("t", expected, { allowAlone: true });
+  await read(first);
+  const second = await start({ peers: [first.address] });
+  await read(second);
+  await read(second);
+});

@@ -5,7 +5,7 @@ import { type Batch, type BatchHead, type Content, NewBatch } from "../../src/co
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.js";
 import { type Announcement, directKinds, type Message, type NativeGossip, setNames } from "../../src/core/message.js";
 import { tagsFault } from "../../src/core/record.js";
-import { signedBatch } from "../../src/wire/native/batch.js";
+import { sealedBatch } from "../../src/wire/native/batch.js";
 import { growingMax } from "../../src/wire/native/fields.js";
 import { signedPartOf } from "../../src/wire/native/signed.js";
 import { NativeReader, type NativeReaderOptions, type NativeRefusal, nativePreamble } from "../../src/wire/native.js";
@@ -69,7 +69,7 @@ export const batch: fc.Arbitrary<Batch> = fc
       head,
       parts.map(([choice, part]) => ({ topic: topics[choice % topics.length]!, payload: part })),
     );
-    return itsProof === undefined ? made : signedBatch(made, () => itsProof);
+    return itsProof === undefined ? made : sealedBatch(made, () => itsProof);
   });
 
 const u32 = fc.nat({ max: 0xffff_ffff });

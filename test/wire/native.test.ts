@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { type BatchHead, type Content, NewBatch } from "../../src/core/batch.js";
 import { parsePeerId } from "../../src/core/identity.js";
 import type { LifeMarks, Marks, Message, NativeGossip } from "../../src/core/message.js";
-import { signedBatch } from "../../src/wire/native/batch.js";
+import { sealedBatch } from "../../src/wire/native/batch.js";
 import { codecs } from "../../src/wire/native/messages.js";
 import { encodeBatch, encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { plain, read } from "./native-messages.js";
@@ -120,7 +120,7 @@ describe("a reader", () => {
 
   test("opens a batch into memory of its own", () => {
     for (const batch of [gossip(10).batch, (read([encodeNative(gossip(10))]).messages[0] as NativeGossip).batch]) {
-      batch.open()[0]!.payload.fill(0);
+      batch.open((_seq, _topic, memory) => new Uint8Array(memory).fill(0));
       expect(batch.messages[0]!.payload).toEqual(new Uint8Array(10).fill(7));
     }
   });
@@ -165,7 +165,7 @@ describe("a writer", () => {
   });
 
   test("writes a batch once, however often it is sent, and keeps it in one place", () => {
-    const { batch } = gossip(10);
+    const batch = sealedBatch(gossip(10).batch);
     const bytes = encodeBatch(batch);
     expect(encodeBatch(batch)).toBe(bytes);
     expect(batch.messages[0]!.payload.buffer).toBe(bytes.buffer);
@@ -250,7 +250,7 @@ function fromJson(json: object): Message {
     const { messages, proof } = message.batch;
     const contents = messages.map(({ topic, payload }) => ({ topic, payload: bytesOf(`${payload}`) }));
     const batch = new NewBatch(message.batch, contents);
-    message.batch = (proof === undefined ? batch : signedBatch(batch, () => proof)) as never;
+    message.batch = (proof === undefined ? batch : sealedBatch(batch, () => proof)) as never;
   }
   return message as Message;
 }

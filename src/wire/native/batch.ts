@@ -3,14 +3,14 @@
  * checked when the batch arrives, and read only when they are needed.
  */
 import type { Address } from "../../core/address.js";
-import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Envelope } from "../../core/batch.js";
+import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Envelope, type Opener } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
 import { proofBytes } from "../../core/record.js";
 import { address as addressField } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";
-import { ByteWriter } from "./byte-writer.js";
+import { ByteWriter, putVarint } from "./byte-writer.js";
 import { seq as seqField } from "./fields.js";
-import { keptBytes } from "./segments.js";
+import { keptMemory } from "./segments.js";
 
 /**
  * Room in a batch beside its payloads: a head, up to 64 topics, an index and a length for each message, a signature.
@@ -39,52 +39,51 @@ export function encodeBatch(batch: Batch): Uint8Array {
   if (known !== undefined) return known;
   const bytes = encoded(batch);
   written.set(batch, bytes);
-  // The messages use the encoded bytes from now on, which frees the copies that were made on publishing.
-  const { messages } = new ReceivedBatch(batch, bytes, bytes.length - contentBytes(batch));
-  for (let i = 0; i < messages.length; i++) {
-    (batch.messages[i] as { payload: Uint8Array }).payload = messages[i]!.payload;
-  }
   return bytes;
 }
 
 /**
- * The batch with a signature after its messages.
+ * The batch in its encoded form, which holds no objects for its messages.
  *
- * @param proofOf - returns the signature of these bytes, which has `proofBytes`
+ * @param proofOf - returns the signature of these bytes, which has `proofBytes`. Default: no signature
  */
-export function signedBatch(batch: Batch, proofOf: (bytes: Uint8Array) => Uint8Array): Batch {
-  const bytes = encoded(batch);
-  const signed = new Uint8Array(bytes.length + proofBytes);
-  signed.set(bytes);
-  signed.set(proofOf(bytes), bytes.length);
-  return new ReceivedBatch(batch, signed, bytes.length - contentBytes(batch), true);
+export function sealedBatch(batch: Batch, proofOf?: (bytes: Uint8Array) => Uint8Array): Batch {
+  const isSigned = proofOf !== undefined;
+  const bytes = encoded(batch, isSigned ? proofBytes : 0);
+  const end = bytes.length - (isSigned ? proofBytes : 0);
+  if (isSigned) bytes.set(proofOf(bytes.subarray(0, end)), end);
+  return new ReceivedBatch(batch, bytes, end - contentBytes(batch), isSigned);
 }
 
-function encoded(batch: Batch): Uint8Array {
+const heads = new ByteWriter();
+
+/** @param spareBytes - room after the messages */
+function encoded(batch: Batch, spareBytes = 0): Uint8Array {
   const { topics, messages } = batch;
   if (messages.length > batchMax || topics.length > batchTopicsMax) {
     throw new RangeError(`a batch of ${messages.length} messages on ${topics.length} topics`);
   }
-  const to = new ByteWriter(headMaxBytes + 256 * topics.length + contentBytes(batch));
-  to.peerId(batch.origin);
-  to.varint(batch.epoch);
-  seqField.write(to, batch.seq);
-  to.varint(batch.publishedAt);
-  addressField.write(to, batch.address);
-  to.u8(topics.length);
-  for (const topic of topics) to.text(topic);
-  seqField.write(to, messages.length);
+  const head = heads.alone((to) => {
+    to.peerId(batch.origin);
+    to.varint(batch.epoch);
+    seqField.write(to, batch.seq);
+    to.varint(batch.publishedAt);
+    addressField.write(to, batch.address);
+    to.u8(topics.length);
+    for (const topic of topics) to.text(topic);
+    seqField.write(to, messages.length);
+  });
+  const bytes = keptMemory(head.length + contentBytes(batch) + spareBytes);
+  bytes.set(head);
+  let at = head.length;
   for (const { topic, payload } of messages) {
-    if (topics.length > 1) to.u8(topics.indexOf(topic));
-    to.varint(payload.length);
-    to.raw(payload);
+    if (topics.length > 1) bytes[at++] = topics.indexOf(topic);
+    at = putVarint(bytes, at, payload.length);
+    bytes.set(payload, at);
+    at += payload.length;
   }
-  const [bytes] = to.take();
-  return keptBytes(bytes!, 0, bytes!.length);
+  return bytes;
 }
-
-/** An id, five numbers, the longest address, and some room: the writer reserves eight bytes for each number. */
-const headMaxBytes = 352;
 
 function contentBytes({ topics, messages }: Batch): number {
   let bytes = 0;
@@ -165,29 +164,32 @@ export class ReceivedBatch implements Batch {
 
   /** Reads the messages again each time, so that a kept batch holds no objects for them. */
   get messages(): readonly Envelope[] {
-    return this.#read(this.bytes, this.#messagesAt);
+    const { origin, epoch, publishedAt, address } = this;
+    return this.#read(this.bytes, (seq, topic, memory, offset, length) => {
+      return { origin, epoch, seq, publishedAt, address, topic, payload: new Uint8Array(memory, offset, length) };
+    });
   }
 
-  open(): readonly Envelope[] {
-    return this.#read(this.bytes.slice(this.#messagesAt), 0);
+  open<Opened>(opener: Opener<Opened>): Opened[] {
+    return this.#read(new Uint8Array(this.bytes), opener);
   }
 
-  #read(bytes: Uint8Array, messagesAt: number): Envelope[] {
-    const { origin, epoch, seq, publishedAt, address, topics } = this;
-    const messages: Envelope[] = [];
-    let at = messagesAt;
-    for (let i = 0; i < this.count; i++) {
+  #read<Opened>(bytes: Uint8Array, opener: Opener<Opened>): Opened[] {
+    const { seq, count, topics } = this;
+    const { buffer, byteOffset } = bytes;
+    const messages: Opened[] = [];
+    let at = this.#messagesAt;
+    for (let i = 0; i < count; i++) {
       const topic = topics[topics.length > 1 ? bytes[at++]! : 0]!;
       let length = 0;
       // The length was checked when the batch arrived.
-      for (let shift = 0; ; shift += 7) {
+      for (let weight = 1; ; weight *= 0x80) {
         const byte = bytes[at++]!;
-        length += (byte & 0x7f) * 2 ** shift;
+        length += (byte & 0x7f) * weight;
         if (byte < 0x80) break;
       }
-      const payload = bytes.subarray(at, at + length);
+      messages.push(opener(seq + i, topic, buffer as ArrayBuffer, byteOffset + at, length));
       at += length;
-      messages.push({ origin, epoch, seq: seq + i, publishedAt, address, topic, payload });
     }
     return messages;
   }

@@ -1,7 +1,7 @@
 /** Reads numbers, texts and bytes from the body of a frame. Throws {@link Malformed} for bytes that it refuses. */
 import { type PeerId, peerIdBytes } from "../../core/identity.js";
 import { Malformed, type NativeRefusal } from "./refusal.js";
-import { keptBytes } from "./segments.js";
+import { keptMemory } from "./segments.js";
 import { RecentTexts } from "./texts.js";
 
 /** Numbers of so many bits fit into four bytes, and JavaScript engines store them as small integers. */
@@ -26,9 +26,6 @@ export class ByteReader {
   #at = 0;
   #end = 0;
   #isAlone = false;
-  /** The last id, which is likely to come again, and its bytes. */
-  #lastId = "";
-  #lastIdBytes: Uint8Array = new Uint8Array(0);
 
   constructor(maxPayloadBytes: number) {
     this.maxPayloadBytes = maxPayloadBytes;
@@ -100,23 +97,7 @@ export class ByteReader {
   }
 
   peerId(): PeerId {
-    if (this.passes(this.#lastIdBytes)) return this.#lastId as PeerId;
-    const start = this.#step(peerIdBytes);
-    this.#lastId = recentIds.read(this.#bytes, start, this.#at);
-    this.#lastIdBytes = this.#bytes.slice(start, this.#at);
-    return this.#lastId as PeerId;
-  }
-
-  /** Skips these bytes if they come next. Returns whether they did, and false if `expected` is empty. */
-  passes(expected: Uint8Array): boolean {
-    const { length } = expected;
-    const bytes = this.#bytes;
-    const at = this.#at;
-    if (length > this.#end - at || length === 0) return false;
-    // From the end, because similar values often begin alike.
-    for (let i = length - 1; i >= 0; i--) if (bytes[at + i] !== expected[i]) return false;
-    this.#at = at + length;
-    return true;
+    return this.known(recentIds, peerIdBytes) as PeerId;
   }
 
   /** A text with its length in one byte. */
@@ -143,7 +124,11 @@ export class ByteReader {
 
   /** The bytes from `start` up to here, to be kept. They keep no other received bytes in memory. */
   keep(start: number): Uint8Array {
-    return this.#isAlone ? this.#bytes.subarray(start, this.#at) : keptBytes(this.#bytes, start, this.#at);
+    const bytes = this.#bytes.subarray(start, this.#at);
+    if (this.#isAlone) return bytes;
+    const kept = keptMemory(bytes.length);
+    kept.set(bytes);
+    return kept;
   }
 
   skip(length: number): void {

@@ -1,14 +1,14 @@
 /**
  * Writes frames into few buffers.
  *
- * A buffer is handed over whole, and never written again. So the writer need not wait until a socket has sent it, and
- * an idle link holds no memory.
+ * Bytes that were handed over are never written again, so the writer need not wait until a socket has sent them. The
+ * next frames use the rest of the same block, because a new block for each write costs more than the frames in it.
  */
 import { type PeerId, peerIdBytes } from "../../core/identity.js";
 
 const encoder = new TextEncoder();
 const minBlockBytes = 512;
-const maxBlockBytes = 65_536;
+const maxBlockBytes = 16_384;
 
 /** Size of a frame's head: four bytes for the length of the body, and one for its type. */
 export const frameHeadBytes = 5;
@@ -20,18 +20,12 @@ export const maxTextBytes = 255;
 export class ByteWriter {
   #pieces: Uint8Array[] = [];
   #piecesBytes = 0;
-  /** Bytes in the blocks before the current one. */
-  #writtenBytes = 0;
   #block: Uint8Array = new Uint8Array(0);
   /** Index in the current block. The bytes from here on are in no piece yet. */
   #pieceStart = 0;
   #frameStart = 0;
   #at = 0;
-  #nextBlockBytes: number;
-
-  constructor(expectedBytes: number = minBlockBytes) {
-    this.#nextBlockBytes = expectedBytes;
-  }
+  #nextBlockBytes = minBlockBytes;
 
   /** Number of bytes that {@link take} will return. */
   get bytes(): number {
@@ -69,15 +63,19 @@ export class ByteWriter {
 
   /** All written bytes, to be sent in this order. They belong to the caller. */
   take(): Uint8Array[] {
-    this.#nextBlockBytes = Math.min(Math.max(minBlockBytes, ceilPower(this.#writtenBytes + this.#at)), maxBlockBytes);
-    this.#writtenBytes = 0;
     this.#cut(this.#at);
     const pieces = this.#pieces;
     this.#pieces = [];
     this.#piecesBytes = 0;
-    this.#block = new Uint8Array(0);
-    this.#pieceStart = this.#frameStart = this.#at = 0;
+    this.#frameStart = this.#at;
     return pieces;
+  }
+
+  /** The bytes that `write` writes, without a frame. The next call overwrites them. */
+  alone(write: (to: ByteWriter) => void): Uint8Array {
+    this.dropFrame();
+    write(this);
+    return this.#block.subarray(this.#frameStart, this.#at);
   }
 
   u8(value: number): void {
@@ -98,11 +96,7 @@ export class ByteWriter {
   varint(value: number, most = Number.MAX_SAFE_INTEGER): void {
     this.#check(value, most);
     this.#reserve(8);
-    let rest = value;
-    // Bit operations take 32 bits. Numbers up to 2^53 need a division.
-    for (; rest > 0x7fffffff; rest = Math.floor(rest / 0x80)) this.#block[this.#at++] = (rest % 0x80) | 0x80;
-    for (; rest >= 0x80; rest >>>= 7) this.#block[this.#at++] = (rest & 0x7f) | 0x80;
-    this.#block[this.#at++] = rest;
+    this.#at = putVarint(this.#block, this.#at, value);
   }
 
   peerId(id: PeerId): void {
@@ -148,7 +142,6 @@ export class ByteWriter {
     const block = new Uint8Array(Math.max(this.#nextBlockBytes, 2 * begun.length + count));
     block.set(begun);
     this.#cut(this.#frameStart);
-    this.#writtenBytes += this.#frameStart;
     this.#nextBlockBytes = Math.min(2 * this.#nextBlockBytes, maxBlockBytes);
     this.#block = block;
     this.#pieceStart = this.#frameStart = 0;
@@ -175,6 +168,13 @@ function hexValue(code: number): number {
   return code < 58 ? code - 48 : code - 87;
 }
 
-function ceilPower(value: number): number {
-  return 2 ** Math.ceil(Math.log2(Math.max(1, value)));
+/** Writes a number like {@link ByteWriter.varint}, without checks. @returns the index after it */
+export function putVarint(bytes: Uint8Array, start: number, value: number): number {
+  let at = start;
+  let rest = value;
+  // Bit operations take 32 bits. Numbers up to 2^53 need a division.
+  for (; rest > 0x7fffffff; rest = Math.floor(rest / 0x80)) bytes[at++] = (rest % 0x80) | 0x80;
+  for (; rest >= 0x80; rest >>>= 7) bytes[at++] = (rest & 0x7f) | 0x80;
+  bytes[at++] = rest;
+  return at;
 }

@@ -1,21 +1,23 @@
-/** Memory for received bytes that are kept. Small pieces share a segment, because a buffer for each costs too much. */
+/** Memory for batches that are kept. Small pieces share a segment, because a buffer for each costs too much. */
 
 /** Not larger, because one piece that is kept for long keeps its whole segment in memory. */
 const segmentBytes = 16_384;
 
-let segment = new Uint8Array(segmentBytes);
+let segment = new ArrayBuffer(segmentBytes);
 let used = 0;
 
-/** A copy of the bytes from `start` up to `end`. */
-export function keptBytes(bytes: Uint8Array, start: number, end: number): Uint8Array {
-  const length = end - start;
-  if (8 * length > segmentBytes) return bytes.slice(start, end);
+/** Memory that is not cleared, where the runtime has that. The caller must write each byte that it shows. */
+export function rawMemory(length: number): Uint8Array {
+  return typeof Buffer === "undefined" ? new Uint8Array(length) : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+}
+
+/** Room for bytes that are kept. The caller must write all of them. */
+export function keptMemory(length: number): Uint8Array {
+  if (4 * length > segmentBytes) return rawMemory(length);
   if (used + length > segmentBytes) {
-    segment = new Uint8Array(segmentBytes);
+    segment = new ArrayBuffer(segmentBytes);
     used = 0;
   }
-  const kept = segment.subarray(used, used + length);
-  kept.set(bytes.subarray(start, end));
   used += length;
-  return kept;
+  return new Uint8Array(segment, used - length, length);
 }

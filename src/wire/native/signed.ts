@@ -2,17 +2,24 @@
 import type { Batch } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
 import { proofBytes } from "../../core/record.js";
-import type { Statement } from "../../core/signatures.js";
-import { encodeBatch, ReceivedBatch, signedBatch } from "./batch.js";
+import { noSignatures, type Signatures, type Statement } from "../../core/signatures.js";
+import { encodeBatch, ReceivedBatch, sealedBatch } from "./batch.js";
 import { ByteWriter } from "./byte-writer.js";
 import { unsignedAccusation, unsignedRecord } from "./directory-fields.js";
 import { directFields, record, unsignedEntry } from "./fields.js";
 
 const unsignedDirect = record(directFields);
 
+/** For networks without a secret. Batches are encoded at once, like signed ones, so that history keeps only bytes. */
+export const unsigned: Signatures = {
+  ...noSignatures,
+  sign: <Own extends Statement>(statement: Own) =>
+    "messages" in statement ? (sealedBatch(statement) as Own) : statement,
+};
+
 /** Signs a statement. `proofOf` returns the signature of the given bytes, which has {@link proofBytes}. */
 export function withProof<Own extends Statement>(statement: Own, proofOf: (bytes: Uint8Array) => Uint8Array): Own {
-  if ("messages" in statement) return signedBatch(statement, proofOf) as Batch as Own;
+  if ("messages" in statement) return sealedBatch(statement, proofOf) as Batch as Own;
   return { ...statement, proof: proofOf(bytesOf(statement)) };
 }
 

@@ -13,7 +13,7 @@ import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
 import { Security } from "../../../src/net/security/security.js";
 import { isProven, signaturesOf } from "../../../src/net/security/signatures.js";
-import { signedBatch } from "../../../src/wire/native/batch.js";
+import { sealedBatch } from "../../../src/wire/native/batch.js";
 import { signedPartOf } from "../../../src/wire/native/signed.js";
 import { startToy, type ToyOnStage } from "../native-toys.js";
 import { until } from "../scene.js";
@@ -163,7 +163,7 @@ test("signatures are those of the protocol's vectors, and hold for nothing else"
   const [, record, accusation] = own as [Batch, PeerRecord, never];
   const proof = signedPartOf(own[0]!).proof!;
   const forgeries = [
-    signedBatch(new NewBatch({ ...batch, seq: 2 }, contents), () => proof),
+    sealedBatch(new NewBatch({ ...batch, seq: 2 }, contents), () => proof),
     { ...record, tags: {} },
     { ...record, proof },
     { ...(accusation as object), evidence: "silent" },
