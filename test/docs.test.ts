@@ -49,8 +49,8 @@ describe("docs/api.md", () => {
     const deeds = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
     const promises = namesIn("src/sim/scenario/promises.ts", /^ {2}\| "([a-z ,]+)"/gm);
     expect(deeds.length).toBeGreaterThan(18);
-    expect(promises).toHaveLength(10);
-    expect(misdeeds).toHaveLength(4);
+    expect(promises).toHaveLength(11);
+    expect(misdeeds).toHaveLength(8);
     const names = [...Object.keys(sim), ...deeds, ...promises, ...misdeeds];
     expect(names.filter((name) => !text.includes(`\`${name}`))).toEqual([]);
   });

@@ -233,7 +233,7 @@ describe("a swarm", () => {
 
   // Machines that were suspended: taken for deaf, or suspected by a neighbor that did not tell them.
   test.each([685, 727, 923, 6_848_278])("keeps all promises in its run %i", (number) => {
-    expect(runScenario(swarmScenario(number, { without: ["false-accuser"] })).violations).toEqual([]);
+    expect(runScenario(swarmScenario(number, { without: ["corrupt"] })).violations).toEqual([]);
   });
 
   test("waits for a suspicion to pass where packets are lost to the end", () => {

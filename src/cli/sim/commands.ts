@@ -106,7 +106,7 @@ export function simCommand(): Command {
     .option("--reset <fault>", "break all links of these peers", deedValues.reset)
     .option(
       "--corrupt <fault>",
-      "make peers hostile, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder",
+      "make peers hostile, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder, forger, impostor, replayer, number-grabber",
       corruptValue,
     )
     .option("--scenario <file>", "read the whole scenario from a JSON file")

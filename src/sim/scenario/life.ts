@@ -12,10 +12,11 @@ import type { Message } from "../../core/message.js";
 import { PeerCore } from "../../core/peer.js";
 import type { PeerConfig } from "../../core/peer-config.js";
 import type { PeerEvent } from "../../core/peer-events.js";
-import type { Random } from "../../core/random.js";
+import { type Random, sample } from "../../core/random.js";
 import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
 import type { AnyMessage } from "../virtual-peer.js";
+import { forgedMessage, forgedRecord, grabbedNumbers, simulatedSignatures } from "./forgeries.js";
 import type { Misdeed } from "./scenario.js";
 import { SecondDials } from "./second-dials.js";
 import { ShiftedCore } from "./shifted-core.js";
@@ -47,6 +48,8 @@ export interface LifeOwner {
 
 /** Accusations of a false accuser in each turn. */
 const falseAccusations = 3;
+/** Messages that a replayer remembers. */
+const recordedMax = 256;
 
 /** One process of a peer. */
 export class Life {
@@ -76,6 +79,8 @@ export class Life {
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #secondDials: SecondDials;
   readonly #links = new Set<number>();
+  /** What a replayer has sent, and will send again. */
+  readonly #recorded: Message[] = [];
   readonly #random: Random;
   #effects: Effects<AnyMessage, PeerEvent> | undefined;
 
@@ -89,7 +94,7 @@ export class Life {
     this.#network = network;
     this.epoch = network.now + aheadMs;
     this.#random = random;
-    const self = { contact: { id, address }, epoch: this.epoch, network: "sim" };
+    const self = { contact: { id, address }, epoch: this.epoch, network: "sim", signatures: simulatedSignatures };
     const second = new SecondDials({
       dial: (to) => this.process.call(() => this.#effects!.dial(to)),
       send: (link, message) => this.#effects!.send(link, message),
@@ -105,6 +110,7 @@ export class Life {
           send: (link, message) => {
             if (this.#isKept(message)) return;
             if (second.hello === undefined && message.type === "hello") second.hello = message;
+            if (this.misdeed === "replayer") this.#record(message);
             if (isNeighborly(message)) this.#links.add(link);
             effects.send(link, message);
           },
@@ -185,7 +191,23 @@ export class Life {
     } else if (this.misdeed === "garbage") this.#say({ type: "neighbor-reply", accepted: true }, 1);
     else if (this.misdeed === "false-accuser") {
       for (let i = 0; i < falseAccusations; i++) this.#accuse(others);
+    } else if (this.misdeed !== "silent-relay") {
+      const lie = this.#lieAbout(others[this.#random.below(others.length)]!);
+      if (lie !== undefined) this.#say(lie, 8);
     }
+  }
+
+  #lieAbout(victim: Life): Message | undefined {
+    if (victim === this) return undefined;
+    if (this.misdeed === "forger") return forgedMessage(victim, this.#random);
+    if (this.misdeed === "impostor") return forgedRecord(victim, this, this.#random);
+    if (this.misdeed === "number-grabber") return grabbedNumbers(victim, this.#random);
+    return sample(this.#random, this.#recorded, 1)[0];
+  }
+
+  #record(message: AnyMessage): void {
+    const isSigned = "batch" in message || message.type === "news" || message.type === "entries";
+    if (isSigned && this.#recorded.length < recordedMax) this.#recorded.push(message);
   }
 
   /** Publishes a batch with one message for each size. */

@@ -52,6 +52,14 @@ export const misdeeds = [
   "garbage",
   /** Publishes a hundred messages a second. */
   "flooder",
+  /** Publishes messages in the names of others. */
+  "forger",
+  /** Sends records and goodbyes in the names of others. */
+  "impostor",
+  /** Sends old messages, records, accusations and entries again. */
+  "replayer",
+  /** Claims that others have used sequence numbers that lie far ahead. */
+  "number-grabber",
 ] as const;
 
 /** One of {@link misdeeds}. */

@@ -10,6 +10,7 @@ import type { PeerId } from "../../core/identity.js";
 import type { PeerConfig } from "../../core/peer-config.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { entryOf } from "./entry-of.js";
+import { forgeryMark } from "./forgeries.js";
 import { type Life, type LifeKey, lifeKeyOf } from "./life.js";
 import { fieldsOf, type TraceLine } from "./trace-lines.js";
 
@@ -21,6 +22,7 @@ export type PromiseName =
   | "alive means alive"
   | "everyone agrees"
   | "bounded"
+  | "own name only"
   | "overlay connected"
   | "latest is the same"
   | "presence is true"
@@ -104,6 +106,9 @@ export class Judge {
 
   /** A peer reports the first arrival of a message. */
   arrived(life: Life, envelope: Envelope): void {
+    if (envelope.topic === forgeryMark) {
+      this.#broken("own name only", `peer ${life.number} was given the forged ${nameOf(envelope)}`, life, envelope);
+    }
     const had = entryOf(life.had, lifeKeyOf(envelope), () => new Set<number>());
     if (had.has(envelope.seq))
       this.#broken("once", `peer ${life.number} was given ${nameOf(envelope)} twice`, life, envelope);
@@ -135,7 +140,12 @@ export class Judge {
     if (event.type === "gap") {
       const key = lifeKeyOf(event);
       entryOf(life.gaps, key, (): [number, number][] => []).push([event.first, event.last]);
-    } else if (event.type === "dead") this.#died(life, event.peer.id!, event.peer.epoch, fieldsOf(event));
+      const origin = this.#world.lives.find(({ id, epoch }) => id === event.origin && epoch === event.epoch);
+      if (origin !== undefined && event.last > origin.published)
+        this.#deceived(life, event, "gave up messages that were never published");
+    } else if ("peer" in event && forgeryMark in event.peer.tags)
+      this.#deceived(life, event, "believes a forged record");
+    else if (event.type === "dead") this.#died(life, event.peer.id!, event.peer.epoch, fieldsOf(event));
   }
 
   /** How much longer the peers may take to agree and to connect, in milliseconds. */
@@ -156,6 +166,11 @@ export class Judge {
     const { at, now, calmSince, sharing } = this.#world;
     const unshared = sharing.violation(at, honest, calmSince - now + at);
     if (unshared !== undefined) this.#note(unshared);
+  }
+
+  #deceived(life: Life, event: PeerEvent, what: string): void {
+    const line = this.#line(life, event.type, fieldsOf(event));
+    this.#note({ promise: "own name only", message: `peer ${life.number} ${what}`, lines: [line, line] }, []);
   }
 
   #died(observer: Life, id: string, epoch: number, fields: object): void {

@@ -146,4 +146,20 @@ export const mutations: readonly Mutation[] = [
     promise: "questions are answered",
     foundBy: 2,
   },
+  {
+    name: "the signature of a repair is not checked",
+    file: "core/peer.js",
+    from: "const verdict = signatures.judge(batch);",
+    to: 'const verdict = message.type === "repair" ? "believed" : signatures.judge(batch);',
+    promise: "own name only",
+    foundBy: 39,
+  },
+  {
+    name: "the signature of a goodbye is not checked",
+    file: "core/directory/directory.js",
+    from: "const verdict = this.#signatures.judge(statement);",
+    to: 'const verdict = statement.hasLeft ? "believed" : this.#signatures.judge(statement);',
+    promise: "own name only",
+    foundBy: 9,
+  },
 ];

@@ -1,0 +1,78 @@
+/**
+ * What hostile peers say in the names of others. Real signatures would take most of a run's time. So a forgery carries
+ * a mark instead, and the check of a signature looks for that mark. A run then shows whether the core checks every
+ * statement before it believes it.
+ */
+import { NewBatch } from "../../core/batch.js";
+import type { Contact } from "../../core/identity.js";
+import type { Message } from "../../core/message.js";
+import type { Random } from "../../core/random.js";
+import { noSignatures, type Signatures } from "../../core/signatures.js";
+
+/** The topic of a forged message, and the name of a tag in a forged record. */
+export const forgeryMark = "forged";
+
+/** Believes every statement without the mark. */
+export const simulatedSignatures: Signatures = {
+  ...noSignatures,
+  judge(statement) {
+    const isForged =
+      "topics" in statement
+        ? statement.topics[0] === forgeryMark
+        : "tags" in statement && forgeryMark in statement.tags;
+    return isForged ? "forged" : "believed";
+  },
+};
+
+/** The peer in whose name a hostile one speaks. */
+export interface Victim extends Contact {
+  readonly epoch: number;
+  /** Its messages so far. */
+  readonly published: number;
+}
+
+/** Sequence numbers that a number-grabber claims. */
+const grabbed = 1_000;
+
+/** A message with one of the victim's next numbers, on its tree or as a repair. */
+export function forgedMessage({ id, epoch, address, published }: Victim, random: Random, ahead = 1): Message {
+  const head = { origin: id, epoch, seq: published + ahead, publishedAt: epoch, address };
+  const batch = new NewBatch(head, [{ topic: forgeryMark, payload: new Uint8Array(8) }]);
+  return random.below(2) === 0
+    ? { type: "gossip", tree: id, round: 1, batch }
+    : { type: "repair", ageMs: 0, round: 1, batch };
+}
+
+/** The victim's record with the impostor's address, as news, as a goodbye, or as the record of a peer that has ended. */
+export function forgedRecord({ id, epoch }: Victim, { address }: Contact, random: Random): Message {
+  const hasLeft = random.below(2) === 0;
+  const record = {
+    id,
+    address,
+    epoch,
+    incarnation: epoch + 10_000_000,
+    hasLeft,
+    tags: { [forgeryMark]: "" },
+    secrets: [],
+  };
+  const hasEnded = hasLeft && random.below(2) === 0;
+  return {
+    type: "news",
+    records: hasEnded ? [] : [record],
+    ended: hasEnded ? [{ record, agoMs: 0 }] : [],
+    accusations: [],
+  };
+}
+
+/** A claim that the victim has used numbers that lie far ahead. Announcements and inventories have no signature. */
+export function grabbedNumbers(victim: Victim, random: Random): Message {
+  const { id: origin, epoch, published } = victim;
+  const seen = [1, published + grabbed];
+  const claims: Message[] = [
+    forgedMessage(victim, random, grabbed),
+    { type: "ihave", entries: [{ origin, epoch, seq: published + 1, count: grabbed, tree: origin }] },
+    { type: "marks", isAll: false, lives: [{ origin, epoch, seen, kept: [] }] },
+    { type: "marks", isAll: false, lives: [{ origin, epoch, seen, kept: seen }] },
+  ];
+  return claims[random.below(claims.length)]!;
+}
