@@ -1,4 +1,4 @@
-/** A queue in front of the peer, so that adapters may send any number of messages at once. */
+/** A queue in front of the peer, so that adapters may send many messages at once. */
 import type { Peer, PeerId } from "../index.js";
 
 /**
@@ -8,11 +8,15 @@ import type { Peer, PeerId } from "../index.js";
 const openCostMax = 4_000_000;
 /** Cost of each message, besides its payload bytes. It allows at most 4,000 messages at a time. */
 const messageCost = 1_000;
+/** Highest total cost of one queue: 256 MiB, which are four of the largest messages. */
+const costMax = 268_435_456;
 
 interface Line {
   readonly waiting: Set<{ readonly cost: number; send(): Promise<void> }>;
   /** Total cost of sent messages that are not acknowledged. */
   openCost: number;
+  /** The same with the waiting messages. */
+  cost: number;
 }
 
 /** Queues of each peer, by receiver. Undefined: messages that are published to all. */
@@ -20,7 +24,7 @@ const linesOf = new WeakMap<Peer, Map<PeerId | undefined, Line>>();
 
 /**
  * Publishes a message, or sends it to one peer. Messages to the same receiver go out in the order of the calls. Settles
- * like `publish` with `allowAlone`, or like `send`.
+ * like `publish` with `allowAlone`, or like `send`. Rejects with the code `busy` if the queue is full.
  */
 export function sendInTurn(
   peer: Peer,
@@ -30,7 +34,13 @@ export function sendInTurn(
 ): Promise<void> {
   const lines = linesOf.get(peer) ?? new Map<PeerId | undefined, Line>();
   linesOf.set(peer, lines);
-  const line = lines.get(to) ?? { waiting: new Set(), openCost: 0 };
+  const line = lines.get(to) ?? { waiting: new Set(), openCost: 0, cost: 0 };
+  if (line.cost >= costMax) {
+    const message = `${line.waiting.size} messages already wait to be sent: send more slowly, or await each one`;
+    return Promise.reject(Object.assign(new Error(message), { code: "busy" }));
+  }
+  const cost = payload.length + messageCost;
+  line.cost += cost;
   lines.set(to, line);
   const goOn = () => {
     for (const next of line.waiting) {
@@ -39,6 +49,7 @@ export function sendInTurn(
       line.openCost += next.cost;
       void next.send().then(() => {
         line.openCost -= next.cost;
+        line.cost -= next.cost;
         goOn();
       });
     }
@@ -47,7 +58,7 @@ export function sendInTurn(
   return new Promise((resolve, reject) => {
     const send = () =>
       to === undefined ? peer.publish(topic, payload, { allowAlone: true }) : peer.send(to, topic, payload);
-    line.waiting.add({ cost: payload.length + messageCost, send: () => send().then(() => resolve(), reject) });
+    line.waiting.add({ cost, send: () => send().then(() => resolve(), reject) });
     goOn();
   });
 }
