@@ -44,14 +44,14 @@ describe("docs/api.md", () => {
     expect(names.filter((name) => !page.includes(`\`${name}`))).toEqual([]);
   });
 
-  test("names everything that hearsay/sim exports, every deed, promise and misdeed", () => {
+  test("names everything that hearsay/sim exports, every fault, promise and misdeed", () => {
     const text = section("Scenarios");
-    const deeds = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
+    const faults = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
     const promises = namesIn("src/sim/scenario/promises.ts", /^ {2}\| "([a-z ,]+)"/gm);
-    expect(deeds.length).toBeGreaterThan(18);
+    expect(faults.length).toBeGreaterThan(18);
     expect(promises).toHaveLength(11);
     expect(misdeeds).toHaveLength(8);
-    const names = [...Object.keys(sim), ...deeds, ...promises, ...misdeeds];
+    const names = [...Object.keys(sim), ...faults, ...promises, ...misdeeds];
     expect(names.filter((name) => !text.includes(`\`${name}`))).toEqual([]);
   });
 

@@ -8,7 +8,7 @@ import { isInUse, type Tree } from "./broadcast/trees.js";
 import type { LinkId } from "./effects.js";
 import type { LifeView } from "./history/history.js";
 import type { Contact, PeerId } from "./identity.js";
-import type { Bounds, Entry } from "./message.js";
+import type { Entry, Ranges } from "./message.js";
 import type { PeerConfig } from "./peer-config.js";
 import type { PeerParts } from "./peer-parts.js";
 import type { Accusation } from "./record.js";
@@ -117,7 +117,7 @@ function markOf({ origin, epoch, heardAt, seen, kept }: LifeView): Mark {
   return { origin, epoch, contiguous: frontier, last, missing, kept: sizeOf(kept.bounds), heardAt };
 }
 
-function sizeOf(bounds: Bounds): number {
+function sizeOf(bounds: Ranges): number {
   let size = 0;
   for (let i = 0; i < bounds.length; i += 2) size += bounds[i + 1]! - bounds[i]! + 1;
   return size;

@@ -131,16 +131,16 @@ export interface Ack {
  * Ranges of sequence numbers: the first and the last number of each, in ascending order. At least one number is missing
  * between two ranges. `[1, 17, 19, 23]` means 1–17 and 19–23.
  */
-export type Bounds = readonly number[];
+export type Ranges = readonly number[];
 
 /** What a peer has of one life of an origin: one run of its process. */
 export interface LifeMarks {
   readonly origin: PeerId;
   readonly epoch: number;
   /** Numbers that were seen or given up. */
-  readonly seen: Bounds;
+  readonly seen: Ranges;
   /** Numbers of messages that are kept whole. These can be requested. */
-  readonly kept: Bounds;
+  readonly kept: Ranges;
 }
 
 /** What the sender has of some origins, with all lives of each. An unknown origin has life 0, without numbers. */
@@ -156,7 +156,7 @@ export interface Want {
   readonly type: "want";
   readonly origin: PeerId;
   readonly epoch: number;
-  readonly seqs: Bounds;
+  readonly seqs: Ranges;
 }
 
 /** A batch that was requested. */

@@ -71,7 +71,7 @@ type PartEvent =
 /** The parts of one peer. */
 export class PeerParts {
   readonly overlay: Overlay;
-  readonly watch: Keepalive;
+  readonly keepalive: Keepalive;
   readonly timers = new Timers();
   /** The time of the current input. */
   now = 0;
@@ -128,7 +128,7 @@ export class PeerParts {
       close,
       emit: (now, event) => this.#on(now, event),
     };
-    this.watch = new Keepalive(config.links, health, io);
+    this.keepalive = new Keepalive(config.links, health, io);
     const { history } = this;
     const neighbors = () => this.overlay.neighbors;
     const fetch = new Fetch(history, this.#pace, this.timers);
@@ -158,11 +158,11 @@ export class PeerParts {
       this.#promptPace,
       io,
     );
-    const sources = { members, suspicion: this.suspicion, keepalive: this.watch, health, stillness, neighbors };
+    const sources = { members, suspicion: this.suspicion, keepalive: this.keepalive, health, stillness, neighbors };
     this.checker = new Checker(config.directory, helloOf({ contact, epoch, network }), sources, io);
     this.direct = new DirectMessages(self, { members, signatures, neighbors }, io);
-    this.flapDamping = new FlapDamping(config.directory, this.watch, io);
-    const { own, broadcast, watch: keepalive } = this;
+    this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);
+    const { own, broadcast, keepalive } = this;
     const isAlone = () => this.overlay.isAlone;
     this.publisher = new Publisher(config.publish, { own, broadcast, keepalive, isAlone }, io);
     this.registration = new Registration(self, io);
@@ -321,7 +321,7 @@ export class PeerParts {
         this.direct.accept(now, event.link, event.contact, event.message);
         break;
       case "unconfirmed":
-        this.watch.probeNow(now, event.neighbor);
+        this.keepalive.probeNow(now, event.neighbor);
         break;
       case "distrusted":
         this.suspicion.clear();
@@ -393,7 +393,7 @@ export class PeerParts {
       this.classic.reportDeath(now, record.address);
     }
     const neighbor = this.overlay.neighbors.find(({ contact }) => contact.id === id);
-    if (neighbor !== undefined && this.watch.isUnresponsive(now, neighbor))
+    if (neighbor !== undefined && this.keepalive.isUnresponsive(now, neighbor))
       this.suspicion.accuse(now, record, "unresponsive");
   }
 
@@ -434,8 +434,8 @@ export class PeerParts {
     const neighbor = this.overlay.neighbors.find(({ contact }) => contact.id === record.id);
     const sighting = this.checker.sightingOf(record.id);
     if (neighbor === undefined) return this.directory.stateOf(record, sighting?.seenAt, sighting?.rttMs);
-    const { rttMs = sighting?.rttMs } = this.watch.stateOf(neighbor);
-    return this.directory.stateOf(record, this.watch.heardAt(neighbor), rttMs);
+    const { rttMs = sighting?.rttMs } = this.keepalive.stateOf(neighbor);
+    return this.directory.stateOf(record, this.keepalive.heardAt(neighbor), rttMs);
   }
 
   #arrived(now: number, batch: Batch, round: number, arrivedAt: number): void {
@@ -453,10 +453,10 @@ export class PeerParts {
 
   #neighborUp(now: number, neighbor: Neighbor): void {
     this.#addressFailure = "";
-    this.watch.neighborUp(now, neighbor);
+    this.keepalive.neighborUp(now, neighbor);
     this.broadcast.neighborUp(neighbor);
     this.serve.neighborUp(neighbor);
-    this.effects.notify({ type: "link", neighbor: this.watch.stateOf(neighbor) });
+    this.effects.notify({ type: "link", neighbor: this.keepalive.stateOf(neighbor) });
     this.publisher.neighborUp(now);
     this.directory.neighborUp(now, neighbor);
     this.state.neighborUp(now);
@@ -467,9 +467,9 @@ export class PeerParts {
 
   #neighborDown(now: number, neighbor: Neighbor, how: Loss): void {
     const reason = this.#unlinkReason;
-    const state = this.watch.stateOf(neighbor);
-    const hasSpoken = how === "closed" || this.watch.isUnresponsive(now, neighbor);
-    this.watch.neighborDown(neighbor);
+    const state = this.keepalive.stateOf(neighbor);
+    const hasSpoken = how === "closed" || this.keepalive.isUnresponsive(now, neighbor);
+    this.keepalive.neighborDown(neighbor);
     this.broadcast.neighborDown(now, neighbor);
     this.serve.neighborDown(neighbor);
     this.comparison.neighborDown(neighbor);

@@ -14,7 +14,6 @@ import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
-import type { Keepalive } from "./links/keepalive.js";
 import type { Entry, Message, NativeGossip, Repair } from "./message.js";
 import type { PeerConfig } from "./peer-config.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
@@ -41,7 +40,6 @@ const earlyMaxBytes = 4_194_304;
 
 /** A peer. It reads no clock and opens no socket: see {@link Core}. */
 export class PeerCore implements Core<Message | ClassicMessage> {
-  readonly #watch: Keepalive;
   readonly #parts: PeerParts;
   #hasLeft = false;
   /** Messages that wait for their publisher's record. */
@@ -51,7 +49,6 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** @param Classic - the class that speaks the classic dialect */
   constructor(self: PeerSelf, config: PeerConfig, Classic: ClassicSideClass, random: Random, effects: PeerEffects) {
     this.#parts = new PeerParts(self, config, Classic, random, effects);
-    this.#watch = this.#parts.watch;
   }
 
   get self(): PeerSelf {
@@ -157,7 +154,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   neighbors(): readonly NeighborState[] {
     return [
-      ...this.#parts.overlay.neighbors.map((neighbor) => this.#parts.watch.stateOf(neighbor)),
+      ...this.#parts.overlay.neighbors.map((neighbor) => this.#parts.keepalive.stateOf(neighbor)),
       ...this.#parts.classic.neighbors(),
     ];
   }
@@ -220,11 +217,15 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   congested(now: number, link: LinkId, isCongested: boolean): void {
     const neighbor = this.#parts.overlay.neighborOn(link);
     if (neighbor === undefined) return;
-    this.#parts.watch.congested(now, neighbor, isCongested);
+    this.#parts.keepalive.congested(now, neighbor, isCongested);
     this.#parts.broadcast.congested(neighbor, isCongested);
     this.#parts.serve.congested(now, neighbor, isCongested);
     this.#parts.comparison.congested(neighbor, isCongested);
-    this.#parts.effects.notify({ type: "slow", neighbor: this.#parts.watch.stateOf(neighbor), isSlow: isCongested });
+    this.#parts.effects.notify({
+      type: "slow",
+      neighbor: this.#parts.keepalive.stateOf(neighbor),
+      isSlow: isCongested,
+    });
     if (!isCongested) this.#parts.publisher.roomMade(now);
   }
 
@@ -250,7 +251,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   #timeout(now: number, name: TimerName): void {
     switch (name) {
       case "keepalive":
-        this.#watch.timeout(now);
+        this.#parts.keepalive.timeout(now);
         break;
       case "handshake":
       case "shuffle":
@@ -365,10 +366,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   #fromNeighbor(now: number, neighbor: Neighbor, message: Message): void {
     const { link } = neighbor;
-    this.#watch.heard(now, neighbor);
+    this.#parts.keepalive.heard(now, neighbor);
     // Most messages of an idle neighbor are of these types. Only keepalive needs them.
     if (message.type === "probe" || message.type === "ack") {
-      this.#watch.receive(now, neighbor, message);
+      this.#parts.keepalive.receive(now, neighbor, message);
       return;
     }
     const parts = this.#parts;

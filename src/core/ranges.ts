@@ -1,20 +1,20 @@
 /**
- * Arithmetic on {@link Bounds}: sets of sequence numbers, stored as ranges. The time of an operation depends on the
+ * Arithmetic on {@link Ranges}: sets of sequence numbers, stored as ranges. The time of an operation depends on the
  * number of ranges only. So a claim of 2⁵³ messages costs no more than a claim of two.
  */
-import type { Bounds } from "./message.js";
+import type { Ranges } from "./message.js";
 
-/** The most ranges in one {@link Bounds} on the wire. */
+/** The most ranges in one {@link Ranges} on the wire. */
 export const rangesMax = 256;
 
 /** The empty set. */
-export const noBounds: Bounds = [];
+export const noRanges: Ranges = [];
 
 /**
  * Whether bounds from another peer are valid: pairs of safe integers, ascending from 1, with a gap between two ranges,
  * and at most {@link rangesMax} ranges.
  */
-export function isBounds(bounds: Bounds): boolean {
+export function isRanges(bounds: Ranges): boolean {
   if (bounds.length % 2 !== 0 || bounds.length > 2 * rangesMax) return false;
   let before = -1;
   for (let i = 0; i < bounds.length; i += 2) {
@@ -28,25 +28,25 @@ export function isBounds(bounds: Bounds): boolean {
 }
 
 /** How many numbers the set has. */
-export function countOf(bounds: Bounds): number {
+export function countOf(bounds: Ranges): number {
   let count = 0;
   for (let i = 0; i < bounds.length; i += 2) count += bounds[i + 1]! - bounds[i]! + 1;
   return count;
 }
 
 /** The highest number; 0 for an empty set. */
-export function lastOf(bounds: Bounds): number {
+export function lastOf(bounds: Ranges): number {
   return bounds.length === 0 ? 0 : bounds[bounds.length - 1]!;
 }
 
 /** Whether the set has this number. */
-export function includes(bounds: Bounds, number: number): boolean {
+export function includes(bounds: Ranges, number: number): boolean {
   for (let i = bounds.length - 2; i >= 0; i -= 2) if (number >= bounds[i]!) return number <= bounds[i + 1]!;
   return false;
 }
 
 /** The numbers in both sets. */
-export function intersect(a: Bounds, b: Bounds): number[] {
+export function intersect(a: Ranges, b: Ranges): number[] {
   const common: number[] = [];
   let i = 0;
   let j = 0;
@@ -61,7 +61,7 @@ export function intersect(a: Bounds, b: Bounds): number[] {
 }
 
 /** The numbers in `a` that are not in `b`. */
-export function subtract(a: Bounds, b: Bounds): number[] {
+export function subtract(a: Ranges, b: Ranges): number[] {
   const left: number[] = [];
   let j = 0;
   for (let i = 0; i < a.length; i += 2) {
@@ -78,7 +78,7 @@ export function subtract(a: Bounds, b: Bounds): number[] {
 }
 
 /** The numbers in either set. */
-export function union(a: Bounds, b: Bounds): number[] {
+export function union(a: Ranges, b: Ranges): number[] {
   const all: number[] = [];
   let i = 0;
   let j = 0;
@@ -96,7 +96,7 @@ export function union(a: Bounds, b: Bounds): number[] {
 }
 
 /** The missing numbers between 1 and the highest one. */
-export function holesOf(bounds: Bounds): number[] {
+export function holesOf(bounds: Ranges): number[] {
   return bounds.length === 0 ? [] : subtract([1, bounds[bounds.length - 1]!], bounds);
 }
 
@@ -109,8 +109,8 @@ export class SequenceRanges {
   #bounds: number[] | undefined = undefined;
 
   /** The ranges. The array may change together with the set: copy it to keep it. */
-  get bounds(): Bounds {
-    return this.#bounds ?? (this.#last === 0 ? noBounds : [this.#first, this.#last]);
+  get bounds(): Ranges {
+    return this.#bounds ?? (this.#last === 0 ? noRanges : [this.#first, this.#last]);
   }
 
   /** How many ranges there are. */
@@ -158,7 +158,7 @@ export class SequenceRanges {
   }
 
   /** Adds all of these numbers, also if the set already has some of them. */
-  addAll(others: Bounds): void {
+  addAll(others: Ranges): void {
     this.#set(union(this.bounds, others));
   }
 

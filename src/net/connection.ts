@@ -93,8 +93,8 @@ export abstract class Connection {
   /** This side broke the link while the core handled an input. The core is told when the socket has closed. */
   protected isDoomed = false;
   #failure: DownReason | undefined;
-  #isStill = false;
-  /** Delayed until {@link stir}: the dial, and the report that the socket has closed. */
+  #isBlocked = false;
+  /** Delayed until {@link unblock}: the dial, and the report that the socket has closed. */
   #undone: (() => void) | undefined;
   #untold: (() => void) | undefined;
 
@@ -119,7 +119,7 @@ export abstract class Connection {
         owner.closed(this);
         owner.down(this, this.#failure ?? "closed");
       };
-      if (this.#isStill) this.#untold = tell;
+      if (this.#isBlocked) this.#untold = tell;
       else tell();
     });
   }
@@ -149,22 +149,22 @@ export abstract class Connection {
   protected abstract remoteEnded(): void;
 
   /**
-   * Blocks the connection in both directions, and reports nothing about the socket until {@link stir}: see wires.ts.
+   * Blocks the connection in both directions, and reports nothing about the socket until {@link unblock}: see wires.ts.
    *
-   * @param later - called by {@link stir}
+   * @param later - called by {@link unblock}
    */
-  still(later?: () => void): void {
+  block(later?: () => void): void {
     this.#undone ??= later;
-    if (this.#isStill) return;
-    this.#isStill = true;
+    if (this.#isBlocked) return;
+    this.#isBlocked = true;
     this.socket.cork();
     this.socket.pause();
   }
 
-  /** Ends {@link still}. Everything that was delayed continues. */
-  stir(): void {
-    if (!this.#isStill) return;
-    this.#isStill = false;
+  /** Ends {@link block}. Everything that was delayed continues. */
+  unblock(): void {
+    if (!this.#isBlocked) return;
+    this.#isBlocked = false;
     this.#undone?.();
     this.#undone = undefined;
     this.socket.uncork();
@@ -177,7 +177,7 @@ export abstract class Connection {
   }
 
   destroy(): void {
-    this.#isStill = false;
+    this.#isBlocked = false;
     this.socket.destroy();
     this.#tell();
   }
@@ -186,7 +186,7 @@ export abstract class Connection {
   protected doom(reason: DownReason): void {
     this.#failure = reason;
     this.isDoomed = true;
-    this.#isStill = false;
+    this.#isBlocked = false;
     this.socket.destroy();
   }
 

@@ -13,23 +13,24 @@ import { createServer, type Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Address, isLoopback, joinAddress, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
+import { lateMs } from "../core/timers.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
 import { ClassicConnection, type ClassicOwner } from "./classic-connection.js";
 import { now } from "./clock.js";
 import type { AnyMessage, Connection, Turned } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
-import { Doorstep, type DoorstepOwner } from "./doorstep.js";
-import { Flushes } from "./flushes.js";
 import { endWith } from "./last-words.js";
 import { listen } from "./listen.js";
 import { lookupOthers } from "./lookup-others.js";
 import { NativeConnection, type NativeLimits, type NativeOwner } from "./native-connection.js";
+import { type DetectionOwner, ProtocolDetection } from "./protocol-detection.js";
 import { systemRandom } from "./random.js";
 import { renewLinks } from "./security/renewals.js";
 import type { Proof, Security } from "./security/security.js";
 import { TlsAcceptor, type TlsAcceptorOwner } from "./security/tls-acceptor.js";
 import { downReasonOf, isLocalIp, leadsBack, localAddressFor, remoteAddress } from "./socket-address.js";
+import { WriteCoalescing } from "./write-coalescing.js";
 
 export type { AnyMessage, Turned } from "./connection.js";
 export type { DialectOptions } from "./dialect-options.js";
@@ -44,12 +45,9 @@ export interface DriverOwner<Event> {
   late?(forMs: number): void;
 }
 
-/** A timer that is later than this means: the process was stopped or blocked, and many bytes may wait to be read. */
-const lateMs = 500;
-
 /** One core on real sockets. */
 export class Driver<C extends Core<AnyMessage>, Event>
-  implements ClassicOwner, NativeOwner, DoorstepOwner, TlsAcceptorOwner
+  implements ClassicOwner, NativeOwner, DetectionOwner, TlsAcceptorOwner
 {
   readonly #options: DialectOptions;
   readonly #limits: NativeLimits;
@@ -58,14 +56,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
   readonly #random = systemRandom();
   readonly #connections = new Map<LinkId, Connection>();
   /** Undefined if only the classic dialect is spoken. */
-  readonly #doorstep: Doorstep | undefined;
+  readonly #detection: ProtocolDetection | undefined;
   /** Deadlines of classic connections, and of dials. */
   readonly #lives: Deadlines<Connection>;
   /** Native connections that the core has closed. */
   readonly #lingering: Deadlines<Connection>;
   /** Classic connections whose text may be complete. */
   readonly #settling: Deadlines<ClassicConnection>;
-  readonly #flushes = new Flushes(() => this.#settle());
+  readonly #writes = new WriteCoalescing(() => this.#settle());
   /** Whether `#settle` will run after the current code. */
   #isFlushing = false;
   /** Native connections whose congestion has changed, which the core does not know yet. */
@@ -105,7 +103,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
     if (dialects.includes("native")) {
       const { undecidedMax = 256, undecidedLifeMs = 3_000 } = options;
-      this.#doorstep = new Doorstep(this, { undecidedMax, undecidedLifeMs });
+      this.#detection = new ProtocolDetection(this, { undecidedMax, undecidedLifeMs });
     }
   }
 
@@ -145,7 +143,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   }
 
   get connections(): number {
-    return this.#connections.size + (this.#doorstep?.size ?? 0);
+    return this.#connections.size + (this.#detection?.size ?? 0);
   }
 
   /** Whether other machines can connect without encryption. */
@@ -176,7 +174,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const result = input(this.#core, this.#inputTime());
     if (this.#changed.length > 0) this.#tellCongestion();
     // Applications often publish in a loop. All messages of a loop are written together, after it.
-    if (this.#flushes.hasNew) this.#settleSoon();
+    if (this.#writes.hasNew) this.#settleSoon();
     else this.#schedule();
     return result;
   }
@@ -192,17 +190,17 @@ export class Driver<C extends Core<AnyMessage>, Event>
   async close(limitMs = 500): Promise<void> {
     if (this.#isClosed) return;
     this.thaw();
-    this.#flushes.flushAll();
+    this.#writes.flushAll();
     this.#stop();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const empty = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
-    this.#doorstep?.clear();
+    this.#detection?.clear();
     for (const connection of this.#connections.values()) {
       if (!connection.isKnown) continue;
       connection.isKnown = false;
-      connection.stir();
+      connection.unblock();
       connection.close();
     }
     if (this.#connections.size === 0) this.#onEmpty?.();
@@ -219,7 +217,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#isClosed) return;
     this.#stop();
     this.#server.close();
-    this.#doorstep?.clear();
+    this.#detection?.clear();
     for (const connection of this.#connections.values()) connection.destroy();
     this.#tlsAcceptor?.destroy();
     this.#connections.clear();
@@ -233,8 +231,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#isClosed || this.#held !== undefined) return;
     this.#held = [];
     clearTimeout(this.#timer);
-    this.#flushes.stop();
-    for (const connection of this.#connections.values()) connection.still();
+    this.#writes.stop();
+    for (const connection of this.#connections.values()) connection.block();
   }
 
   /** Continues after {@link freeze}. The time in between has passed for the driver, too. */
@@ -245,14 +243,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
     // The timer runs first. It is late, which shows the core that all unread bytes may be old.
     if (!this.#isClosed) this.#wake();
     this.#look();
-    this.#flushes.flushAll();
+    this.#writes.flushAll();
     for (const happen of held) happen();
   }
 
   /** Blocks the connections whose path is cut, and unblocks the others. */
   #look(): void {
     if (this.#held !== undefined || this.#isClosed) return;
-    for (const one of this.#connections.values()) this.#isCut(one) ? one.still() : one.stir();
+    for (const one of this.#connections.values()) this.#isCut(one) ? one.block() : one.unblock();
   }
 
   #isCut({ remote, isInbound }: Connection): boolean {
@@ -266,14 +264,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#isClosed = true;
     clearTimeout(this.#timer);
     this.#timerAt = Number.POSITIVE_INFINITY;
-    this.#flushes.stop();
+    this.#writes.stop();
     this.#settling.clear();
     this.#options.wires?.detach(this.port);
     this.#options.security?.onClose?.();
   }
 
   #effects(): Effects<AnyMessage, Event> {
-    const own: Dialect = this.#doorstep === undefined ? "classic" : "native";
+    const own: Dialect = this.#detection === undefined ? "classic" : "native";
     return {
       dial: (address, dialect = own) => this.#dial(address, dialect),
       send: (link, message) => this.#connections.get(link)?.send(message),
@@ -321,7 +319,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
       socket.destroy();
       return;
     }
-    if (isCut) connection.still(() => (connection.isKnown ? plain!.connect(to) : socket.destroy()));
+    if (isCut) connection.block(() => (connection.isKnown ? plain!.connect(to) : socket.destroy()));
     else plain?.connect(to);
     // Not earlier: before it dials, a socket has no handle, and `unref` would only work after the connection is made.
     if (this.#isUnref) socket.unref();
@@ -385,9 +383,9 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
     const remote = remoteAddress(socket);
     if (remote === undefined || this.#isClosed) socket.destroy();
-    else if (this.#doorstep === undefined) this.#welcome(socket, remote, "classic");
+    else if (this.#detection === undefined) this.#welcome(socket, remote, "classic");
     else {
-      this.#doorstep.add(socket, remote, now());
+      this.#detection.add(socket, remote, now());
       this.#schedule();
     }
   }
@@ -506,7 +504,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   }
 
   flushLater(connection: NativeConnection): void {
-    this.#flushes.add(connection);
+    this.#writes.add(connection);
   }
 
   congestionChanged(connection: NativeConnection): void {
@@ -532,8 +530,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
   /** After an input: writes what the core has sent, and sets the timer. */
   #settle(): void {
     if (this.#isClosed || this.#held !== undefined) return;
-    while (this.#flushes.hasNew || this.#changed.length > 0) {
-      this.#flushes.flush();
+    while (this.#writes.hasNew || this.#changed.length > 0) {
+      this.#writes.flush();
       this.#tellCongestion();
     }
     this.#schedule();
@@ -562,7 +560,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   }
 
   #nextWake(): number {
-    const end = Math.min(this.#lives.next, this.#doorstep?.next ?? Number.POSITIVE_INFINITY);
+    const end = Math.min(this.#lives.next, this.#detection?.next ?? Number.POSITIVE_INFINITY);
     const next = Math.min(this.#core.nextWake, this.#settling.next, this.#lingering.next);
     return Math.min(next, Math.max(end, this.#patientUntil));
   }
@@ -587,7 +585,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#core.nextWake <= at) this.#core.wake(at);
     for (const connection of this.#settling.takeDue(at)) connection.quiet();
     if (this.#patientUntil <= at) {
-      this.#doorstep?.expire(at);
+      this.#detection?.expire(at);
       for (const connection of this.#lives.takeDue(at)) connection.expire();
     }
     for (const connection of this.#lingering.takeDue(at)) connection.expire();

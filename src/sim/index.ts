@@ -17,7 +17,7 @@ export {
   count,
   crash,
   cut,
-  type Deed,
+  type Fault,
   freeze,
   heal,
   join,

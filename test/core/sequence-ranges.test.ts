@@ -4,7 +4,7 @@ import {
   countOf,
   holesOf,
   intersect,
-  isBounds,
+  isRanges,
   lastOf,
   SequenceRanges,
   subtract,
@@ -36,7 +36,7 @@ describe("sequence ranges", () => {
           else ranges.remove(-number);
           if (number > 0) twin.add(number);
           else twin.delete(-number);
-          expect(isBounds(ranges.bounds)).toBe(true);
+          expect(isRanges(ranges.bounds)).toBe(true);
         }
         for (let number = 0; number <= 41; number++) expect(ranges.has(number)).toBe(twin.has(number));
         const starts = [...twin].filter((number) => !twin.has(number - 1));
@@ -72,7 +72,7 @@ describe("bounds", () => {
         expect(numbersIn(results.subtract)).toEqual(sorted([...as].filter((n) => !bs.has(n))));
         expect(numbersIn(results.union)).toEqual(sorted(new Set([...one, ...other])));
         expect(countOf(results.holes)).toBe(lastOf(a) - as.size);
-        for (const bounds of Object.values(results)) expect(isBounds(bounds)).toBe(true);
+        for (const bounds of Object.values(results)) expect(isRanges(bounds)).toBe(true);
       }),
     );
   });
@@ -89,9 +89,9 @@ describe("bounds", () => {
       [Number.NaN, 3],
       [5, 6, 1, 2],
     ];
-    for (const bounds of bad) expect(isBounds(bounds), String(bounds)).toBe(false);
+    for (const bounds of bad) expect(isRanges(bounds), String(bounds)).toBe(false);
     const many = Array.from({ length: 514 }, (_, i) => 2 * i + 1 - (i % 2));
-    expect(isBounds(many.slice(0, 512).map((_, i) => 3 * (i >> 1) + 1 + (i % 2)))).toBe(true);
-    expect(isBounds(many.map((_, i) => 3 * (i >> 1) + 1 + (i % 2)))).toBe(false);
+    expect(isRanges(many.slice(0, 512).map((_, i) => 3 * (i >> 1) + 1 + (i % 2)))).toBe(true);
+    expect(isRanges(many.map((_, i) => 3 * (i >> 1) + 1 + (i % 2)))).toBe(false);
   });
 });

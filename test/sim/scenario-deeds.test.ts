@@ -1,6 +1,7 @@
-/** Whom a deed befalls, for how long, and what the trace tells of it. */
+/** Whom a fault befalls, for how long, and what the trace tells of it. */
 import { describe, expect, test } from "vitest";
 import { joinAddress } from "../../src/core/address.js";
+import { Overrides } from "../../src/sim/scenario/overrides.js";
 import { runScenario, ScenarioRun } from "../../src/sim/scenario/run.js";
 import {
   at,
@@ -10,7 +11,7 @@ import {
   count,
   crash,
   cut,
-  type Deed,
+  type Fault,
   freeze,
   heal,
   join,
@@ -27,7 +28,6 @@ import {
   suspend,
   these,
 } from "../../src/sim/scenario/scenario.js";
-import { Spells } from "../../src/sim/scenario/spells.js";
 import { fieldsOf, type TraceLine } from "../../src/sim/scenario/trace-lines.js";
 
 const plain: ScenarioParts = {
@@ -60,8 +60,8 @@ function runOf(
   return { heard, lines, run };
 }
 
-function lineOf(lines: readonly TraceLine[], deed: Deed["do"]): TraceLine {
-  return lines.find((line) => line.peer === 0 && line.event === deed)!;
+function lineOf(lines: readonly TraceLine[], fault: Fault["do"]): TraceLine {
+  return lines.find((line) => line.peer === 0 && line.event === fault)!;
 }
 
 const addressOf = (number: number) => `10.0.0.${number}:5000`;
@@ -98,7 +98,7 @@ describe("ways from several to several", () => {
 describe("what lasts", () => {
   test("covers what it began over, and uncovers it", () => {
     const seen: string[] = [];
-    const spells = new Spells("otherwise", (value) => seen.push(value));
+    const spells = new Overrides("otherwise", (value) => seen.push(value));
     const endFirst = spells.begin("first");
     const endSecond = spells.begin("second");
     const endThird = spells.begin("third");
@@ -116,7 +116,7 @@ describe("what lasts", () => {
   });
 
   const long = 500;
-  test.each<[string, Deed, Deed, Deed]>([
+  test.each<[string, Fault, Fault, Fault]>([
     [
       "latency",
       latency({ kind: "constant", ms: long }, 20_000),
@@ -197,13 +197,13 @@ describe("what lasts", () => {
   });
 });
 
-describe("whom a deed can befall", () => {
-  test.each<[string, Deed]>([
+describe("whom a fault can befall", () => {
+  test.each<[string, Fault]>([
     ["stopped", freeze(these(3), 20_000)],
     ["suspended", suspend(these(3), 20_000)],
     ["mean harm", corrupt(these(3), "flooder")],
-  ])("those that are %s can be killed", (_state, deed) => {
-    const { lines, run } = runOf([at(5_000, deed), at(10_000, crash(these(3)))], { forMs: 40_000, calmMs: 20_000 });
+  ])("those that are %s can be killed", (_state, fault) => {
+    const { lines, run } = runOf([at(5_000, fault), at(10_000, crash(these(3)))], { forMs: 40_000, calmMs: 20_000 });
     expect(lineOf(lines, "crash").peers).toEqual([3]);
     expect(run.report().peers).toBe(7);
     expect(run.report().violations).toEqual([]);

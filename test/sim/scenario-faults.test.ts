@@ -122,7 +122,7 @@ describe("a scenario's bandwidth", () => {
   });
 });
 
-describe("deeds", () => {
+describe("faults", () => {
   test("clog: what is said meanwhile is there when it ends", () => {
     const step = at(10_500, publish(these(1), 1, 10));
     const clogged = [1, 2, 3, 4, 5].map((randomSeed) =>
@@ -222,7 +222,7 @@ describe("a scenario out of its range", () => {
 });
 
 describe("a swarm", () => {
-  test("draws every kind of deed, and narrow networks", () => {
+  test("draws every kind of fault, and narrow networks", () => {
     const drawn = Array.from({ length: 200 }, (_, index) => swarmScenario(index + 1));
     const kinds = new Set(drawn.flatMap(({ steps }) => steps.map((step) => step.do)));
     const harm = drawn.flatMap(({ steps }) => steps.flatMap((step) => (step.do === "corrupt" ? [step.misdeed] : [])));

@@ -11,8 +11,8 @@ import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 import { entryOf } from "../../src/sim/scenario/entry-of.js";
 import { latencyDraw } from "../../src/sim/scenario/latency.js";
+import { Overrides } from "../../src/sim/scenario/overrides.js";
 import type { Scenario } from "../../src/sim/scenario/scenario.js";
-import { Spells } from "../../src/sim/scenario/spells.js";
 import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { Chronicle } from "./chronicle.js";
@@ -40,8 +40,8 @@ export class ClassicTwin {
   readonly #numbers = new Map<string, number>();
   /** Hops that a message took to a peer, by the message's text and the peer's number. */
   readonly #hops = new Map<string, number>();
-  readonly #losses: Spells<number>;
-  readonly #costs = new Map<Life, Spells<number>>();
+  readonly #losses: Overrides<number>;
+  readonly #costs = new Map<Life, Overrides<number>>();
   /** Pairs of peers, `3 7`: peer 3 tested peer 7, and got no answer. */
   readonly #silent = new Set<string>();
   #flights: number[] = [];
@@ -57,7 +57,7 @@ export class ClassicTwin {
       departed: ({ from, to, sentAt, at, message }) => this.#departed(from, to, sentAt, at, message),
     });
     this.#network.setLatencyDraw(latencyDraw(scenario.network.latency));
-    this.#losses = new Spells(scenario.network.lossRate, (rate) => this.#network.setLoss(rate));
+    this.#losses = new Overrides(scenario.network.lossRate, (rate) => this.#network.setLoss(rate));
     for (let index = 0; index < scenario.seeds; index++) this.#startSeed(index);
   }
 
@@ -240,7 +240,11 @@ export class ClassicTwin {
         break;
       case "slow":
         for (const life of lives) {
-          const costs = entryOf(this.#costs, life, () => new Spells(0 as number, (cost) => life.process.setCost(cost)));
+          const costs = entryOf(
+            this.#costs,
+            life,
+            () => new Overrides(0 as number, (cost) => life.process.setCost(cost)),
+          );
           lasting(costs.begin(Number(line.msPerInput)));
         }
         break;

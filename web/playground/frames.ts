@@ -1,5 +1,5 @@
 /** The messages between the page and its worker. All times are virtual milliseconds since the start of the run. */
-import type { Deed, Scenario } from "../../src/sim/scenario/scenario.js";
+import type { Fault, Scenario } from "../../src/sim/scenario/scenario.js";
 
 /** The states of a peer; frames hold their indices. A killed peer becomes `dead` when most others take it for dead. */
 export const statuses = ["joining", "alive", "suspect", "frozen", "killed", "dead", "left", "slow"] as const;
@@ -105,7 +105,7 @@ export type Order =
   | { readonly type: "speed"; readonly speed: number }
   | { readonly type: "step"; readonly by: "event" | "millisecond" }
   | { readonly type: "seek"; readonly at: number }
-  | { readonly type: "do"; readonly deeds: readonly Deed[] }
+  | { readonly type: "do"; readonly deeds: readonly Fault[] }
   /** The last frame has been drawn, and the worker may send the next one. */
   | { readonly type: "drawn" };
 

@@ -1,6 +1,6 @@
 /** The page's connection to the worker that runs the simulator. */
 import { scenarioFragment, scenarioOfFragment } from "../../src/sim/scenario/fragment.js";
-import type { Deed, Scenario } from "../../src/sim/scenario/scenario.js";
+import type { Fault, Scenario } from "../../src/sim/scenario/scenario.js";
 import type { Answer, Frame, Order } from "./frames.js";
 
 /** Callbacks of the page. */
@@ -45,7 +45,7 @@ export class Session {
     }
   }
 
-  do(...deeds: readonly Deed[]): void {
+  do(...deeds: readonly Fault[]): void {
     this.failure = undefined;
     this.order({ type: "do", deeds });
   }

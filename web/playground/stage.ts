@@ -1,7 +1,7 @@
 /** What the player plays: a live run of the simulator, or a trace file. */
 
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
-import { scenario as checked, type Deed, type Scenario } from "../../src/sim/scenario/scenario.js";
+import { scenario as checked, type Fault, type Scenario } from "../../src/sim/scenario/scenario.js";
 import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
 import { Chronicle } from "./chronicle.js";
 import { ClassicTwin } from "./classic-twin.js";
@@ -131,7 +131,7 @@ export class LiveStage implements Stage {
    *
    * @throws RangeError for an impossible change, and after {@link calmAt}
    */
-  do(deeds: readonly Deed[]): void {
+  do(deeds: readonly Fault[]): void {
     for (const deed of deeds) this.#run.add({ ...deed, atMs: this.at });
     this.#scenario = this.#run.scenario;
     this.to(this.at + 1);

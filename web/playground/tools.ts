@@ -1,5 +1,5 @@
 /** The tools of the playground: what a click on a peer does. */
-import { crash, cut, type Deed, freeze, leave, publish, these } from "../../src/sim/scenario/scenario.js";
+import { crash, cut, type Fault, freeze, leave, publish, these } from "../../src/sim/scenario/scenario.js";
 
 /** One tool. */
 export interface Tool {
@@ -7,7 +7,7 @@ export interface Tool {
   readonly label: string;
   readonly hint: string;
   readonly wants: 1 | 2;
-  deeds(first: number, second: number): readonly Deed[];
+  deeds(first: number, second: number): readonly Fault[];
 }
 
 const frozenMs = 5_000;

@@ -11,7 +11,7 @@ import {
   textValues,
   windowValue,
 } from "../values.js";
-import { bandwidthValue, corruptValue, deedValues, rateValue, slowValue, withoutValue } from "./deeds.js";
+import { bandwidthValue, corruptValue, faultValues, rateValue, slowValue, withoutValue } from "./fault-options.js";
 
 const day = 86_400_000;
 const messagesMax = 1_000_000;
@@ -76,34 +76,34 @@ export function simCommand(): Command {
         "peers that each peer knows: all (full), or only its neighbors (default: full)",
       ).choices(["full", "neighbors"]),
     )
-    .option("--kill <fault>", "kill peers, without a goodbye", deedValues.kill)
-    .option("--freeze <fault>", "stop peers for a while (default duration: 5s)", deedValues.freeze)
-    .option("--restart <fault>", "start ended peers again, with the same identity", deedValues.restart)
-    .option("--join <fault>", "start new peers", deedValues.join)
-    .option("--leave <fault>", "let peers leave, with a goodbye", deedValues.leave)
+    .option("--kill <fault>", "kill peers, without a goodbye", faultValues.kill)
+    .option("--freeze <fault>", "stop peers for a while (default duration: 5s)", faultValues.freeze)
+    .option("--restart <fault>", "start ended peers again, with the same identity", faultValues.restart)
+    .option("--join <fault>", "start new peers", faultValues.join)
+    .option("--leave <fault>", "let peers leave, with a goodbye", faultValues.leave)
     .option(
       "--partition <fault>",
       "cut peers off from the others (default duration: until the end of --for)",
-      deedValues.partition,
+      faultValues.partition,
     )
-    .option("--deafen <fault>", "drop all packets to these peers (default duration: 20s)", deedValues.deafen)
+    .option("--deafen <fault>", "drop all packets to these peers (default duration: 20s)", faultValues.deafen)
     .option(
       "--suspend <fault>",
       "suspend the machines of these peers; afterwards the peers continue with their old state (default duration: 20s)",
-      deedValues.suspend,
+      faultValues.suspend,
     )
     .option(
       "--clog <fault>",
       "delay all packets from and to these peers until the end of the fault (default duration: 5s)",
-      deedValues.clog,
+      faultValues.clog,
     )
     .option(
       "--slow <fault>",
       "slow peers down: with 20ms:2@10s, 2 peers need 20 ms more for each input (default duration: 10s)",
       slowValue,
     )
-    .option("--redial <fault>", "let peers open a second link to each of their neighbors", deedValues.redial)
-    .option("--reset <fault>", "break all links of these peers", deedValues.reset)
+    .option("--redial <fault>", "let peers open a second link to each of their neighbors", faultValues.redial)
+    .option("--reset <fault>", "break all links of these peers", faultValues.reset)
     .option(
       "--corrupt <fault>",
       "make peers hostile, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder, forger, impostor, replayer, number-grabber",

@@ -237,18 +237,18 @@ async function shrink(report: ScenarioReport, output: Output, isStopped: () => b
   return true;
 }
 
-function deedsOf(options: SimCommandOptions): Step[] {
+function faultsOf(options: SimCommandOptions): Step[] {
   const { kill, freeze, restart, join, leave, partition, deafen, suspend, clog, slow, redial, reset, corrupt } =
     options;
-  const deeds = [kill, freeze, restart, join, leave, partition, deafen, suspend, clog, slow, redial, reset, corrupt];
-  return deeds.flatMap((some) => some ?? []);
+  const faults = [kill, freeze, restart, join, leave, partition, deafen, suspend, clog, slow, redial, reset, corrupt];
+  return faults.flatMap((some) => some ?? []);
 }
 
 function scenarioOf(options: SimCommandOptions): Scenario {
   if (options.scenario !== undefined) return readScenario(options.scenario, options.randomSeed);
   const { peers, seeds, loss: lossRate, latency, bytes, randomSeed = 1, directory, messages } = options;
   const [minMs, maxMs] = latency;
-  const steps = deedsOf(options);
+  const steps = faultsOf(options);
   const last = Math.max(0, ...steps.map((step) => step.atMs));
   if (last > options.for) throw usageFailure(`a fault at ${last} ms is after the end of the run: raise --for`);
   const config: PeerTuning = directory === undefined ? {} : { directory: { directory } };

@@ -123,7 +123,7 @@ export class SpacetimeRecorder {
   line(line: TraceLine): void {
     const { at, peer, event } = line;
     this.#names.note(line);
-    if (peer === 0) this.#deed(line);
+    if (peer === 0) this.#fault(line);
     else if (event === "started") {
       this.#started(peer);
       this.#marks.push({ peer, kind: "started", at });
@@ -239,7 +239,7 @@ export class SpacetimeRecorder {
     this.#sentMax = Math.max(arrowsMax, 2 * this.#sent.length);
   }
 
-  #deed(line: TraceLine): void {
+  #fault(line: TraceLine): void {
     const { at, event } = line;
     const peers = Array.isArray(line.peers) ? (line.peers as readonly number[]) : [];
     const until = Math.min(at + Number(line.forMs ?? 0), this.#scenario.forMs);

@@ -14,6 +14,7 @@ import type { Keepalive } from "../links/keepalive.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf, PublishFailure } from "../peer-events.js";
 import type { Signatures } from "../signatures.js";
+import { lateMs } from "../timers.js";
 import type { Broadcast } from "./broadcast.js";
 
 /** Tunables of publishing. */
@@ -32,8 +33,6 @@ export interface PublishConfig {
 const askAllAfterMs = 250;
 /** Payload bytes of all waiting requests. */
 const waitingMaxBytes = 16_777_216;
-/** After a stop of this process, waiting acks are read within this time. */
-const unreadMs = 500;
 
 /** For messages of up to 1 MiB. */
 export const publishDefaults: PublishConfig = {
@@ -221,7 +220,7 @@ export class Publisher {
   /** This process was stopped or blocked for `forMs`. Acks may wait unread: overdue requests get more time. */
   wasAway(now: number, forMs: number): void {
     if (this.#deadline < now - forMs) return;
-    this.#patientUntil = now + unreadMs;
+    this.#patientUntil = now + lateMs;
     this.#setTimer();
   }
 

@@ -4,9 +4,9 @@
  */
 import type { Batch } from "../batch.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type Bounds, epochKey } from "../message.js";
+import { epochKey, type Ranges } from "../message.js";
 import type { Pace } from "../pace.js";
-import { includes, intersect, noBounds, rangesMax, subtract, union } from "../ranges.js";
+import { includes, intersect, noRanges, rangesMax, subtract, union } from "../ranges.js";
 import type { Timers } from "../timers.js";
 import type { History } from "./history.js";
 
@@ -32,7 +32,7 @@ export const untreed = "f".repeat(32) as PeerId;
 /** Batches of one life (one run of an origin's process) that a neighbor has and this peer lacks. */
 interface Source {
   readonly neighbor: Neighbor;
-  seqs: Bounds;
+  seqs: Ranges;
   /** The tree that should have delivered them. */
   readonly tree: PeerId;
   readonly knownSince: number;
@@ -72,7 +72,7 @@ export interface Request {
   readonly neighbor: Neighbor;
   readonly origin: PeerId;
   readonly epoch: number;
-  readonly seqs: Bounds;
+  readonly seqs: Ranges;
   readonly tree: PeerId;
   readonly knownSince: number;
 }
@@ -104,9 +104,9 @@ export class Fetch {
   }
 
   /** Numbers of a life that neighbors have and this peer has not seen. */
-  known(origin: PeerId, epoch: number): Bounds {
+  known(origin: PeerId, epoch: number): Ranges {
     const sources = this.#lives.get(epochKey({ origin, epoch }))?.sources ?? [];
-    return sources.reduce<Bounds>((all, { seqs }) => union(all, seqs), noBounds);
+    return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), noRanges);
   }
 
   /**
@@ -119,7 +119,7 @@ export class Fetch {
     now: number,
     neighbor: Neighbor,
     { origin, epoch }: { readonly origin: PeerId; readonly epoch: number },
-    seqs: Bounds,
+    seqs: Ranges,
     tree: PeerId,
     forMs: number,
   ): void {
@@ -162,7 +162,7 @@ export class Fetch {
   }
 
   /** A neighbor has told everything that it keeps of a life. Others are asked at once for the rest. */
-  told(now: number, neighbor: Neighbor, { origin, epoch }: Pick<Life, "origin" | "epoch">, kept: Bounds): void {
+  told(now: number, neighbor: Neighbor, { origin, epoch }: Pick<Life, "origin" | "epoch">, kept: Ranges): void {
     const life = this.#lives.get(epochKey({ origin, epoch }));
     if (life === undefined) return;
     this.#lose(now, life, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);

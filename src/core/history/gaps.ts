@@ -12,9 +12,9 @@
 
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type Bounds, type LifeMarks, listMax } from "../message.js";
+import { type LifeMarks, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
-import { holesOf, intersect, noBounds, subtract, union } from "../ranges.js";
+import { holesOf, intersect, noRanges, subtract, union } from "../ranges.js";
 import type { Fetch } from "./fetch.js";
 import { type Gap, gapOf, type History, holeLookMs, type LifeView } from "./history.js";
 
@@ -28,13 +28,13 @@ export type GapsEvent =
 interface Hole {
   /** When `holes` was recorded. */
   since: number;
-  holes: Bounds;
+  holes: Ranges;
   /** When the neighbors were first asked. After {@link toldMs} they are asked again. */
   askedAt: number;
   /** Neighbors that have answered. */
   readonly told: Set<Neighbor>;
   /** Numbers that a neighbor has seen and does not keep. */
-  gone: Bounds;
+  gone: Ranges;
 }
 
 /** Answers of neighbors are valid for this long. Then the neighbors are asked again. */
@@ -92,7 +92,7 @@ export class Gaps {
       const hole = this.#holes.get(life);
       if (hole === undefined) continue;
       hole.told.add(neighbor);
-      const { seen, kept } = lives.find(({ epoch }) => epoch === life.epoch) ?? { seen: noBounds, kept: noBounds };
+      const { seen, kept } = lives.find(({ epoch }) => epoch === life.epoch) ?? { seen: noRanges, kept: noRanges };
       hole.gone = union(hole.gone, subtract(seen, kept));
       if (!this.#neighbors().every((one) => hole.told.has(one))) continue;
       const gone = intersect(hole.gone, holesOf(life.seen.bounds));
@@ -118,13 +118,13 @@ export class Gaps {
       holes,
       askedAt: now,
       told: new Set<Neighbor>(),
-      gone: noBounds,
+      gone: noRanges,
     };
     this.#holes.set(life, hole);
     if (now >= hole.since + holeAfterMs) {
       const lasting = intersect(hole.holes, holes);
       const isPatient = now < hole.since + patience * holeAfterMs;
-      const fetchable = isPatient ? this.#fetch.known(life.origin, life.epoch) : noBounds;
+      const fetchable = isPatient ? this.#fetch.known(life.origin, life.epoch) : noRanges;
       if (intersect(lasting, fetchable).length === 0) {
         hole.since = now;
         hole.holes = holes;
@@ -134,13 +134,13 @@ export class Gaps {
     if (now >= hole.askedAt + toldMs) {
       hole.askedAt = now;
       hole.told.clear();
-      hole.gone = noBounds;
+      hole.gone = noRanges;
     }
     return this.#neighbors().filter((neighbor) => !hole.told.has(neighbor));
   }
 
   /** Gives up these numbers of a life, and emits the events. */
-  giveUp(now: number, { origin, epoch }: Pick<LifeView, "origin" | "epoch">, holes: Bounds): void {
+  giveUp(now: number, { origin, epoch }: Pick<LifeView, "origin" | "epoch">, holes: Ranges): void {
     for (let i = 0; i < holes.length; i += 2) {
       const first = holes[i]!;
       const last = holes[i + 1]!;

@@ -13,7 +13,7 @@
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
 import type { PeerId } from "../identity.js";
-import { type Bounds, epochKey } from "../message.js";
+import { epochKey, type Ranges } from "../message.js";
 import { holesOf, lastOf, SequenceRanges } from "../ranges.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
 import { Timers } from "../timers.js";
@@ -185,7 +185,7 @@ export class History {
   }
 
   /** The numbers of a life that were seen or given up. A copy. */
-  seen(origin: PeerId, epoch: number): Bounds {
+  seen(origin: PeerId, epoch: number): Ranges {
     const life = this.#find(origin, epoch);
     if (life !== undefined) return life.seen.bounds.slice();
     const end = this.#endOf(origin, epoch);
@@ -193,7 +193,7 @@ export class History {
   }
 
   /** The numbers of a life that are kept whole. A copy. */
-  kept(origin: PeerId, epoch: number): Bounds {
+  kept(origin: PeerId, epoch: number): Ranges {
     return this.#find(origin, epoch)?.kept.bounds.slice() ?? [];
   }
 
@@ -234,7 +234,7 @@ export class History {
   }
 
   /** Gives up numbers of a life: they count as seen. Emits nothing. The cost depends on the number of ranges only. */
-  skip(now: number, origin: PeerId, epoch: number, bounds: Bounds): void {
+  skip(now: number, origin: PeerId, epoch: number, bounds: Ranges): void {
     if (bounds.length === 0) return;
     const known = this.#find(origin, epoch);
     if (known === undefined && lastOf(bounds) <= this.#endOf(origin, epoch)) return;

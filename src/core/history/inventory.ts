@@ -5,9 +5,9 @@
 
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type Bounds, type LifeMarks, listMax, type Marks } from "../message.js";
+import { type LifeMarks, listMax, type Marks, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
-import { isBounds, lastOf, noBounds, subtract } from "../ranges.js";
+import { isRanges, lastOf, noRanges, subtract } from "../ranges.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Versions } from "../sync/versions.js";
 import { type Fetch, untreed } from "./fetch.js";
@@ -36,7 +36,7 @@ export class Inventory implements ComparedSet {
   readonly #io: PartIo<InventoryEvent>;
   #isNew: boolean;
   /** Past messages that this peer has not seen yet. Undefined when it has seen all. */
-  #past: { readonly origin: PeerId; readonly epoch: number; readonly seqs: Bounds }[] | undefined = [];
+  #past: { readonly origin: PeerId; readonly epoch: number; readonly seqs: Ranges }[] | undefined = [];
   #isPastKnown = false;
 
   constructor(config: ReconcileConfig, history: History, fetch: Fetch, gaps: Gaps, io: PartIo<InventoryEvent>) {
@@ -112,7 +112,7 @@ export class Inventory implements ComparedSet {
   told(now: number, neighbor: Neighbor, { isAll, lives }: Marks): boolean {
     const byOrigin = new Map<PeerId, LifeMarks[]>();
     for (const life of lives) {
-      if (!isBounds(life.seen) || !isBounds(life.kept) || subtract(life.kept, life.seen).length > 0) return false;
+      if (!isRanges(life.seen) || !isRanges(life.kept) || subtract(life.kept, life.seen).length > 0) return false;
       const its = byOrigin.get(life.origin);
       if (its === undefined) byOrigin.set(life.origin, [life]);
       else its.push(life);
@@ -159,7 +159,7 @@ function marksOf(origin: PeerId, lives: Iterable<LifeView>): LifeMarks[] {
     if (bytes > messageMaxBytes) break;
     marks.push(life);
   }
-  return marks.length > 0 ? marks : [{ origin, epoch: 0, seen: noBounds, kept: noBounds }];
+  return marks.length > 0 ? marks : [{ origin, epoch: 0, seen: noRanges, kept: noRanges }];
 }
 
 /** Approximate size: 16 bytes for the id, 6 for the epoch, and some 4 for each bound. */

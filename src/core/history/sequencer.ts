@@ -7,7 +7,7 @@
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { HistoryConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
-import { type Bounds, epochKey } from "../message.js";
+import { epochKey, type Ranges } from "../message.js";
 import type { History } from "./history.js";
 
 /** Callbacks of a {@link Sequencer}. */
@@ -15,7 +15,7 @@ export interface SequencerOwner {
   /** The batch's turn has come. */
   ordered(batch: Batch, arrivedAt: number): void;
   /** Too many messages wait. The owner must give up this hole, and then call {@link Sequencer.skipped}. */
-  giveUp(now: number, life: Pick<MessageId, "origin" | "epoch">, hole: Bounds): void;
+  giveUp(now: number, life: Pick<MessageId, "origin" | "epoch">, hole: Ranges): void;
 }
 
 interface Held {

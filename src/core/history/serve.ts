@@ -7,9 +7,9 @@
 
 import { type Batch, lastOfBatch } from "../batch.js";
 import type { Neighbor } from "../identity.js";
-import { type Bounds, epochKey, type Repair, type Want } from "../message.js";
+import { epochKey, type Ranges, type Repair, type Want } from "../message.js";
 import type { PartIo } from "../part.js";
-import { intersect, noBounds, subtract, union } from "../ranges.js";
+import { intersect, noRanges, subtract, union } from "../ranges.js";
 import type { History, Retained } from "./history.js";
 
 /** Events of serving. */
@@ -23,7 +23,7 @@ interface Asker {
   /** What to send, by life. Only kept messages are added, which limits the size. */
   readonly wants: Map<string, Want>;
   /** Numbers sent since the neighbor last confirmed everything, by life. It may ask again for those under way. */
-  readonly sent: Map<string, Bounds>;
+  readonly sent: Map<string, Ranges>;
   isCongested: boolean;
   /** Limit for the bytes under way to this neighbor. */
   windowBytes: number;
@@ -113,9 +113,9 @@ export class Serve {
     const { origin, epoch } = want;
     const { wants, sent } = this.#askers.get(neighbor)!;
     const key = epochKey(want);
-    const seqs = subtract(intersect(want.seqs, this.#history.kept(origin, epoch)), sent.get(key) ?? noBounds);
+    const seqs = subtract(intersect(want.seqs, this.#history.kept(origin, epoch)), sent.get(key) ?? noRanges);
     if (seqs.length === 0) return;
-    wants.set(key, { ...want, seqs: union(wants.get(key)?.seqs ?? noBounds, seqs) });
+    wants.set(key, { ...want, seqs: union(wants.get(key)?.seqs ?? noRanges, seqs) });
     if (!this.#io.timers.isOn("serve")) this.timeout(now);
   }
 
@@ -145,7 +145,7 @@ export class Serve {
     const [first] = asker.wants;
     const [key, want] = first!;
     const { origin, epoch } = want;
-    let left: Bounds = want.seqs;
+    let left: Ranges = want.seqs;
     for (let bytes = 0; left.length > 0 && bytes < turnBytes; ) {
       const [seq, last] = left as [number, number];
       const retained = this.#history.next(origin, epoch, seq);
@@ -154,7 +154,7 @@ export class Serve {
       if (isWanted) bytes += this.#send(now, neighbor, asker, retained);
     }
     const sent = subtract(want.seqs, left);
-    asker.sent.set(key, union(asker.sent.get(key) ?? noBounds, sent));
+    asker.sent.set(key, union(asker.sent.get(key) ?? noRanges, sent));
     if (left.length === 0) asker.wants.delete(key);
     else asker.wants.set(key, { ...want, seqs: left });
     this.#follow(now, neighbor, asker);

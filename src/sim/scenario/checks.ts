@@ -1,5 +1,5 @@
 /** Checks a scenario, and names the first value that is out of its range. */
-import type { Deed, LatencyModel, Scenario, Who } from "./model.js";
+import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
 
 /** Most peers at the start, or of one step. */
 export const peersMax = 1_000_000;
@@ -39,43 +39,43 @@ export function checkScenario(scenario: Scenario): void {
     const place = `steps[${index}] (${step.do})`;
     whole(`${place}.atMs`, step.atMs, 0, longestMs);
     if (step.atMs > forMs) throw new RangeError(`${place}.atMs is after the end, forMs: ${forMs}`);
-    checkDeed(place, step);
+    checkFault(place, step);
   }
 }
 
-function checkDeed(place: string, deed: Deed): void {
+function checkFault(place: string, fault: Fault): void {
   for (const name of ["who", "from", "to"] as const) {
-    const who = (deed as { readonly [key in typeof name]?: Who })[name];
+    const who = (fault as { readonly [key in typeof name]?: Who })[name];
     if (who !== undefined) checkWho(`${place}.${name}`, who);
   }
-  if ("forMs" in deed && deed.forMs !== undefined)
-    whole(`${place}.forMs`, deed.forMs, 0, deed.do === "clog" ? clogMaxMs : longestMs);
-  switch (deed.do) {
+  if ("forMs" in fault && fault.forMs !== undefined)
+    whole(`${place}.forMs`, fault.forMs, 0, fault.do === "clog" ? clogMaxMs : longestMs);
+  switch (fault.do) {
     case "restart":
-      whole(`${place}.count`, deed.count, 0, peersMax);
-      whole(`${place}.clockBackMs`, deed.clockBackMs, 0, longestMs);
+      whole(`${place}.count`, fault.count, 0, peersMax);
+      whole(`${place}.clockBackMs`, fault.clockBackMs, 0, longestMs);
       break;
     case "join":
-      whole(`${place}.count`, deed.count, 0, peersMax);
+      whole(`${place}.count`, fault.count, 0, peersMax);
       break;
     case "jump":
-      whole(`${place}.byMs`, deed.byMs, 0, longestMs);
+      whole(`${place}.byMs`, fault.byMs, 0, longestMs);
       break;
     case "slow":
-      within(`${place}.msPerInput`, deed.msPerInput, 0, inputCostMaxMs);
+      within(`${place}.msPerInput`, fault.msPerInput, 0, inputCostMaxMs);
       break;
     case "loss":
-      within(`${place}.rate`, deed.rate, 0, 1);
+      within(`${place}.rate`, fault.rate, 0, 1);
       break;
     case "latency":
-      checkLatency(`${place}.latency`, deed.latency);
+      checkLatency(`${place}.latency`, fault.latency);
       break;
     case "bandwidth":
-      checkBandwidth(place, deed);
+      checkBandwidth(place, fault);
       break;
     case "publish":
-      whole(`${place}.messages`, deed.messages, 0, burstMax);
-      whole(`${place}.bytes`, deed.bytes, 0, messageMaxBytes);
+      whole(`${place}.messages`, fault.messages, 0, burstMax);
+      whole(`${place}.bytes`, fault.bytes, 0, messageMaxBytes);
       break;
   }
 }

@@ -2,12 +2,12 @@
 import type { Address } from "../../core/address.js";
 import type { VirtualNetwork } from "../network.js";
 import type { AnyMessage } from "../virtual-peer.js";
-import type { Crowd, State } from "./crowd.js";
 import { entryOf } from "./entry-of.js";
 import { latencyDraw } from "./latency.js";
 import type { Life } from "./life.js";
-import type { Bandwidth, Deed, LatencyModel, Scenario, Who } from "./scenario.js";
-import { Spells } from "./spells.js";
+import { Overrides } from "./overrides.js";
+import type { Population, State } from "./population.js";
+import type { Bandwidth, Fault, LatencyModel, Scenario, Who } from "./scenario.js";
 
 /** From this loss rate on, a peer may seem unresponsive to the others. */
 const deafeningRate = 0.2;
@@ -20,14 +20,14 @@ const calmLossRate = 0.1;
 export interface FaultsWorld {
   readonly scenario: Scenario;
   readonly network: VirtualNetwork<AnyMessage>;
-  readonly crowd: Crowd;
+  readonly population: Population;
   /** Virtual milliseconds since the start of the run. */
   readonly at: number;
   /** A random number from 0 to `limit - 1`. */
   below(limit: number): number;
   publish(life: Life, bytes: number): void;
   /** @param chosen - the affected peers. Empty for faults of the whole network */
-  trace(deed: Deed, chosen: ChosenNumbers): void;
+  trace(fault: Fault, chosen: ChosenNumbers): void;
 }
 
 /** Numbers of the affected peers. */
@@ -45,7 +45,7 @@ interface Chosen {
 }
 
 /** Conditions for the peers of a fault. For example, a frozen peer can't leave. */
-const statesNeeded: Partial<Record<Deed["do"], State>> = {
+const statesNeeded: Partial<Record<Fault["do"], State>> = {
   freeze: "awake",
   suspend: "awake",
   slow: "awake",
@@ -64,15 +64,15 @@ export class Faults {
   #ends: { readonly at: number; readonly end: () => void }[] = [];
   /** Number of current faults of the whole network, or of paths in it. */
   #wrongs = 0;
-  readonly #latencies: Spells<LatencyModel>;
-  readonly #losses: Spells<number>;
+  readonly #latencies: Overrides<LatencyModel>;
+  readonly #losses: Overrides<number>;
   /** By receiver. */
-  readonly #incomingLosses = new Map<Address, Spells<number>>();
+  readonly #incomingLosses = new Map<Address, Overrides<number>>();
   /** By sender. The key undefined is for all peers without limits of their own. */
-  readonly #bandwidths = new Map<Address | undefined, Spells<Bandwidth | undefined>>();
-  readonly #costs = new Map<Life, Spells<number>>();
+  readonly #bandwidths = new Map<Address | undefined, Overrides<Bandwidth | undefined>>();
+  readonly #costs = new Map<Life, Overrides<number>>();
   /** One side of the partition. Empty without a partition. */
-  readonly #parts: Spells<readonly Life[]>;
+  readonly #parts: Overrides<readonly Life[]>;
   #isCut = false;
   /** When the last fault ended, in milliseconds since 1970. */
   #disturbedAt: number;
@@ -82,9 +82,9 @@ export class Faults {
     this.#disturbedAt = world.network.now;
     const { network, scenario } = world;
     const { latency, lossRate, bandwidth } = scenario.network;
-    this.#latencies = new Spells(latency, (model) => network.setLatencyDraw(latencyDraw(model)));
-    this.#losses = new Spells(lossRate, (rate) => network.setLoss(rate));
-    this.#parts = new Spells<readonly Life[]>([], (part) => network.partition([addressesOf(part)]));
+    this.#latencies = new Overrides(latency, (model) => network.setLatencyDraw(latencyDraw(model)));
+    this.#losses = new Overrides(lossRate, (rate) => network.setLoss(rate));
+    this.#parts = new Overrides<readonly Life[]>([], (part) => network.partition([addressesOf(part)]));
     network.setLatencyDraw(latencyDraw(latency));
     if (bandwidth !== undefined) network.setBandwidth(bandwidth);
   }
@@ -124,63 +124,67 @@ export class Faults {
   }
 
   /** Carries out a fault, or begins it. */
-  do(deed: Deed): void {
-    const chosen = this.#choose(deed);
+  do(fault: Fault): void {
+    const chosen = this.#choose(fault);
     const { peers, to } = chosen;
-    this.#world.trace(deed, {
+    this.#world.trace(fault, {
       ...(peers === undefined ? {} : { peers: numbersOf(peers) }),
       ...(to === undefined ? {} : { toPeers: numbersOf(to) }),
     });
-    this.#carryOut(deed, chosen);
+    this.#carryOut(fault, chosen);
   }
 
-  #choose(deed: Deed): Chosen {
-    const { crowd } = this.#world;
-    const { who, from, to } = deed as { readonly [name in "who" | "from" | "to"]?: Who };
+  #choose(fault: Fault): Chosen {
+    const { population } = this.#world;
+    const { who, from, to } = fault as { readonly [name in "who" | "from" | "to"]?: Who };
     const first = who ?? from ?? to;
     if (first === undefined) return { peers: undefined, to: undefined };
-    const peers = crowd.chosen(first, statesNeeded[deed.do]);
+    const peers = population.chosen(first, statesNeeded[fault.do]);
     if (to === undefined || first === to) return { peers, to: undefined };
     // No path leads from a peer to itself.
-    return { peers, to: crowd.chosen(to, undefined, peers.length === 1 ? peers[0] : undefined) };
+    return { peers, to: population.chosen(to, undefined, peers.length === 1 ? peers[0] : undefined) };
   }
 
-  #carryOut(deed: Deed, { peers, to }: Chosen): void {
-    const { network, crowd } = this.#world;
+  #carryOut(fault: Fault, { peers, to }: Chosen): void {
+    const { network, population } = this.#world;
     const chosen = peers ?? [];
-    switch (deed.do) {
+    switch (fault.do) {
       case "crash":
         for (const life of chosen) this.#crash(life);
         break;
       case "restart":
-        crowd.restart(deed);
+        population.restart(fault);
         break;
       case "freeze":
         for (const life of chosen) {
           life.process.freeze();
-          this.#disturb(life, deed.forMs, () => life.process.thaw());
+          this.#disturb(life, fault.forMs, () => life.process.thaw());
         }
         break;
       case "suspend":
         for (const life of chosen) {
           network.suspend(life.address);
           // Another process may listen at this address by then.
-          this.#disturb(life, deed.forMs, () => life.process.alive && network.resume(life.address));
+          this.#disturb(life, fault.forMs, () => life.process.alive && network.resume(life.address));
         }
         break;
       case "slow":
         for (const life of chosen) {
           // A peer that answers late seems unresponsive.
           life.wasDeafened = true;
-          const costs = entryOf(this.#costs, life, () => new Spells<number>(0, (cost) => life.process.setCost(cost)));
-          this.#disturb(life, deed.forMs, costs.begin(deed.msPerInput));
+          const costs = entryOf(
+            this.#costs,
+            life,
+            () => new Overrides<number>(0, (cost) => life.process.setCost(cost)),
+          );
+          this.#disturb(life, fault.forMs, costs.begin(fault.msPerInput));
         }
         break;
       case "jump":
-        for (const life of chosen) life.jump(deed.byMs);
+        for (const life of chosen) life.jump(fault.byMs);
         break;
       case "partition":
-        this.#split(chosen, deed.forMs);
+        this.#split(chosen, fault.forMs);
         break;
       case "cut":
         forEachWay(chosen, to ?? [], (one, other) => {
@@ -196,16 +200,16 @@ export class Faults {
         this.#disturbedAt = network.now;
         break;
       case "clog":
-        this.#clog(chosen, to, Math.min(deed.forMs, this.#world.scenario.forMs - this.#world.at));
+        this.#clog(chosen, to, Math.min(fault.forMs, this.#world.scenario.forMs - this.#world.at));
         break;
       case "loss":
-        this.#lose(deed.rate, peers, deed.forMs);
+        this.#lose(fault.rate, peers, fault.forMs);
         break;
       case "latency":
-        this.#slowDown(deed.latency, deed.forMs);
+        this.#slowDown(fault.latency, fault.forMs);
         break;
       case "bandwidth":
-        this.#narrow(deed, peers);
+        this.#narrow(fault, peers);
         break;
       case "reset":
         for (const life of chosen) network.resetLinks(life.address);
@@ -214,14 +218,14 @@ export class Faults {
         for (const life of chosen) life.redial();
         break;
       case "join":
-        for (let i = 0; i < deed.count; i++) crowd.start();
+        for (let i = 0; i < fault.count; i++) population.start();
         break;
       case "leave":
         for (const life of chosen) this.#leave(life);
         break;
       case "publish":
         for (const life of chosen) {
-          for (let i = 0; i < deed.messages; i++) this.#world.publish(life, deed.bytes);
+          for (let i = 0; i < fault.messages; i++) this.#world.publish(life, fault.bytes);
         }
         break;
       case "tag":
@@ -230,7 +234,7 @@ export class Faults {
         }
         break;
       case "corrupt":
-        for (const life of chosen) life.misdeed = deed.misdeed;
+        for (const life of chosen) life.misdeed = fault.misdeed;
         break;
     }
   }
@@ -301,15 +305,15 @@ export class Faults {
   }
 
   #lose(rate: number, victims: readonly Life[] | undefined, forMs: number): void {
-    const { network, crowd } = this.#world;
-    if (rate >= deafeningRate) for (const life of victims ?? crowd.lives) life.wasDeafened = true;
+    const { network, population } = this.#world;
+    if (rate >= deafeningRate) for (const life of victims ?? population.lives) life.wasDeafened = true;
     if (victims === undefined) {
       this.#disturbAll(forMs, this.#losses.begin(rate));
       return;
     }
     const ends = addressesOf(victims).map((address) => {
       const apply = (value: number) => network.setIncomingLoss(address, value);
-      return entryOf(this.#incomingLosses, address, () => new Spells<number>(0, apply)).begin(rate);
+      return entryOf(this.#incomingLosses, address, () => new Overrides<number>(0, apply)).begin(rate);
     });
     this.#disturbAll(forMs, () => {
       for (const end of ends) end();
@@ -317,18 +321,18 @@ export class Faults {
   }
 
   #narrow(
-    { forMs, linkBytesPerS, peerBytesPerS }: Extract<Deed, { do: "bandwidth" }>,
+    { forMs, linkBytesPerS, peerBytesPerS }: Extract<Fault, { do: "bandwidth" }>,
     who: readonly Life[] | undefined,
   ): void {
-    const { network, scenario, crowd } = this.#world;
+    const { network, scenario, population } = this.#world;
     const least = Math.min(linkBytesPerS ?? Number.POSITIVE_INFINITY, peerBytesPerS ?? Number.POSITIVE_INFINITY);
-    if (least <= narrowBytesPerS) for (const life of who ?? crowd.lives) life.wasDeafened = true;
+    if (least <= narrowBytesPerS) for (const life of who ?? population.lives) life.wasDeafened = true;
     const ends = (who === undefined ? [undefined] : addressesOf(who)).map((of) => {
       const otherwise = of === undefined ? scenario.network.bandwidth : undefined;
       const apply = (limits: Bandwidth | undefined) =>
         network.setBandwidth(limits, of === undefined ? undefined : [of]);
-      const spells = entryOf(this.#bandwidths, of, () => new Spells<Bandwidth | undefined>(otherwise, apply));
-      return spells.begin({ linkBytesPerS, peerBytesPerS });
+      const overrides = entryOf(this.#bandwidths, of, () => new Overrides<Bandwidth | undefined>(otherwise, apply));
+      return overrides.begin({ linkBytesPerS, peerBytesPerS });
     });
     this.#disturbAll(forMs, () => {
       for (const end of ends) end();

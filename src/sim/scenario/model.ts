@@ -69,7 +69,7 @@ export type Misdeed = (typeof misdeeds)[number];
  * A fault or another action. Those with `forMs` end by themselves. If several of a kind overlap, the latest one counts.
  * Frozen peers can be killed and partitioned, but can't act themselves, for example publish or leave.
  */
-export type Deed =
+export type Fault =
   /** Processes end at once (SIGKILL). */
   | { readonly do: "crash"; readonly who: Who }
   /** Ended peers start again, whether they were killed or have left. */
@@ -127,7 +127,7 @@ export type Deed =
   | { readonly do: "corrupt"; readonly who: Who; readonly misdeed: Misdeed };
 
 /** A fault or another action, with its time. */
-export type Step = Deed & { readonly atMs: number };
+export type Step = Fault & { readonly atMs: number };
 
 /** A whole scenario. Times are virtual milliseconds. */
 export interface Scenario {

@@ -9,10 +9,10 @@ import { SeedCore, type SeedEvent, seedDefaults } from "../../core/seed/seed.js"
 import { messageBytes } from "../message-bytes.js";
 import { type NetworkCounters, type Travel, VirtualNetwork } from "../network.js";
 import type { AnyMessage } from "../virtual-peer.js";
-import { Crowd } from "./crowd.js";
 import { entryOf } from "./entry-of.js";
 import { Faults, type FaultsWorld } from "./faults.js";
 import { type Life, type LifeKey, type LifeOwner, lifeKeyOf } from "./life.js";
+import { Population } from "./population.js";
 import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./promises.js";
 import { type Scenario, type Step, scenario } from "./scenario.js";
 import { Sharing } from "./sharing.js";
@@ -92,7 +92,7 @@ export class ScenarioRun implements JudgeWorld {
   readonly #judge: Judge;
   /** Shared maps, and questions between peers. */
   readonly sharing: Sharing;
-  readonly #crowd: Crowd;
+  readonly #population: Population;
   /** The spread of each message, in order of publication. */
   readonly #coverage: Coverage[] = [];
   /** The same by publisher and sequence number. */
@@ -154,7 +154,7 @@ export class ScenarioRun implements JudgeWorld {
     const { everyMs, shareEveryMs = 0 } = scenario.workload;
     this.#publishAt = everyMs > 0 ? everyMs : Number.POSITIVE_INFINITY;
     this.#shareAt = shareEveryMs > 0 ? shareEveryMs : Number.POSITIVE_INFINITY;
-    this.#crowd = new Crowd(this.network, this.#config, this.#random, this.owner, (number, fields) =>
+    this.#population = new Population(this.network, this.#config, this.#random, this.owner, (number, fields) =>
       this.#trace(number, "started", fields),
     );
     this.#faults = new Faults(this.#faultsWorld());
@@ -181,7 +181,7 @@ export class ScenarioRun implements JudgeWorld {
 
   /** All processes of peers so far, in order of their start. */
   get lives(): readonly Life[] {
-    return this.#crowd.lives;
+    return this.#population.lives;
   }
 
   /** Virtual milliseconds since the start of the run. */
@@ -288,7 +288,7 @@ export class ScenarioRun implements JudgeWorld {
     while (this.#joinsLeft > 0 && this.#joinAt <= this.at) {
       this.#joinsLeft--;
       this.#joinAt += this.scenario.joinEveryMs;
-      this.#crowd.start();
+      this.#population.start();
     }
     this.#faults.endDue();
     while (this.#steps[0] !== undefined && this.#steps[0].atMs <= this.at) {
@@ -316,7 +316,7 @@ export class ScenarioRun implements JudgeWorld {
     const { everyMs, bytes, from, atOnceMax = 1, messagesMax = Number.POSITIVE_INFINITY } = this.scenario.workload;
     this.#publishAt += everyMs;
     if (this.#talked >= messagesMax) return;
-    const speakers = this.#crowd.running();
+    const speakers = this.#population.running();
     // No messages are published in the calm, so that earlier ones can arrive.
     if (speakers.length === 0 || this.at >= this.scenario.forMs) return;
     const speaker = from === "one" ? speakers[0]! : speakers[this.#random.below(speakers.length)]!;
@@ -329,7 +329,7 @@ export class ScenarioRun implements JudgeWorld {
 
   #share(): void {
     this.#shareAt += this.scenario.workload.shareEveryMs!;
-    const running = this.#crowd.running();
+    const running = this.#population.running();
     if (running.length > 0 && this.at < this.scenario.forMs) this.write(this.sharing.speak(this.at, running));
   }
 
@@ -367,23 +367,23 @@ export class ScenarioRun implements JudgeWorld {
     return {
       scenario: this.scenario,
       network: this.network,
-      crowd: this.#crowd,
+      population: this.#population,
       get at() {
         return run.at;
       },
       below: (limit) => this.#random.below(limit),
       publish: (life, bytes) => this.#publish(life, bytes),
-      trace: (deed, chosen) => this.#trace(0, deed.do, { ...deed, ...chosen }),
+      trace: (fault, chosen) => this.#trace(0, fault.do, { ...fault, ...chosen }),
     };
   }
 
   #startSeed(index: number): void {
     const address = joinAddress(`10.255.${index >> 8}.${index & 255}`, 5000)!;
-    const self = { contact: { id: this.#crowd.newId(), address }, epoch: this.now, network: "sim" };
+    const self = { contact: { id: this.#population.newId(), address }, epoch: this.now, network: "sim" };
     const make = (effects: ConstructorParameters<typeof SeedCore>[3], random: Random) =>
       new SeedCore(self, seedDefaults, random, effects);
     this.network.start<SeedCore, SeedEvent>(address, make);
-    this.#crowd.seeds.push(address);
+    this.#population.seeds.push(address);
   }
 
   #told(life: Life, event: PeerEvent): void {

@@ -16,7 +16,7 @@
  * All times are virtual milliseconds from the start of the run. The same scenario and random seed give the same run.
  */
 import { checkScenario } from "./checks.js";
-import type { Bandwidth, Deed, LatencyModel, Misdeed, NetworkModel, Scenario, Step, Who, Workload } from "./model.js";
+import type { Bandwidth, Fault, LatencyModel, Misdeed, NetworkModel, Scenario, Step, Who, Workload } from "./model.js";
 
 export type * from "./model.js";
 
@@ -58,8 +58,8 @@ export function scenario(parts: ScenarioParts): Scenario {
 }
 
 /** A fault or another action, at its time. */
-export function at(atMs: number, deed: Deed): Step {
-  return { ...deed, atMs };
+export function at(atMs: number, fault: Fault): Step {
+  return { ...fault, atMs };
 }
 
 /** This number of random peers. */
@@ -77,105 +77,105 @@ export function these(...peers: readonly number[]): Who {
   return { peers };
 }
 
-/** Processes end at once. {@link Deed} describes all actions below in detail. */
-export function crash(who: Who): Deed {
+/** Processes end at once. {@link Fault} describes all actions below in detail. */
+export function crash(who: Who): Fault {
   return { do: "crash", who };
 }
 
 /** Ended peers start again. By default, they keep their identity and address. */
 export function restart(
   number: number,
-  how: Partial<Omit<Extract<Deed, { do: "restart" }>, "do" | "count">> = {},
-): Deed {
+  how: Partial<Omit<Extract<Fault, { do: "restart" }>, "do" | "count">> = {},
+): Fault {
   return { do: "restart", count: number, identity: "same", address: "same", clockBackMs: 0, ...how };
 }
 
 /** Processes stop for some time. */
-export function freeze(who: Who, forMs: number): Deed {
+export function freeze(who: Who, forMs: number): Fault {
   return { do: "freeze", who, forMs };
 }
 
 /** Machines stop for some time, and continue with their memory. */
-export function suspend(who: Who, forMs: number): Deed {
+export function suspend(who: Who, forMs: number): Fault {
   return { do: "suspend", who, forMs };
 }
 
 /** Each input takes a process this long, for some time. */
-export function slow(who: Who, msPerInput: number, forMs: number): Deed {
+export function slow(who: Who, msPerInput: number, forMs: number): Fault {
   return { do: "slow", who, msPerInput, forMs };
 }
 
 /** The clocks of processes jump ahead. */
-export function jump(who: Who, byMs: number): Deed {
+export function jump(who: Who, byMs: number): Fault {
   return { do: "jump", who, byMs };
 }
 
 /** These peers and the others are cut off from each other, for some time or until `heal`. */
-export function partition(who: Who, forMs?: number): Deed {
+export function partition(who: Who, forMs?: number): Fault {
   return forMs === undefined ? { do: "partition", who } : { do: "partition", who, forMs };
 }
 
 /** Cuts paths in one direction. */
-export function cut(from: Who, to: Who): Deed {
+export function cut(from: Who, to: Who): Fault {
   return { do: "cut", from, to };
 }
 
 /** Opens all paths. */
-export function heal(): Deed {
+export function heal(): Fault {
   return { do: "heal" };
 }
 
 /** Paths hold their packets back for some time: all paths to and from these peers, or only those from `who` to `to`. */
-export function clog(who: Who, forMs: number, to?: Who): Deed {
+export function clog(who: Who, forMs: number, to?: Who): Fault {
   return to === undefined ? { do: "clog", who, forMs } : { do: "clog", who, to, forMs };
 }
 
 /** Limits the upload of these peers, or of all, for some time. */
-export function bandwidth(limits: Bandwidth, forMs: number, who?: Who): Deed {
+export function bandwidth(limits: Bandwidth, forMs: number, who?: Who): Fault {
   return who === undefined ? { do: "bandwidth", forMs, ...limits } : { do: "bandwidth", who, forMs, ...limits };
 }
 
 /** Changes the latency for some time. */
-export function latency(model: LatencyModel, forMs: number): Deed {
+export function latency(model: LatencyModel, forMs: number): Fault {
   return { do: "latency", latency: model, forMs };
 }
 
 /** All links of these peers break. */
-export function reset(who: Who): Deed {
+export function reset(who: Who): Fault {
   return { do: "reset", who };
 }
 
 /** Peers dial their neighbors again. */
-export function redial(who: Who): Deed {
+export function redial(who: Who): Fault {
   return { do: "redial", who };
 }
 
 /** Peers publish this number of messages at once. `bytes` is the size of each. */
-export function publish(who: Who, messages: number, bytes: number): Deed {
+export function publish(who: Who, messages: number, bytes: number): Fault {
   return { do: "publish", who, messages, bytes };
 }
 
 /** Peers change their tags. */
-export function tag(who: Who): Deed {
+export function tag(who: Who): Fault {
   return { do: "tag", who };
 }
 
 /** Packets are lost for some time, everywhere or on their way to some peers. */
-export function loss(rate: number, forMs: number, to?: Who): Deed {
+export function loss(rate: number, forMs: number, to?: Who): Fault {
   return to === undefined ? { do: "loss", rate, forMs } : { do: "loss", rate, forMs, to };
 }
 
 /** New peers join. */
-export function join(number: number): Deed {
+export function join(number: number): Fault {
   return { do: "join", count: number };
 }
 
 /** Peers leave in good order. */
-export function leave(who: Who): Deed {
+export function leave(who: Who): Fault {
   return { do: "leave", who };
 }
 
 /** Peers become hostile. */
-export function corrupt(who: Who, misdeed: Misdeed): Deed {
+export function corrupt(who: Who, misdeed: Misdeed): Fault {
   return { do: "corrupt", who, misdeed };
 }

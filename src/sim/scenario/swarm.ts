@@ -16,7 +16,7 @@ import {
   count,
   crash,
   cut,
-  type Deed,
+  type Fault,
   freeze,
   heal,
   join,
@@ -43,7 +43,7 @@ export interface SwarmLimits {
   readonly without?: readonly string[];
 }
 
-type Kind = (random: Random) => readonly Deed[];
+type Kind = (random: Random) => readonly Fault[];
 
 const kinds: Readonly<Record<string, Kind>> = {
   crash: (random) => [crash(random.below(3) === 0 ? share(0.5) : count(1 + random.below(3)))],
@@ -78,11 +78,11 @@ const kinds: Readonly<Record<string, Kind>> = {
   redial: (random) => [redial(oneOf(random, [count(1), count(3), share(1)]))],
 };
 
-const deedNames =
+const faultNames =
   "bandwidth clog corrupt crash cut freeze heal join jump latency leave loss partition publish redial reset restart slow suspend tag";
 
 /** The names of all faults that random scenarios can have. */
-export const swarmNames: readonly string[] = [...deedNames.split(" "), ...misdeeds];
+export const swarmNames: readonly string[] = [...faultNames.split(" "), ...misdeeds];
 
 /** At most one of this many peers is corrupted. */
 const corruptShare = 6;
@@ -95,13 +95,13 @@ export function swarmScenario(randomSeed: number, { peersMax = 24, without = [] 
   const chosen = sample(random, names, 1 + random.below(names.length));
   const forMs = 10_000 + random.below(80_000);
   const steps: Step[] = [];
-  const deeds = random.below(24);
+  const faults = random.below(24);
   // The promises hold for honest peers only while few peers are corrupted.
   let corruptLeft = Math.floor(peers / corruptShare);
-  for (let i = 0; i < deeds; i++) {
+  for (let i = 0; i < faults; i++) {
     const kind = kinds[chosen[random.below(chosen.length)]!]!;
     const atMs = 1_000 + random.below(forMs - 1_000);
-    for (const deed of kind(random)) if (deed.do !== "corrupt" || corruptLeft-- > 0) steps.push(at(atMs, deed));
+    for (const fault of kind(random)) if (fault.do !== "corrupt" || corruptLeft-- > 0) steps.push(at(atMs, fault));
   }
   return scenario({
     name: `swarm ${randomSeed}`,

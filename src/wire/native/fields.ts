@@ -4,11 +4,11 @@ import type { Contact, PeerId } from "../../core/identity.js";
 import {
   type Announcement,
   type Beacon,
-  type Bounds,
   directKinds,
   type Entry,
   type LifeMarks,
   type PrefixSums,
+  type Ranges,
   type SetName,
   setNames,
   valueMaxBytes,
@@ -261,11 +261,11 @@ export const entry: Field<Entry> = record<Entry>({ ...entryFields, proof: option
 /** Distance of the sender from the root of a tree. */
 export const beacon: Field<Beacon> = record<Beacon>({ root: peerId, epoch: varint, distance: growing });
 
-/** Maximum number of ranges in {@link Bounds}. */
+/** Maximum number of ranges in {@link Ranges}. */
 export const maxRanges = 256;
 
 /** Ranges: a count, then for each the distance from the last number before to its first, and its length less one. */
-export const bounds: Field<Bounds> = {
+export const bounds: Field<Ranges> = {
   write(to, values) {
     if (values.length % 2 !== 0) throw new RangeError("ranges are pairs of a first and a last number");
     writeCount(to, values.length / 2, maxRanges);

@@ -22,20 +22,20 @@ interface Stranger {
   readonly leave: () => void;
 }
 
-/** Receives the events of a {@link Doorstep}. */
-export interface DoorstepOwner {
+/** Receives the events of a {@link ProtocolDetection}. */
+export interface DetectionOwner {
   /** The dialect is known. `first` has been read from the socket. The owner must now listen to the socket. */
   decided(socket: Socket, remote: Address, dialect: Dialect | "tls", first: Uint8Array): void;
   turned(turned: Turned): void;
 }
 
 /** The connections of one port that have not shown their dialect yet. */
-export class Doorstep {
-  readonly #owner: DoorstepOwner;
+export class ProtocolDetection {
+  readonly #owner: DetectionOwner;
   readonly #most: number;
   readonly #strangers: Deadlines<Stranger>;
 
-  constructor(owner: DoorstepOwner, limits: { readonly undecidedMax: number; readonly undecidedLifeMs: number }) {
+  constructor(owner: DetectionOwner, limits: { readonly undecidedMax: number; readonly undecidedLifeMs: number }) {
     this.#owner = owner;
     this.#most = limits.undecidedMax;
     this.#strangers = new Deadlines(limits.undecidedLifeMs);

@@ -2,10 +2,10 @@
  * A value with temporary overrides. If several overrides overlap, the latest one counts. After its end, the one before
  * it counts again, until it ends, too.
  */
-export class Spells<Value> {
+export class Overrides<Value> {
   readonly #apply: (value: Value) => void;
   #otherwise: Value;
-  #spells: { readonly value: Value }[] = [];
+  #overrides: { readonly value: Value }[] = [];
 
   /** @param apply - called when the current value changes, but not for the initial value */
   constructor(otherwise: Value, apply: (value: Value) => void) {
@@ -14,27 +14,27 @@ export class Spells<Value> {
   }
 
   get current(): Value {
-    const last = this.#spells.at(-1);
+    const last = this.#overrides.at(-1);
     return last === undefined ? this.#otherwise : last.value;
   }
 
   /** Begins an override. Returns the function that ends it, which may be called more than once. */
   begin(value: Value): () => void {
-    const spell = { value };
-    this.#spells.push(spell);
+    const override = { value };
+    this.#overrides.push(override);
     this.#apply(value);
     return () => {
-      const index = this.#spells.indexOf(spell);
+      const index = this.#overrides.indexOf(override);
       if (index < 0) return;
-      const isLast = index === this.#spells.length - 1;
-      this.#spells.splice(index, 1);
+      const isLast = index === this.#overrides.length - 1;
+      this.#overrides.splice(index, 1);
       if (isLast) this.#apply(this.current);
     };
   }
 
   /** Ends all overrides, and sets the value. */
   replace(otherwise: Value): void {
-    this.#spells = [];
+    this.#overrides = [];
     this.#otherwise = otherwise;
     this.#apply(otherwise);
   }

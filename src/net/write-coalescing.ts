@@ -10,7 +10,7 @@ const pauseMs = 1;
 const worthwhileBytes = 65_536;
 
 /** The connections of one driver that have something to write. */
-export class Flushes {
+export class WriteCoalescing {
   readonly #onWritten: () => void;
   #unflushed: NativeConnection[] = [];
   /** Connections that have just written, and wait for the timer. */

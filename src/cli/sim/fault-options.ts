@@ -7,7 +7,7 @@ import {
   clog,
   corrupt,
   crash,
-  type Deed,
+  type Fault,
   freeze,
   join,
   leave,
@@ -63,13 +63,13 @@ function collected(
   return (text, before = []) => [...before, ...steps(timed(text))];
 }
 
-function simple(deed: (one: Timed) => Deed): (text: string, before?: readonly Step[]) => readonly Step[] {
-  return collected((one) => [at(one.atMs, deed(one))]);
+function simple(fault: (one: Timed) => Fault): (text: string, before?: readonly Step[]) => readonly Step[] {
+  return collected((one) => [at(one.atMs, fault(one))]);
 }
 
 /** Parser of a fault without a duration. */
-function momentary(deed: (one: Timed) => Deed): (text: string, before?: readonly Step[]) => readonly Step[] {
-  return simple((one) => deed(atOnce(one)));
+function momentary(fault: (one: Timed) => Fault): (text: string, before?: readonly Step[]) => readonly Step[] {
+  return simple((one) => fault(atOnce(one)));
 }
 
 function atOnce(one: Timed): Timed {
@@ -78,7 +78,7 @@ function atOnce(one: Timed): Timed {
 }
 
 /** The parsers of the fault options. */
-export const deedValues = {
+export const faultValues = {
   kill: momentary(({ who }) => crash(who)),
   freeze: simple(({ who, forMs = 5_000 }) => freeze(who, forMs)),
   restart: momentary((one) => restart(wholeCount(one))),

@@ -6,7 +6,7 @@ import { type Random, sample, seededRandom } from "../../core/random.js";
 import type { VirtualNetwork } from "../network.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { Life, type LifeOwner } from "./life.js";
-import type { Deed, Who } from "./scenario.js";
+import type { Fault, Who } from "./scenario.js";
 
 /** A peer that starts again. */
 interface Identity {
@@ -24,7 +24,7 @@ export type State = "awake" | "honest";
 const entrancesMax = 3;
 
 /** All peers of one run. */
-export class Crowd {
+export class Population {
   /** All processes of peers so far, in order of their start. */
   readonly lives: Life[] = [];
   readonly seeds: Address[] = [];
@@ -73,7 +73,7 @@ export class Crowd {
   }
 
   /** Starts ended peers again, up to `count`. */
-  restart({ count, identity, address, clockBackMs }: Extract<Deed, { do: "restart" }>): void {
+  restart({ count, identity, address, clockBackMs }: Extract<Fault, { do: "restart" }>): void {
     const last = new Map<number, Life>();
     for (const life of this.lives) last.set(life.number, life);
     const ended = [...last.values()].filter(({ isUp, process }) => !isUp && !process.alive);
