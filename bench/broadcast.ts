@@ -24,7 +24,7 @@ export interface BroadcastBenchOptions {
   readonly throughputMs: number;
   /** Time of a turn at ten messages a second. */
   readonly latencyMs: number;
-  /** Most messages under way at full speed. A message is under way until all peers have it. */
+  /** Most messages of each publisher under way at full speed. A message is under way until all peers have it. */
   readonly window: number;
   /** Folder for a CPU profile of each process. */
   readonly profileDir?: string | undefined;
@@ -74,7 +74,10 @@ async function measure(options: BroadcastBenchOptions, peers: number): Promise<M
 async function turn(one: SystemProcess, options: BroadcastBenchOptions, bytes: number): Promise<Round> {
   const { throughputMs, latencyMs } = options;
   const { onePerTurn } = options.setting;
-  const window = Math.min(options.window, Math.floor(windowMaxBytes / bytes));
+  const window = Math.min(
+    options.window * (options.setting.allPublish ? one.peers : 1),
+    Math.floor(windowMaxBytes / bytes),
+  );
   const throughput = await one.throughput({ bytes, window, onePerTurn, warmUpMs, lastsMs: throughputMs });
   const count = Math.max(1, Math.round((latencyMs * messagesPerSecond) / 1_000));
   return { throughput, latency: await one.latency({ bytes, count, intervalMs: 1_000 / messagesPerSecond }) };

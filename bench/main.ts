@@ -102,7 +102,7 @@ program
   .option("--latency-seconds <n>", "seconds of each turn at ten messages a second", integer(1, 60), 5)
   .option(
     "--window <n>",
-    "most messages under way at full speed (default: 256; with --processes 4096)",
+    "most messages of each publisher under way (default: 256; with --processes 4096)",
     integer(1, 65_536),
   )
   .option("--all-publish", "let all peers publish, not only one")

@@ -1,5 +1,5 @@
 // A network with a process for each peer. This process hands out blocks of message numbers, and each peer answers when
-// it has all messages of a block. So the coordination costs little, and the same for all systems.
+// it has all messages of a block. So the coordination costs little if the window is large.
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
@@ -27,7 +27,8 @@ export class ManyProcesses {
       earlier.push(await ask("start", { index, earlier, shared: this.#server.shared, publishers: this.#publishers }));
     }
     await this.#askAll("linked", earlier);
-    await this.latency({ bytes: 64, count: 5, intervalMs: 100 });
+    const { lost } = await this.latency({ bytes: 64, count: 5, intervalMs: 100 });
+    if (lost > 0) throw new Error("the first messages did not reach all peers");
   }
 
   async throughput({ bytes, window, onePerTurn, warmUpMs, lastsMs }) {
@@ -49,7 +50,7 @@ export class ManyProcesses {
   async latency({ bytes, count, intervalMs }) {
     const lastMs = [];
     for (let i = 0; i < count; i++) {
-      // The message waits, so that all processes are asleep again after this question.
+      // Handing out a block wakes all processes. The publisher waits until they are idle again.
       const times = await this.#block({ bytes, count: 1, afterMs: intervalMs });
       const { publishedAt } = times.find((time) => time.publishedAt !== undefined);
       lastMs.push(Math.max(...times.map(({ heardAt }) => heardAt)) - publishedAt);
@@ -120,14 +121,15 @@ export function onePeer(system) {
   let deliveries = 0;
   const noFaults = () => ({ counts: { lost: 0, doubled: 0, failed: 0 }, problem: null });
   let faults = noFaults();
-  /** One byte for each message number. The system provides only the pages that are used. */
-  const seen = Buffer.alloc(2 ** 30);
+  /** One byte for each message number. */
+  let seen = Buffer.alloc(0);
   const blocks = new Set();
   let publishing = Promise.resolve();
 
   function heard(payload) {
     const number = numberOf(payload);
     if (isOwn(number)) return;
+    if (number >= seen.length) seen = Buffer.concat([seen], 2 * number + 1);
     if (seen[number]++ > 0) {
       faults.counts.doubled++;
       return;
@@ -164,7 +166,7 @@ export function onePeer(system) {
       const own = [];
       for (let number = first; number < block.end; number++) {
         if (isOwn(number)) own.push(number);
-        else if (seen[number] === 0) block.missing++;
+        else if (!seen[number]) block.missing++;
       }
       const whole = new Promise((resolve) => {
         block.done = () => resolve(machineMs());

@@ -73,6 +73,7 @@ const figures: readonly FigureOfRounds[] = [
     of: ({ throughput }) => (1_000 * throughput.deliveries) / throughput.elapsedMs,
     goals: [
       { to: "nats", atLeast: 1 },
+      { to: "nats-tls", atLeast: 1 },
       { to: "gossipsub", atLeast: 50 },
       { to: "bare-tree", atLeast: 0.6 },
       // With encryption, three quarters of the throughput must remain.
@@ -109,6 +110,11 @@ export function rows(measured: readonly Measured[]): Row[] {
   return [...sizes.flatMap((bytes) => rowsOfSize(measured, bytes)), ...memoryRows(measured)];
 }
 
+/** Hearsay with a secret is compared with the encrypted broker, and plain Hearsay with all other systems. */
+function isCompared(ours: SystemName, other: SystemName): boolean {
+  return other !== "hearsay" && ours === (other === "nats-tls" ? "hearsay-secret" : "hearsay");
+}
+
 function rowsOfSize(measured: readonly Measured[], bytes: number): Row[] {
   const ofRounds = figures.flatMap((figure) =>
     measured.flatMap((one) => {
@@ -116,7 +122,7 @@ function rowsOfSize(measured: readonly Measured[], bytes: number): Row[] {
       const values = rounds.map((round) => figure.of(round));
       const value = figure.all?.(rounds) ?? median(values);
       const plain = row(figure.figure, one, bytes, value);
-      const others = one.name === "hearsay" ? measured.filter(({ name }) => name !== "hearsay") : [];
+      const others = measured.filter(({ name }) => isCompared(one.name, name));
       if (others.length === 0) return [plain];
       return others.map((other) => {
         const theirs = other.rounds.get(bytes)!.map((round) => figure.of(round));

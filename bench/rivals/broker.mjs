@@ -19,7 +19,11 @@ const brokers = {
     program: "nats-server",
     args: (port) => ["--addr", "127.0.0.1", "--port", port],
     async client({ port, caFile }) {
-      const client = await connectNats({ servers: `127.0.0.1:${port}`, ...(caFile && { tls: { caFile } }) });
+      const client = await connectNats({
+        servers: `127.0.0.1:${port}`,
+        noEcho: true,
+        ...(caFile && { tls: { caFile } }),
+      });
       return {
         publish: (payload) => client.publish(topic, payload),
         subscribe(heard) {

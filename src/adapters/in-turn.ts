@@ -15,7 +15,7 @@ interface Line {
   readonly waiting: Set<{ readonly cost: number; send(): Promise<void> }>;
   /** Total cost of sent messages that are not acknowledged. */
   openCost: number;
-  /** The same with the waiting messages. */
+  /** Total cost of sent and waiting messages. */
   cost: number;
 }
 
@@ -23,24 +23,23 @@ interface Line {
 const linesOf = new WeakMap<Peer, Map<PeerId | undefined, Line>>();
 
 /**
- * Publishes a message, or sends it to one peer. Messages to the same receiver go out in the order of the calls. Settles
- * like `publish` with `allowAlone`, or like `send`. Rejects with the code `busy` if the queue is full.
+ * Publishes the parts of a message, or sends them to one peer. Messages to the same receiver go out in the order of the
+ * calls. Settles like `publish` with `allowAlone`, or like `send`. If the queue is full, it rejects with the code
+ * `busy`, and sends no part.
  */
-export function sendInTurn(
+export async function sendInTurn(
   peer: Peer,
   to: PeerId | undefined,
   topic: string,
-  payload: Uint8Array | string,
+  parts: readonly Uint8Array[],
 ): Promise<void> {
   const lines = linesOf.get(peer) ?? new Map<PeerId | undefined, Line>();
   linesOf.set(peer, lines);
   const line = lines.get(to) ?? { waiting: new Set(), openCost: 0, cost: 0 };
   if (line.cost >= costMax) {
     const message = `${line.waiting.size} messages already wait to be sent: send more slowly, or await each one`;
-    return Promise.reject(Object.assign(new Error(message), { code: "busy" }));
+    throw Object.assign(new Error(message), { code: "busy" });
   }
-  const cost = payload.length + messageCost;
-  line.cost += cost;
   lines.set(to, line);
   const goOn = () => {
     for (const next of line.waiting) {
@@ -55,10 +54,14 @@ export function sendInTurn(
     }
     if (line.openCost === 0) lines.delete(to);
   };
-  return new Promise((resolve, reject) => {
-    const send = () =>
-      to === undefined ? peer.publish(topic, payload, { allowAlone: true }) : peer.send(to, topic, payload);
-    line.waiting.add({ cost, send: () => send().then(() => resolve(), reject) });
-    goOn();
-  });
+  const queue = (payload: Uint8Array) =>
+    new Promise<void>((resolve, reject) => {
+      const cost = payload.length + messageCost;
+      line.cost += cost;
+      const send = () =>
+        to === undefined ? peer.publish(topic, payload, { allowAlone: true }) : peer.send(to, topic, payload);
+      line.waiting.add({ cost, send: () => send().then(() => resolve(), reject) });
+      goOn();
+    });
+  await Promise.all(parts.map(queue));
 }

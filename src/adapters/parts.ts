@@ -59,12 +59,12 @@ export class Parts {
  * @throws as a rejection: RangeError above 64 MiB; the errors of `Peer.publish`
  */
 export async function publishWhole(peer: Peer, topic: string, content: string | Uint8Array): Promise<void> {
-  await Promise.all(partsOf(content).map((part) => sendInTurn(peer, undefined, topic, part)));
+  await sendInTurn(peer, undefined, topic, partsOf(content));
 }
 
 /** Like {@link publishWhole}, but for one peer. Resolves when that peer has everything. */
 export async function sendWhole(peer: Peer, to: PeerId, topic: string, content: string | Uint8Array): Promise<void> {
-  await Promise.all(partsOf(content).map((part) => sendInTurn(peer, to, topic, part)));
+  await sendInTurn(peer, to, topic, partsOf(content));
 }
 
 /** Like {@link deliver}, for messages of {@link publishWhole} and {@link sendWhole}. */

@@ -166,18 +166,13 @@ function nameOf(value: unknown): string {
 export abstract class WithPayload {
   abstract readonly payload: Bytes;
 
-  /** The payload without a further copy, for reading only. */
-  protected get bytes(): Uint8Array {
-    return this.payload;
-  }
-
   /**
    * The payload as UTF-8 text.
    *
    * @throws HearsayError `bad-payload` if it is not UTF-8
    */
   text(): string {
-    return readText(this.bytes);
+    return readText(this.payload);
   }
 
   /**
@@ -186,6 +181,6 @@ export abstract class WithPayload {
    * @throws HearsayError `bad-payload` if it is not JSON
    */
   json<T = unknown>(): T {
-    return readJson<T>(this.bytes);
+    return readJson<T>(this.payload);
   }
 }

@@ -21,25 +21,17 @@ export class SharedValue extends WithPayload {
   /** Name of the map. */
   readonly map: string;
   readonly key: string;
+  /** A copy for this application. Writing into it does not change what other peers get. */
+  readonly payload: Bytes;
   /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
-  readonly #kept: Uint8Array;
 
   constructor({ map, key, value, time }: Entry) {
     super();
     this.map = map;
     this.key = key;
-    this.#kept = value!;
+    this.payload = copyOf(value!);
     this.writtenAt = time;
-  }
-
-  /** A new copy of the value at each access. Writing into it does not change what this peer keeps and passes on. */
-  get payload(): Bytes {
-    return copyOf(this.#kept);
-  }
-
-  protected override get bytes(): Uint8Array {
-    return this.#kept;
   }
 }
 

@@ -93,7 +93,7 @@ export class Registrations {
     this.#ask(now, seed);
   }
 
-  /** Ends the registration with a seed, and forgets its list. */
+  /** Forgets a seed and its list. The registration there is not renewed. */
   remove(address: Address): void {
     this.#seeds.delete(address);
   }

@@ -47,7 +47,7 @@ export interface Batch extends BatchHead {
   readonly topics: readonly string[];
   /** Bytes of all payloads together. */
   readonly payloadBytes: number;
-  /** The messages, in order; decoded at each access. Read-only: all parts that keep or relay the batch share them. */
+  /** The messages, in order. Their payloads are read-only. An encoded batch decodes all of them at each access. */
   readonly messages: readonly Envelope[];
   /** Copies of the messages, for an application. */
   open<Opened>(opener: Opener<Opened>): Opened[];

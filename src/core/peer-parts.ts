@@ -339,7 +339,7 @@ export class PeerParts {
         this.effects.notify({ type: "registered", seed, contacts: contacts.length });
         this.overlay.meet(now, contacts);
         this.directory.met(now, contacts);
-        // A seed that was slow before has been taken for a classic one.
+        // A seed that was slow before may have been taken for a classic one.
         this.classic.becameNative(now, seed);
         this.classic.know(now, classic);
         this.overlay.checkAlone(now);

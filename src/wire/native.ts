@@ -94,7 +94,7 @@ export class FrameWriter {
     to.endFrame();
   }
 
-  /** Everything added since the last call, to be sent in this order. The buffers belong to the caller. */
+  /** Everything added since the last call, to be sent in this order. These bytes will not change. */
   take(): Uint8Array[] {
     return this.#to.take();
   }
@@ -116,8 +116,6 @@ export interface NativeReaderOptions {
 type Part = "preamble" | "head" | "body" | "skip";
 
 const codecByCode: readonly (Codec<Message> | undefined)[] = codecTable();
-/** An incomplete frame gets room for this many times the bytes so far. One read of a socket then makes room for 1 MiB. */
-const growth = 20;
 const nothing = new Uint8Array(0);
 
 /**
@@ -239,7 +237,7 @@ export class NativeReader {
   }
 
   /**
-   * Keeps the bytes of an incomplete part. The buffer grows as bytes arrive. So a false length costs little
+   * Keeps the bytes of an incomplete part. The buffer grows fourfold as bytes arrive. So a false length costs little
    * memory, and a frame in many small pieces is copied only a few times. A complete part fills its buffer exactly.
    */
   #hold(bytes: Uint8Array, start: number, end: number): void {
@@ -249,7 +247,7 @@ export class NativeReader {
     }
     const total = this.#heldBytes + end - start;
     if (total > this.#held.length) {
-      const larger = rawMemory(Math.min(this.#wanted, Math.max(growth * total, 1024)));
+      const larger = rawMemory(Math.min(this.#wanted, Math.max(4 * total, 1024)));
       larger.set(this.#held.subarray(0, this.#heldBytes));
       this.#held = larger;
     }

@@ -9,8 +9,9 @@ test("an adapter refuses messages while 256 MiB wait, and takes them again when 
   });
   const peer = { publish: () => acknowledged } as unknown as Peer;
   const payload = new Uint8Array(1_048_576);
-  const send = () => sendInTurn(peer, undefined, "t", payload);
-  const waiting = Array.from({ length: 256 }, send);
+  const send = () => sendInTurn(peer, undefined, "t", [payload, payload, payload]);
+  // The limit is reached in the middle of the last of these messages.
+  const waiting = Array.from({ length: 86 }, send);
   const oneMore = send();
   acknowledge();
   await expect(oneMore).rejects.toMatchObject({ code: "busy" });

@@ -174,5 +174,6 @@ test.each([0, 10, 5_000, 200_000])("a payload of %i bytes is a Buffer that its r
   await read(first);
   const second = await start({ peers: [first.address] });
   await read(second);
-  await read(second);
+  await first.close();
+  await read(await start({ peers: [second.address] }));
 });

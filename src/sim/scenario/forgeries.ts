@@ -27,7 +27,7 @@ export const simulatedSignatures: Signatures = {
 /** The peer in whose name a hostile one speaks. */
 export interface Victim extends Contact {
   readonly epoch: number;
-  /** Its messages so far. */
+  /** Number of messages that it has published. */
   readonly published: number;
 }
 

@@ -61,7 +61,7 @@ export class ByteWriter {
     this.#at = this.#frameStart;
   }
 
-  /** All written bytes, to be sent in this order. They belong to the caller. */
+  /** All written bytes, to be sent in this order. They will not change. */
   take(): Uint8Array[] {
     this.#cut(this.#at);
     const pieces = this.#pieces;
@@ -71,7 +71,7 @@ export class ByteWriter {
     return pieces;
   }
 
-  /** The bytes that `write` writes, without a frame. The next call overwrites them. */
+  /** The bytes that `write` writes. The next call overwrites them. Only for a writer that writes no frames. */
   alone(write: (to: ByteWriter) => void): Uint8Array {
     this.dropFrame();
     write(this);

@@ -6,9 +6,11 @@ const segmentBytes = 16_384;
 let segment = new ArrayBuffer(segmentBytes);
 let used = 0;
 
-/** Memory that is not cleared, where the runtime has that. The caller must write each byte that it shows. */
+const RuntimeBuffer = (globalThis as { Buffer?: { allocUnsafeSlow(length: number): Uint8Array } }).Buffer;
+
+/** New memory that may hold old data, because clearing it takes time. Each byte must be written before it is read. */
 export function rawMemory(length: number): Uint8Array {
-  return typeof Buffer === "undefined" ? new Uint8Array(length) : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+  return new Uint8Array(RuntimeBuffer?.allocUnsafeSlow(length).buffer ?? new ArrayBuffer(length));
 }
 
 /** Room for bytes that are kept. The caller must write all of them. */
