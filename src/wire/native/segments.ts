@@ -6,11 +6,12 @@ const segmentBytes = 16_384;
 let segment = new ArrayBuffer(segmentBytes);
 let used = 0;
 
-const RuntimeBuffer = (globalThis as { Buffer?: { allocUnsafeSlow(length: number): Uint8Array } }).Buffer;
+/** Browsers have none. */
+declare const Buffer: { allocUnsafeSlow(length: number): Uint8Array } | undefined;
 
 /** New memory that may hold old data, because clearing it takes time. Each byte must be written before it is read. */
 export function rawMemory(length: number): Uint8Array {
-  return new Uint8Array(RuntimeBuffer?.allocUnsafeSlow(length).buffer ?? new ArrayBuffer(length));
+  return typeof Buffer === "undefined" ? new Uint8Array(length) : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
 }
 
 /** Room for bytes that are kept. The caller must write all of them. */
