@@ -236,6 +236,10 @@ describe("a swarm", () => {
     expect(runScenario(swarmScenario(number, { without: ["corrupt"] })).violations).toEqual([]);
   });
 
+  test("loses no direct message to a peer that restarted with its clock set back", () => {
+    expect(runScenario(swarmScenario(12_004_080, { peersMax: 8 })).violations).toEqual([]);
+  });
+
   test("waits for a suspicion to pass where packets are lost to the end", () => {
     const drawn = swarmScenario(3_054, { without: ["false-accuser"] });
     expect(drawn.network.lossRate).toBeGreaterThan(0);

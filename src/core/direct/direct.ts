@@ -2,7 +2,7 @@
  * Direct messages: from one peer to one other, such as questions and answers.
  *
  * They travel on separate links, which open when needed and close when idle. Messages are numbered from one process of
- * the sender to one process of the receiver. The receiver takes them in order, each once, and confirms the last number.
+ * the sender to one receiver. The receiver takes them in order, each once, and confirms the last number.
  * After a broken link, unconfirmed messages are sent again. If two peers can't reach each other, a common neighbor
  * forwards them.
  */
@@ -250,12 +250,23 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     this.setTimer();
   }
 
-  /** Messages to one process of a peer. Their numbers continue while both processes live, whatever others say. */
+  /**
+   * Messages to one process of a peer. Their numbers continue when the epoch changes: the directory may return to an
+   * epoch that it had before, and that process would drop repeated numbers.
+   */
   #outgoingTo(now: number, to: PeerRecord): Outgoing {
     const known = this.#outgoing.get(to.id);
     if (known?.to.epoch === to.epoch) return known;
     if (known !== undefined) this.#giveUp(now, known, "gone");
-    const outgoing: Outgoing = { to, seq: 0, open: [], bytes: 0, link: undefined, retryAt: 0, retries: 0 };
+    const outgoing: Outgoing = {
+      to,
+      seq: known?.seq ?? 0,
+      open: [],
+      bytes: 0,
+      link: undefined,
+      retryAt: 0,
+      retries: 0,
+    };
     this.#outgoing.set(to.id, outgoing);
     return outgoing;
   }
