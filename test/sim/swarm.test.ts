@@ -2,7 +2,7 @@
  * Networks, faults and workload drawn from a number each: all promises are kept. More of them with `HEARSAY_LONG=1`, and
  * any with `hearsay sim --swarm`.
  */
-import { describe, expect } from "vitest";
+import { describe, expect, test } from "vitest";
 import { runScenario } from "../../src/sim/scenario/run.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import { seededRuns } from "../seeded.js";
@@ -14,5 +14,9 @@ describe("the swarm", () => {
     const { violations } = runScenario(swarmScenario(randomSeed));
     const again = `hearsay sim --swarm 1 --random-seed ${randomSeed}`;
     expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);
+  });
+
+  test("gives a peer time to refute if packet loss makes it suspect at the very end", () => {
+    expect(runScenario(swarmScenario(12_004_594, { peersMax: 8 })).violations).toEqual([]);
   });
 });

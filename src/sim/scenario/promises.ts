@@ -91,6 +91,8 @@ export class Judge {
   readonly #promises: readonly PromiseName[] | undefined;
   /** Trace line of each publication, for later violations. */
   readonly #publishedAt = new Map<string, TraceLine>();
+  /** How long after the calm the judge first saw a running peer under suspicion. */
+  #suspectAfterMs: number | undefined;
 
   /** @param promises - the promises to check. Default: all */
   constructor(world: JudgeWorld, config: PeerConfig, promises?: readonly PromiseName[]) {
@@ -148,11 +150,21 @@ export class Judge {
     else if (event.type === "dead") this.#died(life, event.peer.id!, event.peer.epoch, fieldsOf(event));
   }
 
-  /** How much longer the peers may take to agree and to connect, in milliseconds. */
-  graceMs(): number {
+  /**
+   * How long after the calm the peers may take to agree and to connect, in milliseconds.
+   *
+   * @param overdueMs - time since the end of the calm
+   */
+  graceMs(overdueMs: number): number {
     const honest = this.#world.lives.filter((life) => life.isHonest);
     const isInParts = this.#cutOff(honest) !== undefined;
-    return Math.max(this.#disagreement(honest)?.graceMs ?? 0, isInParts ? partsGraceMs : 0);
+    let graceMs = this.#disagreement(honest)?.graceMs ?? 0;
+    // Packet loss goes on after the calm, so this grace starts with the first suspicion.
+    if (graceMs === suspectGraceMs) {
+      this.#suspectAfterMs ??= overdueMs;
+      graceMs += this.#suspectAfterMs;
+    }
+    return Math.max(graceMs, isInParts ? partsGraceMs : 0);
   }
 
   /** Checks the promises about the end of a run. */

@@ -214,8 +214,8 @@ export class ScenarioRun implements JudgeWorld {
   }
 
   #comeToEnd(): void {
-    const graceMs = Math.max(this.#judge.graceMs(), this.#isFlowing() ? flowGraceMs : 0);
-    const latest = this.scenario.forMs + this.scenario.calmMs + graceMs;
+    const calmEnd = this.scenario.forMs + this.scenario.calmMs;
+    const latest = calmEnd + Math.max(this.#judge.graceMs(this.at - calmEnd), this.#isFlowing() ? flowGraceMs : 0);
     if (this.#endAt < latest) this.#endAt = Math.min(latest, this.#endAt + graceStepMs);
     else if (this.#shareAt < Number.POSITIVE_INFINITY) {
       this.#shareAt = Number.POSITIVE_INFINITY;
