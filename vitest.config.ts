@@ -2,11 +2,12 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 
 /** What a developer's shell says of a network must not reach the tests, nor the programs that they start. */
-const ofNetwork = ["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "SECRET"].map((name) => `HEARSAY_${name}`);
+const ofNetwork = ["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => `HEARSAY_${name}`);
 // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
 const env = Object.fromEntries([...ofNetwork, "NODE_EXTRA_CA_CERTS"].map((name) => [name, ""]));
+const setupFiles = ["test/own-network.ts"];
 /** Limits only end what hangs: a test that waits (see test/patience.ts) says for what, before its own time is over. */
-const limits = { testTimeout: 150_000, hookTimeout: 150_000, expect: { poll: { timeout: 60_000 } }, env };
+const limits = { testTimeout: 150_000, hookTimeout: 150_000, expect: { poll: { timeout: 60_000 } }, env, setupFiles };
 /** Many peers, or many enemies: most of the time they wait, and side by side; but not beside what reckons all the time. */
 const patient = ["test/net/{hostile,hostile-bounds,promises*,twenty-peers}.test.ts"];
 /** No processes or signals of their own. They may share what they import, which takes them half their time. */

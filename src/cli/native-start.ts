@@ -3,7 +3,6 @@
 import type { PresetName } from "../core/peer-config.js";
 import type { Tags } from "../core/record.js";
 import { type PeerOptions, type StartedPeer, startPeer } from "../net/create-peer.js";
-import { environment } from "../net/environment.js";
 import { given } from "../net/option-checks.js";
 import type { ToldEvent } from "../net/peer-journal.js";
 import type { Contacts } from "./contacts.js";
@@ -23,7 +22,7 @@ export interface NativeOptions extends SecretOptions {
 
 /** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
 export function startNative(contacts: Contacts, options: NativeOptions, more: PeerOptions = {}): Promise<StartedPeer> {
-  const { port, host, advertise, network = environment.network, history, tag: tags, identity, preset } = options;
+  const { port, host, advertise, network, history, tag: tags, identity, preset } = options;
   const listen = given({ port, host });
   const traits = given({ advertise, network, history, tags, identity, preset });
   return startPeer({ ...contacts, listen, ...traits, ...secretOf(options), ...more });

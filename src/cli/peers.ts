@@ -11,7 +11,6 @@ import type { PeerStatus } from "../core/record.js";
 import { type DirectoryAnswer, queryDirectory } from "../net/directory-query.js";
 import { environment } from "../net/environment.js";
 import { printable } from "../net/log-lines.js";
-import { defaultNetwork } from "../net/network-name.js";
 import type { Security } from "../net/security/security.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "./contacts.js";
 import { Departure } from "./departure.js";
@@ -64,7 +63,7 @@ export async function runPeers(address: Address | undefined, options: PeersComma
 /** Returns the first answer. If no address answers, throws the error of the last one. */
 async function askAny(
   addresses: readonly Address[],
-  { network = environment.network ?? defaultNetwork, timeout: timeoutMs }: PeersCommandOptions,
+  { network = environment.network, timeout: timeoutMs }: PeersCommandOptions,
   security: Security | undefined,
   signal: AbortSignal,
 ): Promise<DirectoryAnswer> {

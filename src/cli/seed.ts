@@ -1,7 +1,7 @@
 /** `hearsay seed`: runs a seed until it is stopped. */
 import { type Address, splitAddress } from "../core/address.js";
 import type { SeedEvent } from "../core/seed/seed.js";
-import { environment, listenPlace } from "../net/environment.js";
+import { listenPlace } from "../net/environment.js";
 import { given } from "../net/option-checks.js";
 import { isConfined } from "../net/security/exposure.js";
 import { Seed } from "../net/seed.js";
@@ -44,7 +44,7 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
   const seed = await Seed.start({
     port,
     host: place.host,
-    ...given({ network: options.network ?? environment.network }),
+    ...given({ network: options.network }),
     logDir: logFolder({ ...options, port: place.port }),
     // The log file of the original program. All seeds in a folder share it.
     logName: place.port === undefined ? "seedlog.txt" : undefined,

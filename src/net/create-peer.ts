@@ -26,7 +26,6 @@ import { Driver, type Turned } from "./driver.js";
 import { environment, listenPlace, reachableAddress } from "./environment.js";
 import { nextEpoch } from "./epoch.js";
 import { createIdentity, type Identity, loadIdentity } from "./identity.js";
-import { defaultNetwork } from "./network-name.js";
 import { checkListen, checkNetwork, checkPort, checkSignal, given } from "./option-checks.js";
 import { PeerReporter, parseQuestion, reportTopic } from "./peer-report.js";
 import type { PeerWatch, WatchOptions } from "./peer-watch.js";
@@ -120,9 +119,9 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 /** Fills in missing options from environment variables. */
 function withEnvironment(options: PeerOptions): PeerOptions {
   const { seeds = environment.seeds, peers = environment.peers, listen } = options;
-  const { advertise = environment.advertise, network = environment.network } = options;
+  const { advertise = environment.advertise } = options;
   checkListen(listen);
-  return { ...options, ...given({ seeds, peers, advertise, network }), listen: given(listenPlace(listen)) };
+  return { ...options, ...given({ seeds, peers, advertise }), listen: given(listenPlace(listen)) };
 }
 
 /** A peer that listens, but has not contacted any other. */
@@ -167,7 +166,7 @@ const optionNames = {
  * @throws HearsayError `bad-option`; {@link IdentityError}; {@link ListenError}
  */
 export async function startPeer(options: PeerOptions = {}, watching: WatchOptions = {}): Promise<StartedPeer> {
-  const { listen = {}, network = defaultNetwork, signal, joinTimeoutMs = 5_000 } = options;
+  const { listen = {}, network = environment.network, signal, joinTimeoutMs = 5_000 } = options;
   checkNames(options, optionNames);
   checkSignal(signal);
   const seeds = addressesOf("seeds", options.seeds);

@@ -6,7 +6,7 @@
  */
 import { HearsayError } from "../api/errors.js";
 import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress } from "../core/address.js";
-import { maxNetworkBytes } from "./network-name.js";
+import { defaultNetwork, maxNetworkBytes } from "./network-name.js";
 
 /** Where to listen. */
 export interface ListenPlace {
@@ -38,10 +38,10 @@ export const environment = {
       "an IP or a name that others can reach, with a port or without",
     );
   },
-  /** `HEARSAY_NETWORK`: the network's name. */
-  get network(): string | undefined {
+  /** `HEARSAY_NETWORK`: the network's name. Without the variable, the default name. */
+  get network(): string {
     const read = (text: string) => (Buffer.byteLength(text) <= maxNetworkBytes ? text : undefined);
-    return variable("HEARSAY_NETWORK", read, `a name of at most ${maxNetworkBytes} bytes`);
+    return variable("HEARSAY_NETWORK", read, `a name of at most ${maxNetworkBytes} bytes`) ?? defaultNetwork;
   },
 };
 

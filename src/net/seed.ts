@@ -13,8 +13,7 @@ import { createIdentity } from "./identity.js";
 import { Journal } from "./journal.js";
 import type { JournalOptions } from "./journal-options.js";
 import { seedLines, seedWarning } from "./log-lines.js";
-import { defaultNetwork } from "./network-name.js";
-import { checkListen, checkNetwork, checkPort, given } from "./option-checks.js";
+import { checkListen, checkNetwork, checkPort } from "./option-checks.js";
 import { systemRandom } from "./random.js";
 import { Refusals, reasonOf } from "./refusals.js";
 import { interfaceFor, isConfined } from "./security/exposure.js";
@@ -60,10 +59,10 @@ export interface CreateSeedOptions extends Omit<SeedOptions, "port" | "host" | "
  */
 export async function createSeed(options: CreateSeedOptions = {}): Promise<Seed> {
   checkNames(options, optionNames);
-  const { listen, network = environment.network, ...rest } = options;
+  const { listen, ...rest } = options;
   checkListen(listen);
   const { port = 0, host } = listenPlace(listen);
-  return Seed.start({ ...rest, ...given({ network }), port, host });
+  return Seed.start({ ...rest, port, host });
 }
 
 const optionNames = {
@@ -109,7 +108,7 @@ export class Seed {
    * @throws {@link ListenError} if it can't listen there; HearsayError `bad-option` for an invalid option
    */
   static async start(options: SeedOptions): Promise<Seed> {
-    const { network = defaultNetwork, randomSeed } = options;
+    const { network = environment.network, randomSeed } = options;
     checkNetwork(network);
     checkPort(options.port);
     const host = interfaceFor(options, { host: options.host });

@@ -7,6 +7,7 @@ import stringWidth from "string-width";
 import { afterAll, describe, expect, test } from "vitest";
 import { ratesOf } from "../../src/cli/top/snapshot.js";
 import { renderTop, type TopState } from "../../src/cli/top/view.js";
+import { environment } from "../../src/net/environment.js";
 import { type Running, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
@@ -147,7 +148,7 @@ describe("hearsay top", () => {
           version: "1",
           id: someone.id,
           address: someone.address,
-          network: "hearsay",
+          network: environment.network,
           dialect: "native",
           tags: {},
           isExposed: false,

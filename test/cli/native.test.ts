@@ -2,6 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
+import { environment } from "../../src/net/environment.js";
 import { type Running, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
@@ -41,7 +42,7 @@ describe("hearsay peer", () => {
     await until(() => relay.stdout().includes("message 3"), "its messages", relay);
     const events = relay.events();
     const named = (name: string) => events.filter(({ event }) => event === name);
-    expect(events[0]).toMatchObject({ event: "listening", port: expect.any(Number), network: "hearsay" });
+    expect(events[0]).toMatchObject({ event: "listening", port: expect.any(Number), network: environment.network });
     expect(named("registered")[0]).toMatchObject({ seed: seedAddress, contacts: 0 });
     expect(named("joined")).toEqual([{ time: expect.any(String), event: "joined", alone: true }]);
     expect(named("message").map(({ text, topic, own }) => [text, topic, own])).toEqual(
@@ -206,10 +207,10 @@ describe("hearsay publish and hearsay subscribe", () => {
       for (const command of [["publish", "news", "x"], ["subscribe"], ["peer"]]) {
         const stranger = workshop.run([...command, ...where, "--network", "other"], "");
         expect(await stranger.exit()).toBe(9);
-        expect(stranger.stderr()).toMatch(/error: \S+ belongs to the network "hearsay", and this peer to "other"\n$/);
+        expect(stranger.stderr()).toMatch(/error: \S+ belongs to the network "t\w+", and this peer to "other"\n$/);
       }
     }
-    expect(seed.stderr()).toContain('it belongs to the network "other", and this seed to "hearsay"');
+    expect(seed.stderr()).toContain(`it belongs to the network "other", and this seed to "${environment.network}"`);
   });
 
   test("a seed of a network of its own name serves that network", async () => {

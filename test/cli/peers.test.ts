@@ -139,7 +139,7 @@ describe("hearsay peers", () => {
       "it belongs to another network",
       async () => [address, "--network", "staging"],
       9,
-      /^error: \S+ belongs to the network "hearsay", and not to "staging"\n$/,
+      /^error: \S+ belongs to the network "t\w+", and not to "staging"\n$/,
     ],
     [
       "something else answers",

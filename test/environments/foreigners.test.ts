@@ -13,6 +13,7 @@ import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { splitAddress } from "../../src/core/address.js";
 import type { Hello } from "../../src/core/message.js";
 import { createPeer } from "../../src/index.js";
+import { environment } from "../../src/net/environment.js";
 import { createIdentity } from "../../src/net/identity.js";
 import { securityOf } from "../../src/net/security/options.js";
 import { createSecret } from "../../src/net/security/secret.js";
@@ -66,7 +67,7 @@ async function answerTo(options: SecurityOptions, address: string): Promise<Buff
   const { ip, port } = splitAddress(address as never);
   const socket: Socket = security?.dial({ host: ip, port }) ?? connect({ host: ip, port });
   const self = { id: identity.id, address: "127.0.0.1:1" };
-  const hello = { type: "hello", version: 1, network: "hearsay", capabilities: 0, self, epoch: 1 } as Hello;
+  const hello = { type: "hello", version: 1, network: environment.network, capabilities: 0, self, epoch: 1 } as Hello;
   socket.once(security === undefined ? "connect" : "secureConnect", () => {
     const proof = security?.judge(socket as TLSSocket, false, security.marks) as Proof | undefined;
     socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(hello) ?? hello)]));

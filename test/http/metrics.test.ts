@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { queryDirectory } from "../../src/net/directory-query.js";
+import { environment } from "../../src/net/environment.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { networkScene, type PeerScene, peerScene, type Scene, seedScene } from "./scene.js";
@@ -36,7 +37,7 @@ afterAll(async () => {
 
 /** By somebody without a secret, who is turned away. */
 async function visited(scene: PeerScene): Promise<PeerScene> {
-  const network = { address: scene.first.peer.address, network: "hearsay", timeoutMs: 5_000 };
+  const network = { address: scene.first.peer.address, network: environment.network, timeoutMs: 5_000 };
   await expect(queryDirectory(network)).rejects.toMatchObject({ code: "wrong-secret" });
   return scene;
 }

@@ -6,6 +6,7 @@ import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../src/core/message.js";
 import { createPeer } from "../../src/net/create-peer.js";
 import { type DirectoryAnswer, queryDirectory } from "../../src/net/directory-query.js";
+import { environment } from "../../src/net/environment.js";
 import { Seed } from "../../src/net/seed.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 
@@ -17,7 +18,7 @@ afterEach(async () => {
 const timeoutMs = 5_000;
 
 function ask(address: string, changes: Partial<Parameters<typeof queryDirectory>[0]> = {}): Promise<DirectoryAnswer> {
-  return queryDirectory({ address: address as Address, network: "hearsay", timeoutMs, ...changes });
+  return queryDirectory({ address: address as Address, network: environment.network, timeoutMs, ...changes });
 }
 
 function idOf(index: number): PeerId {
@@ -64,7 +65,15 @@ async function liar(
     const reader = new NativeReader();
     socket.on("error", () => {});
     const self = { id: idOf(0xffff), address: one.address };
-    const own: Hello = { type: "hello", version: 1, network: "hearsay", capabilities: 0, self, epoch: 1, ...hello };
+    const own: Hello = {
+      type: "hello",
+      version: 1,
+      network: environment.network,
+      capabilities: 0,
+      self,
+      epoch: 1,
+      ...hello,
+    };
     socket.on("data", (bytes) => {
       for (const message of reader.push(bytes).messages) {
         if (message.type === "hello") socket.write(Buffer.concat([nativePreamble(), encodeNative(own)]));
@@ -241,7 +250,7 @@ describe("whoever answers badly", () => {
     const one = await liar(() => [page(true)], { network: "staging" });
     await expect(ask(one.address)).rejects.toMatchObject({
       code: "wrong-network",
-      message: `${one.address} belongs to the network "staging", and not to "hearsay"`,
+      message: `${one.address} belongs to the network "staging", and not to "${environment.network}"`,
     });
     expect(one.questions).toEqual([]);
   });

@@ -4,6 +4,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { type Address, parseAddress, splitAddress } from "../../src/core/address.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Hello, Message } from "../../src/core/message.js";
+import { environment } from "../../src/net/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { until } from "./scene.js";
 
@@ -67,7 +68,7 @@ export class Enemy {
   sayHello(changes: Partial<Hello> = {}): this {
     this.socket.write(nativePreamble());
     const { self } = this;
-    const hello: Hello = { type: "hello", version: 1, network: "hearsay", capabilities: 0, self, epoch: 1 };
+    const hello: Hello = { type: "hello", version: 1, network: environment.network, capabilities: 0, self, epoch: 1 };
     return this.say({ ...hello, ...changes });
   }
 

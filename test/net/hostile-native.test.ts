@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { NewBatch } from "../../src/core/batch.js";
 import type { PeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
+import { environment } from "../../src/net/environment.js";
 import { encodeNative, nativePreamble } from "../../src/wire/native.js";
 import { aimed, attack, deadAddress, type Names } from "../wire/aimed-messages.js";
 import { message as anyMessage, cut, cuts } from "../wire/native-messages.js";
@@ -151,7 +152,7 @@ describe("a peer that speaks the native protocol", () => {
       {
         type: "hello",
         version: 1,
-        network: "hearsay",
+        network: environment.network,
         capabilities: 0,
         self: { id: "ab".repeat(16) as PeerId, address: deadAddress(1) },
         epoch: 1,

@@ -3,6 +3,7 @@ import { type Address, joinAddress } from "../../src/core/address.js";
 import type { Hello, Message } from "../../src/core/message.js";
 import { seededRandom } from "../../src/core/random.js";
 import { Driver } from "../../src/net/driver.js";
+import { environment } from "../../src/net/environment.js";
 import { createSeed } from "../../src/net/seed.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { helloOf, idOf, RegisteringCore } from "../core/seed-world.js";
@@ -24,7 +25,7 @@ async function registering(index: number, seeds: readonly Address[]) {
     { event() {}, turned() {} },
     (effects, port) => {
       const contact = { id: idOf(index), address: joinAddress(loopback, port)! };
-      const self = { contact, epoch: 1, network: "hearsay" };
+      const self = { contact, epoch: 1, network: environment.network };
       return new RegisteringCore(self, seededRandom(index), effects);
     },
   );
@@ -45,7 +46,7 @@ function bytesOf(...messages: Message[]): Buffer {
 }
 
 const address = joinAddress(loopback, 6001)!;
-const knock = helloOf(1, { address, network: "hearsay" }, { type: "register" });
+const knock = helloOf(1, { address, network: environment.network }, { type: "register" });
 
 describe("a seed on a real port", () => {
   test("registers native and classic peers side by side, and tells each of all", async () => {
@@ -101,7 +102,7 @@ describe("a seed on a real port", () => {
     );
     await until(() => framesOf(wire).length === 2, "the answer");
     const [hello, registered] = framesOf(wire);
-    expect(hello).toMatchObject({ type: "hello", network: "hearsay", capabilities: 1 });
+    expect(hello).toMatchObject({ type: "hello", network: environment.network, capabilities: 1 });
     expect((hello as Hello).self.address).toBe(seed.address);
     expect(registered).toMatchObject({ type: "registered", leaseMs: 25_000, observedIp: loopback, contacts: [] });
     wire.end();
@@ -115,12 +116,12 @@ describe("a seed on a real port", () => {
     await wire.say(bytesOf(...knock)).isHungUp();
     expect(framesOf(wire)).toMatchObject([{ type: "hello", network: "blue" }]);
     expect(seed.warnings).toHaveLength(1);
-    expect(seed.warnings[0]).toMatch(
-      /^turned away 127\.0\.0\.1:\d+: it belongs to the network "hearsay", and .* "blue"$/,
-    );
+    expect(seed.warnings[0]).toMatch(/^turned away 127\.0\.0\.1:\d+: it belongs to the network "t\w+", and .* "blue"$/);
     const peer = await registering(1, [seed.address]);
     await until(() => peer.core.of("seed-failed").length > 0, "it fails");
-    expect(peer.core.of("seed-failed")[0]!.failure).toBe('belongs to the network "blue", and this peer to "hearsay"');
+    expect(peer.core.of("seed-failed")[0]!.failure).toBe(
+      `belongs to the network "blue", and this peer to "${environment.network}"`,
+    );
     expect(seed.seed.size).toBe(0);
   });
 
@@ -177,7 +178,7 @@ describe("a seed on a real port", () => {
       expect(seed.peers()).toEqual([]);
     }
     await using again = await createSeed({ listen: { host: loopback, port } });
-    expect(again).toMatchObject({ network: "hearsay", port });
+    expect(again).toMatchObject({ network: environment.network, port });
   });
 
   test.each(["", "é".repeat(128)])("refuses a network's name of no bytes, or of more than 255", async (network) => {

@@ -8,6 +8,7 @@ import type { Message, News } from "../../../src/core/message.js";
 import type { PeerRecord } from "../../../src/core/record.js";
 import type { Statement } from "../../../src/core/signatures.js";
 import { createPeer, type Peer } from "../../../src/index.js";
+import { environment } from "../../../src/net/environment.js";
 import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../src/net/identity.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
@@ -46,7 +47,7 @@ async function isCutFor(message: Message): Promise<boolean> {
   const link = driver.call(({ effects }) => effects.dial(peers[0].address as never));
   await until(() => core.told.includes(`up ${link} native`), "the link is up");
   const self = { id: identity.id, address: mallory.address };
-  const hello = { type: "hello", version: 1, network: "hearsay", capabilities: 0, self, epoch: 1 } as const;
+  const hello = { type: "hello", version: 1, network: environment.network, capabilities: 0, self, epoch: 1 } as const;
   mallory.send(link, hello as Message, { type: "neighbor-request", priority: "high" });
   await until(() => core.messages.some(({ type }) => type === "neighbor-reply"), "it is a neighbor");
   mallory.send(link, message, { type: "probe", nonce: 77 });

@@ -9,6 +9,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../src/index.js";
 import { startPeer } from "../../../src/net/create-peer.js";
 import { queryDirectory } from "../../../src/net/directory-query.js";
+import { environment } from "../../../src/net/environment.js";
 import { createIdentity } from "../../../src/net/identity.js";
 import { securityOf } from "../../../src/net/security/options.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
@@ -41,7 +42,7 @@ test("who has the secret gets in, whoever lacks it is told so and learns nothing
   for (const options of [{ seeds }, { seeds, secret: createSecret() }, { peers }]) {
     await expect(createPeer({ ...options, joinTimeoutMs })).rejects.toMatchObject({ code: "wrong-secret" });
   }
-  const query = { address: seeds[0] as never, network: "hearsay", timeoutMs: 5_000 };
+  const query = { address: seeds[0] as never, network: environment.network, timeoutMs: 5_000 };
   await expect(queryDirectory(query)).rejects.toMatchObject({ code: "wrong-secret" });
   expect(one.peers()).toHaveLength(2);
 });
@@ -126,7 +127,7 @@ test("whoever asks a peer learns which secrets each one accepts, and a seed answ
   expect(secretsIn(two.peers())).toEqual([[marks[0]], marks]);
   const ask = async (address: string, secret: readonly string[]) => {
     const security = await securityOf({ secret }, createIdentity());
-    return queryDirectory({ address: address as never, network: "hearsay", timeoutMs: 5_000, security });
+    return queryDirectory({ address: address as never, network: environment.network, timeoutMs: 5_000, security });
   };
   expect(secretsIn((await ask(one.address, [old])).entries)).toEqual([[marks[0]], marks]);
 

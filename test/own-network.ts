@@ -1,0 +1,9 @@
+/**
+ * Gives each test file a network name of its own, for its peers and for the programs that it starts.
+ *
+ * Peers keep dialing the address of a dead member, and the kernel may give that port to another test. With the same
+ * name, the two networks would merge.
+ */
+import { randomBytes } from "node:crypto";
+
+process.env.HEARSAY_NETWORK = `t${randomBytes(3).toString("hex")}`;
