@@ -36,6 +36,10 @@ const windowMaxBytes = 8_388_608;
 const messagesPerSecond = 10;
 /** Time before each measurement at full speed. Buffers fill, code is compiled, and trees adapt. */
 const warmUpMs = 1_000;
+/** A history is full after this many messages or bytes. Until then, a measurement shows how fast the kernel finds memory. */
+const full = { messages: 100_000, bytes: 67_108_864 };
+/** Slow systems get no more time than this to fill their memory. */
+const fillMaxMs = 30_000;
 
 /** Returns all figures. Throws if a system or the installation of the rivals fails. */
 export async function benchBroadcast(options: BroadcastBenchOptions): Promise<Row[]> {
@@ -60,6 +64,7 @@ async function measure(options: BroadcastBenchOptions, peers: number): Promise<M
   }
   const taken = new Map(processes.map((one) => [one, new Map(options.bytes.map((bytes) => [bytes, [] as Round[]]))]));
   for (const bytes of options.bytes) {
+    for (const one of processes) await fill(one, options, bytes);
     for (let round = 1; round <= options.rounds; round++) {
       for (const one of processes) {
         const result = await turn(one, options, bytes);
@@ -71,13 +76,27 @@ async function measure(options: BroadcastBenchOptions, peers: number): Promise<M
   return Promise.all(processes.map((one) => books(one, taken.get(one)!)));
 }
 
+/** Runs a system until its memory has stopped growing. */
+async function fill(one: SystemProcess, options: BroadcastBenchOptions, bytes: number): Promise<void> {
+  options.progress(`${one.peers} peers, ${bytes} bytes: warming up ${one.system.name}`);
+  const until = performance.now() + fillMaxMs;
+  let left = Math.min(full.messages, full.bytes / bytes) * (one.peers - 1);
+  while (left > 0 && performance.now() < until) {
+    const plan = { bytes, window: windowOf(one, options, bytes), onePerTurn: false, warmUpMs: 0, lastsMs: warmUpMs };
+    const { deliveries, lost } = await one.throughput(plan);
+    if (lost > 0) options.progress(`${one.system.name}: ${lost} LOST`);
+    left -= deliveries;
+  }
+}
+
+function windowOf({ peers }: SystemProcess, { window, setting }: BroadcastBenchOptions, bytes: number): number {
+  return Math.min(window * (setting.allPublish ? peers : 1), Math.floor(windowMaxBytes / bytes));
+}
+
 async function turn(one: SystemProcess, options: BroadcastBenchOptions, bytes: number): Promise<Round> {
   const { throughputMs, latencyMs } = options;
   const { onePerTurn } = options.setting;
-  const window = Math.min(
-    options.window * (options.setting.allPublish ? one.peers : 1),
-    Math.floor(windowMaxBytes / bytes),
-  );
+  const window = windowOf(one, options, bytes);
   const throughput = await one.throughput({ bytes, window, onePerTurn, warmUpMs, lastsMs: throughputMs });
   const count = Math.max(1, Math.round((latencyMs * messagesPerSecond) / 1_000));
   return { throughput, latency: await one.latency({ bytes, count, intervalMs: 1_000 / messagesPerSecond }) };
