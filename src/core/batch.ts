@@ -51,6 +51,13 @@ export interface Batch extends BatchHead {
   readonly messages: readonly Envelope[];
   /** Copies of the messages, for an application. */
   open<Opened>(opener: Opener<Opened>): Opened[];
+  /**
+   * Keeps the messages readable after the history has dropped the batch. Without a hold, their memory is used again
+   * after the current input. A hold that is never released leaves the memory to the garbage collector.
+   */
+  hold?(): void;
+  /** Ends one hold. A new batch has one, which the history ends. */
+  release?(): void;
 }
 
 /** The most messages in one batch. */

@@ -54,7 +54,6 @@ export class NativeConnection extends Connection {
   writtenAt = Number.NEGATIVE_INFINITY;
   /** Unsent bytes in the socket after the last flush. Now there may be fewer. */
   #queuedBytes = 0;
-  readonly #onWritten = () => this.#written();
 
   constructor(
     owner: NativeOwner,
@@ -203,7 +202,11 @@ export class NativeConnection extends Connection {
       socket.cork();
       for (let i = 0; i < last; i++) socket.write(pieces[i]!);
     }
-    socket.write(pieces[last]!, this.#onWritten);
+    const held = this.#writer.takeHeld();
+    socket.write(pieces[last]!, (error) => {
+      if (!error) for (const batch of held) batch.release?.();
+      this.#written();
+    });
     if (last > 0) socket.uncork();
     this.#queuedBytes = socket.writableLength;
     if (this.#queuedBytes > this.#limits.queueMaxBytes) this.#congest();

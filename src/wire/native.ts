@@ -7,14 +7,15 @@
  *
  * A batch is encoded once, by its publisher. All others pass on the same bytes.
  */
+import type { Batch } from "../core/batch.js";
 import type { Message } from "../core/message.js";
 import { batchFrameMaxBytes, encodeBatch } from "./native/batch.js";
 import { ByteReader } from "./native/byte-reader.js";
 import { ByteWriter, frameHeadBytes } from "./native/byte-writer.js";
+import { rawMemory, recycle } from "./native/memory.js";
 import { type Codec, codecs, firstSkippable } from "./native/messages.js";
 import { distrustAlert, framingVersion, preamble, preambleMagic } from "./native/preamble.js";
 import { Malformed, type NativeRefusal } from "./native/refusal.js";
-import { rawMemory } from "./native/segments.js";
 
 export { encodeBatch } from "./native/batch.js";
 export type { NativeRefusal } from "./native/refusal.js";
@@ -59,6 +60,7 @@ export function encodeNative(message: Message): Uint8Array {
  */
 export class FrameWriter {
   readonly #to = new ByteWriter();
+  #held: Batch[] = [];
 
   /** Number of bytes that {@link take} will return. */
   get bytes(): number {
@@ -66,7 +68,7 @@ export class FrameWriter {
   }
 
   /**
-   * Appends a message. A large batch is not copied, so its bytes must not change.
+   * Appends a message. A large batch is not copied, but held: see {@link takeHeld}.
    *
    * @throws RangeError for a message that every reader would refuse: a number that is no safe integer, a text of more
    *   than 255 bytes, or a list above its limit. Nothing of it is written. The size of payloads is not checked
@@ -81,6 +83,8 @@ export class FrameWriter {
         const bytes = encodeBatch(message.batch);
         if (bytes.length >= referencedBytes) {
           to.endFrameWith(bytes);
+          message.batch.hold?.();
+          this.#held.push(message.batch);
           return;
         }
         to.raw(bytes);
@@ -97,6 +101,13 @@ export class FrameWriter {
   /** Everything added since the last call, to be sent in this order. These bytes will not change. */
   take(): Uint8Array[] {
     return this.#to.take();
+  }
+
+  /** The batches that were held since the last call. Release them when their bytes are sent. */
+  takeHeld(): Batch[] {
+    const held = this.#held;
+    this.#held = [];
+    return held;
   }
 }
 
@@ -238,7 +249,7 @@ export class NativeReader {
 
   /**
    * Keeps the bytes of an incomplete part. The buffer grows fourfold as bytes arrive. So a false length costs little
-   * memory, and a frame in many small pieces is copied only a few times. A complete part fills its buffer exactly.
+   * memory, and a frame in many small pieces is copied only a few times.
    */
   #hold(bytes: Uint8Array, start: number, end: number): void {
     if (this.#part === "skip") {
@@ -249,6 +260,7 @@ export class NativeReader {
     if (total > this.#held.length) {
       const larger = rawMemory(Math.min(this.#wanted, Math.max(4 * total, 1024)));
       larger.set(this.#held.subarray(0, this.#heldBytes));
+      recycle(this.#held);
       this.#held = larger;
     }
     this.#held.set(bytes.subarray(start, end), this.#heldBytes);

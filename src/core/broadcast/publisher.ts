@@ -320,6 +320,7 @@ export class Publisher {
     const mark = ++this.#lastMark;
     const neighbors = holders.length;
     const sent: Sent = { token, allowAlone, batch, deadline, holders, asked: [], askAllAt, neighbors, mark };
+    batch.hold?.();
     this.#sent.set(batch.seq, sent);
     this.#sentBytes += batch.payloadBytes;
     this.#io.timers.setBy("publish", deadline);
@@ -364,6 +365,7 @@ export class Publisher {
   #settle({ batch }: Sent): void {
     this.#sent.delete(batch.seq);
     this.#sentBytes -= batch.payloadBytes;
+    batch.release?.();
   }
 
   #fail(now: number, token: number | undefined, code: PublishFailure, message = texts[code]): void {

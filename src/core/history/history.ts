@@ -261,8 +261,9 @@ export class History {
     this.#timers.set("retention", next);
   }
 
-  /** The kept batches, in order of arrival. */
+  /** The kept batches, in order of arrival. They stay readable for the caller. */
   retained(): Batch[] {
+    for (const { batch } of this.#kept) batch.hold?.();
     return [...this.#kept].map(({ batch }) => batch);
   }
 
@@ -409,6 +410,7 @@ export class History {
     this.#size -= batch.count;
     this.#bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
+    batch.release?.();
     if (life.count === 0) this.#changed.add(life);
   }
 }

@@ -100,6 +100,7 @@ export class Sequencer {
 
   #put(waiting: Waiting, held: Held): void {
     const { batch } = held;
+    batch.hold?.();
     waiting.held.set(batch.seq, held);
     waiting.lowest = Math.min(waiting.lowest, batch.seq);
     this.#count += batch.count;
@@ -119,6 +120,7 @@ export class Sequencer {
       this.#count -= batch.count;
       this.#bytes -= batch.payloadBytes + overheadBytes;
       this.#owner.ordered(batch, arrivedAt);
+      batch.release?.();
     }
   }
 }

@@ -10,7 +10,7 @@ import { address as addressField } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";
 import { ByteWriter, putVarint } from "./byte-writer.js";
 import { seq as seqField } from "./fields.js";
-import { keptMemory } from "./segments.js";
+import { keptMemory, recycle, sharedMaxBytes } from "./memory.js";
 
 /**
  * Room in a batch beside its payloads: a head, up to 64 topics, an index and a length for each message, a signature.
@@ -141,11 +141,12 @@ export class ReceivedBatch implements Batch {
   readonly address: Address;
   readonly topics: readonly string[];
   readonly payloadBytes: number;
-  /** The whole batch, as it travels. */
-  readonly bytes: Uint8Array;
   /** Whether the bytes end with a signature of all bytes before it. */
   readonly isSigned: boolean;
   readonly #messagesAt: number;
+  /** Undefined after the memory was given back. */
+  #bytes: Uint8Array | undefined;
+  #holds = 1;
 
   /** @param messagesAt - index of the first message in the bytes */
   constructor(head: Omit<Batch, "messages" | "open">, bytes: Uint8Array, messagesAt: number, isSigned = false) {
@@ -157,14 +158,36 @@ export class ReceivedBatch implements Batch {
     this.address = head.address;
     this.topics = head.topics;
     this.payloadBytes = head.payloadBytes;
-    this.bytes = bytes;
+    this.#bytes = bytes;
     this.isSigned = isSigned;
     this.#messagesAt = messagesAt;
+  }
+
+  /** The whole batch, as it travels. */
+  get bytes(): Uint8Array {
+    if (this.#bytes === undefined) throw new Error("a batch was read after its last hold had ended");
+    return this.#bytes;
+  }
+
+  hold(): void {
+    this.#holds++;
+  }
+
+  release(): void {
+    if (--this.#holds > 0 || this.bytes.length <= sharedMaxBytes) return;
+    // The history may drop a batch as it arrives. The same input still delivers it, and passes it on.
+    void Promise.resolve().then(() => {
+      if (this.#holds > 0 || this.#bytes === undefined) return;
+      recycle(this.#bytes);
+      this.#bytes = undefined;
+    });
   }
 
   /** Reads the messages again each time, so that a kept batch holds no objects for them. */
   get messages(): readonly Envelope[] {
     const { origin, epoch, publishedAt, address } = this;
+    // The payloads are views, and the caller may keep them.
+    this.hold();
     return this.#read(this.bytes, (seq, topic, memory, offset, length) => {
       return { origin, epoch, seq, publishedAt, address, topic, payload: new Uint8Array(memory, offset, length) };
     });

@@ -126,5 +126,11 @@ function withBatch<Type extends "gossip" | "repair" | "direct">(
   fields: FieldsOf<Omit<MessageOf<Type>, "batch">>,
 ): Codec<MessageOf<Type>> {
   const head = plain(type, code, fields as FieldsOf<MessageOf<Type>>);
-  return { ...head, carriesBatch: true, read: (from) => ({ ...head.read(from), batch: readBatch(from) }) };
+  const read = (from: ByteReader) => {
+    const message = head.read(from);
+    // A copy of the message with one more field would take 3 % of the processor time with small batches.
+    (message as { batch: unknown }).batch = readBatch(from);
+    return message;
+  };
+  return { ...head, carriesBatch: true, read };
 }
