@@ -77,7 +77,7 @@ export class ReconcilePeer {
         this.ordered.push(batch);
         for (const { seq } of batch.messages) this.told.push(seq);
       },
-      giveUp: (now, life, hole) => this.#gaps.giveUp(now, life, hole),
+      giveUp: (now, of, hole) => this.#gaps.giveUp(now, of, hole),
     });
     const config = { ...reconcileDefaults, ...options.reconcile };
     const io: PartIo<BroadcastEvent | InventoryEvent | ServeEvent | ComparisonEvent> = {
@@ -147,7 +147,7 @@ export class ReconcilePeer {
       case "want":
         this.#serve.wanted(now, neighbor, message);
         return true;
-      case "marks":
+      case "inventory":
         return this.#inventory.told(now, neighbor, message);
       case "summary":
       case "sums":

@@ -6,7 +6,7 @@
 import type { MessageId } from "./batch.js";
 import { isInUse, type Tree } from "./broadcast/trees.js";
 import type { LinkId } from "./effects.js";
-import type { LifeView } from "./history/history.js";
+import type { EpochView } from "./history/history.js";
 import type { Contact, PeerId } from "./identity.js";
 import type { Entry, Ranges } from "./message.js";
 import type { PeerConfig } from "./peer-config.js";
@@ -32,7 +32,7 @@ export interface TreeState {
 }
 
 /** What is remembered of one run of an origin's process. A snapshot. */
-export interface Mark {
+export interface EpochState {
   readonly origin: PeerId;
   /** When that process started, in milliseconds since 1970. */
   readonly epoch: number;
@@ -68,8 +68,8 @@ export class Inspection {
     return this.#parts.broadcast.trees.map((tree) => treeState(now, tree));
   }
 
-  marks(): Mark[] {
-    return [...this.#parts.history.allLives()].map(markOf);
+  inventory(): EpochState[] {
+    return [...this.#parts.history.allEpochs()].map(epochState);
   }
 
   /** Number of messages that are kept whole, and their size in bytes. */
@@ -111,7 +111,7 @@ function treeState(now: number, tree: Readonly<Tree>): TreeState {
   };
 }
 
-function markOf({ origin, epoch, heardAt, seen, kept }: LifeView): Mark {
+function epochState({ origin, epoch, heardAt, seen, kept }: EpochView): EpochState {
   const { last, frontier } = seen;
   const missing = last - sizeOf(seen.bounds);
   return { origin, epoch, contiguous: frontier, last, missing, kept: sizeOf(kept.bounds), heardAt };

@@ -133,8 +133,8 @@ export interface Ack {
  */
 export type Ranges = readonly number[];
 
-/** What a peer has of one life of an origin: one run of its process. */
-export interface LifeMarks {
+/** What a peer has of one epoch of an origin: one run of its process. */
+export interface EpochInventory {
   readonly origin: PeerId;
   readonly epoch: number;
   /** Numbers that were seen or given up. */
@@ -143,12 +143,12 @@ export interface LifeMarks {
   readonly kept: Ranges;
 }
 
-/** What the sender has of some origins, with all lives of each. An unknown origin has life 0, without numbers. */
-export interface Marks {
-  readonly type: "marks";
+/** What the sender has of some origins, with all epochs of each. An unknown origin has epoch 0, without numbers. */
+export interface InventoryList {
+  readonly type: "inventory";
   /** Whether this message and those before it list everything that the sender keeps. */
   readonly isAll: boolean;
-  readonly lives: readonly LifeMarks[];
+  readonly epochs: readonly EpochInventory[];
 }
 
 /** Asks for the batches that begin with these numbers. Those that are kept come as repairs. Trees do not change. */
@@ -182,7 +182,7 @@ export interface Direct {
   readonly type: "direct";
   readonly to: PeerId;
   /** The epoch of the receiver that it is meant for. A restarted receiver ignores it. */
-  readonly life: number;
+  readonly toEpoch: number;
   readonly kind: DirectKind;
   /** The number of the question that this answers; otherwise 0. */
   readonly about: number;
@@ -202,11 +202,11 @@ export interface Receipt {
   /** The peer that sent the messages. */
   readonly to: PeerId;
   /** The epoch of the peer that sent the messages. */
-  readonly life: number;
+  readonly toEpoch: number;
   /** The peer that received the messages. */
   readonly by: PeerId;
   /** The epoch of the peer that received the messages. */
-  readonly byLife: number;
+  readonly byEpoch: number;
   readonly seq: number;
 }
 
@@ -324,7 +324,7 @@ export interface VersionsOf {
   readonly versions: readonly VersionOf[];
 }
 
-/** Asks what the receiver has of these ids. The answer is `news`, `marks` or `entries`. */
+/** Asks what the receiver has of these ids. The answer is `news`, `inventory` or `entries`. */
 export interface Ask {
   readonly type: "ask";
   readonly set: SetName;
@@ -397,7 +397,7 @@ export type Message =
   | Prune
   | Probe
   | Ack
-  | Marks
+  | InventoryList
   | Want
   | Repair
   | Entries

@@ -5,7 +5,7 @@
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import { Broadcast, type BroadcastEvent } from "./broadcast/broadcast.js";
-import { OwnLife, Publisher, type PublisherEvent } from "./broadcast/publisher.js";
+import { OwnEpoch, Publisher, type PublisherEvent } from "./broadcast/publisher.js";
 import type { ClassicMessage, ClassicSide, ClassicSideClass, ClassicSideEvent } from "./classic.js";
 import { type DirectEvent, DirectMessages } from "./direct/direct.js";
 import { Directory, type DirectoryEvent } from "./directory/directory.js";
@@ -86,7 +86,7 @@ export class PeerParts {
   readonly suspicion: Suspicion;
   readonly checker: Checker;
   readonly flapDamping: FlapDamping;
-  readonly own: OwnLife;
+  readonly own: OwnEpoch;
   readonly effects: PeerEffects;
   readonly history: History;
   readonly sequencer: Sequencer;
@@ -114,10 +114,10 @@ export class PeerParts {
     const send = (link: LinkId, message: Message) => effects.send(link, message);
     const close: PeerEffects["close"] = (link) => effects.close(link);
     this.history = new History(config.history, this.timers, (now, gap) => this.gaps.tell(now, gap));
-    this.own = new OwnLife(self, this.signatures, this.history);
+    this.own = new OwnEpoch(self, this.signatures, this.history);
     this.sequencer = new Sequencer(config.history, this.history, {
       ordered: (batch, arrivedAt) => effects.ordered(batch, arrivedAt),
-      giveUp: (now, life, hole) => this.gaps.giveUp(now, life, hole),
+      giveUp: (now, of, hole) => this.gaps.giveUp(now, of, hole),
     });
     const health = new LocalHealth();
     const io: PartIo<PartEvent> = {

@@ -388,7 +388,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       case "want":
         parts.serve.wanted(now, neighbor, message);
         break;
-      case "marks":
+      case "inventory":
         if (!parts.inventory.told(now, neighbor, message)) parts.drop(now, neighbor, "misbehaved");
         break;
       case "summary":

@@ -2,7 +2,7 @@
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/address.js";
 import type { Contact, PeerId } from "../core/identity.js";
-import type { Mark, TreeState } from "../core/inspection.js";
+import type { EpochState, TreeState } from "../core/inspection.js";
 import type { NeighborState } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
 import { now } from "../net/clock.js";
@@ -60,7 +60,7 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf: NameOf): PeerPages
     marks() {
       const find = finder();
       return watch.inspection
-        .marks()
+        .inventory()
         .map((mark) => markOf(mark, find))
         .sort(byOrigin);
     },
@@ -117,7 +117,7 @@ function treeOf(tree: TreeState, self: PeerId, find: (id: PeerId) => Someone, na
   };
 }
 
-function markOf({ origin, ...mark }: Mark, find: (id: PeerId) => Someone): MarkAnswer {
+function markOf({ origin, ...mark }: EpochState, find: (id: PeerId) => Someone): MarkAnswer {
   return { origin: find(origin), ...mark };
 }
 

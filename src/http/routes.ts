@@ -15,7 +15,7 @@ const network = ["network"] as const;
 
 const { noQuerySchema, peerQuerySchema } = schemas;
 
-const deedSummaries = {
+const actionSummaries = {
   kill: "Ends a peer, like SIGKILL. Other peers are not told.",
   freeze: "Stops a peer, like SIGSTOP.",
   thaw: "Continues a frozen peer.",
@@ -230,7 +230,7 @@ const readings: readonly Route[] = [
   }),
 ];
 
-const deeds: readonly Route[] = [
+const actions: readonly Route[] = [
   route({
     method: "POST",
     path: "/api/v1/publish",
@@ -283,16 +283,16 @@ const deeds: readonly Route[] = [
     answer: schemas.addedPeersSchema,
     run: async ({ backing, body }) => ({ peers: await actionsOf(backing).addPeers(body) }),
   }),
-  ...(["kill", "freeze", "thaw", "leave"] as const).map((deed) =>
+  ...(["kill", "freeze", "thaw", "leave"] as const).map((action) =>
     route({
       method: "POST",
-      path: `/api/v1/peers/{name}/${deed}`,
+      path: `/api/v1/peers/{name}/${action}`,
       kinds: network,
-      summary: deedSummaries[deed],
+      summary: actionSummaries[action],
       query: noQuerySchema,
       body: schemas.emptyRequestSchema,
       answer: schemas.doneSchema,
-      run: async ({ backing, params }) => ({ done: await actionsOf(backing)[deed](params.name!) }),
+      run: async ({ backing, params }) => ({ done: await actionsOf(backing)[action](params.name!) }),
     }),
   ),
   route({
@@ -329,7 +329,7 @@ const deeds: readonly Route[] = [
 
 /** All routes of an endpoint of this kind. */
 export function routesFor(kind: Subject["kind"]): Route[] {
-  return [...health, ...readings, ...deeds].filter(({ kinds }) => kinds.includes(kind));
+  return [...health, ...readings, ...actions].filter(({ kinds }) => kinds.includes(kind));
 }
 
 /** What is wrong with a request, for people. */

@@ -91,7 +91,7 @@ describe("the history", () => {
     expect(history.add(400, batch(1, 1, 1), 1, 0)).toBe(true);
     expect(history.kept(idOf(1), 999)).toEqual([2, 3]);
     expect(history.kept(idOf(1), 998)).toEqual([]);
-    expect([...history.livesOf(idOf(1))]).toHaveLength(250);
+    expect([...history.epochsOf(idOf(1))]).toHaveLength(250);
     expect(lost).toEqual([{ origin: idOf(1), epoch: 998, first: 1, last: 1, count: 1 }]);
     // What was seen of it stays seen, and what it says now is new.
     expect(history.seen(idOf(1), 998)).toEqual([1, 2]);
@@ -108,7 +108,7 @@ describe("the history", () => {
       history.wake(now);
       for (const seq of [1, 2]) history.add(now, batch(1, epoch, seq), 1, 0);
     }
-    expect([...history.allLives()]).toHaveLength(1);
+    expect([...history.allEpochs()]).toHaveLength(1);
     for (const epoch of [1, 999, 1_000]) expect(history.add(1_000_000, batch(1, epoch, 2), 1, 0)).toBe(false);
     expect(lost).toEqual([]);
   });
@@ -118,7 +118,7 @@ describe("the history", () => {
     for (let epoch = 1; epoch <= 200; epoch++) {
       for (let origin = 1; origin <= 50; origin++) history.add(epoch, batch(origin, epoch, 2), 1, 0);
     }
-    expect([...history.allLives()].length).toBeLessThanOrEqual(8 * config.originsMax);
+    expect([...history.allEpochs()].length).toBeLessThanOrEqual(8 * config.originsMax);
     expect(history.size).toBe(config.retainedMax);
   });
 
@@ -172,7 +172,7 @@ describe("the history", () => {
 
     // One that has got there by another way, in one step for each life, has the same sums.
     const twin = new History(config);
-    for (const { origin, epoch, kept } of history.allLives()) {
+    for (const { origin, epoch, kept } of history.allEpochs()) {
       if (kept.size === 0) continue;
       const bounds = history.seen(origin, epoch);
       const batches = history.retained().filter((one) => one.origin === origin && one.epoch === epoch);

@@ -363,9 +363,9 @@ describe("what can't be had any more", () => {
     const [a, b] = [world.start(), world.start()];
     world.connect(a, b);
     for (const seq of [1, 2]) a.take(world.now, batch(1, epoch, seq));
-    const lives = [{ origin: idOf(1), epoch, seen: [1, 2 ** 53 - 1], kept: [1, 2] }];
+    const epochs = [{ origin: idOf(1), epoch, seen: [1, 2 ** 53 - 1], kept: [1, 2] }];
     for (let i = 0; i < 30; i++) {
-      expect(a.receive(world.now, a.links[0]!.neighbor, { type: "marks", isAll: true, lives })).toBe(true);
+      expect(a.receive(world.now, a.links[0]!.neighbor, { type: "inventory", isAll: true, epochs })).toBe(true);
       world.run(2_000);
     }
     expect(a.gaps).toEqual([]);
@@ -417,7 +417,7 @@ describe("nonsense from others", () => {
     const [a, b] = [world.start(), world.start()];
     world.connect(a, b);
     const life = { origin: idOf(1), epoch, seen: [1, 5], kept: [2, 4] };
-    const marks = (one: typeof life) => ({ type: "marks" as const, isAll: false, lives: [one] });
+    const inventory = (one: typeof life) => ({ type: "inventory" as const, isAll: false, epochs: [one] });
     const set = "messages" as const;
     const sums = new Array<number>(16).fill(1);
     const sumsOf = (...prefixes: string[]) => ({
@@ -427,13 +427,13 @@ describe("nonsense from others", () => {
     });
     const versionsOf = (...prefixes: string[]) => ({ type: "versions" as const, set, prefixes, versions: [] });
     const { neighbor } = a.links[0]!;
-    for (const good of [marks(life), sumsOf(""), sumsOf("0", "f"), versionsOf("0123abcd")]) {
+    for (const good of [inventory(life), sumsOf(""), sumsOf("0", "f"), versionsOf("0123abcd")]) {
       expect(a.receive(world.now, neighbor, good)).toBe(true);
     }
     for (const bad of [
-      marks({ ...life, seen: [2, 4], kept: [1, 5] }),
-      marks({ ...life, seen: [5, 1] }),
-      marks({ ...life, kept: [2] }),
+      inventory({ ...life, seen: [2, 4], kept: [1, 5] }),
+      inventory({ ...life, seen: [5, 1] }),
+      inventory({ ...life, kept: [2] }),
       sumsOf(),
       sumsOf("a", "a"),
       sumsOf("a", "a0"),
@@ -466,7 +466,7 @@ describe("nonsense from others", () => {
       return values;
     };
     for (let i = 0; i < 300; i++) {
-      const lives = Array.from({ length: random.below(50) }, () => {
+      const epochs = Array.from({ length: random.below(50) }, () => {
         const seen = bounds();
         return { origin: ids[random.below(ids.length)]!, epoch, seen, kept: random.below(2) === 0 ? seen : [] };
       });
@@ -474,7 +474,7 @@ describe("nonsense from others", () => {
       const { neighbor } = a.links[0]!;
       const prefix = random.below(16).toString(16);
       const set = "messages";
-      if (kind === 0) a.receive(world.now, neighbor, { type: "marks", isAll: random.below(2) === 0, lives });
+      if (kind === 0) a.receive(world.now, neighbor, { type: "inventory", isAll: random.below(2) === 0, epochs });
       else if (kind === 1) a.receive(world.now, neighbor, { type: "want", origin: ids[0]!, epoch, seqs: bounds() });
       else if (kind === 2) {
         const sums = Array.from({ length: 16 }, () => random.below(3));

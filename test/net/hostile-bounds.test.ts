@@ -145,21 +145,21 @@ describe("what a neighbor costs a peer", () => {
     await until(() => bytesInUse() - before < memoryMax, "what it has cost is free again");
   });
 
-  test("marks of lives that nobody has, up to the highest number: neither time nor memory nor many questions", async () => {
+  test("inventories of epochs that nobody has, up to the highest number: neither time nor memory nor many questions", async () => {
     const enemy = await Enemy.befriend(victim.peer.address);
     const before = bytesInUse();
     const ranges = Array.from({ length: 200 }, (_, index) => [2 * index * 1_000 + 1, 2 * index * 1_000 + 500]).flat();
     const bounds = [...ranges, most - 5, most];
     const frames = Array.from({ length: isLong ? 5_000 : 500 }, (_, index): Message => {
       const life = { origin: strangeId(), epoch: index, seen: bounds, kept: index % 2 === 0 ? bounds : [] };
-      return { type: "marks", isAll: true, lives: [life] };
+      return { type: "inventory", isAll: true, epochs: [life] };
     });
     let factor = 0;
     const deafMs = await deafness(async () => {
       factor = await amplification(enemy, frames);
     });
     await victim.serves();
-    if (isLong) console.log("marks", { deafMs, factor, bytes: bytesInUse() - before });
+    if (isLong) console.log("inventory", { deafMs, factor, bytes: bytesInUse() - before });
     expect(factor).toBeLessThan(3);
     expect(deafMs).toBeLessThan(deafMax);
     await until(() => bytesInUse() - before < memoryMax, "what it has cost is free again");

@@ -160,11 +160,11 @@ describe("a peer that speaks the native protocol", () => {
     ],
     ["a request to be registered", { type: "register" }],
     [
-      "marks that no sets are",
+      "an inventory that keeps what it has not seen",
       {
-        type: "marks",
+        type: "inventory",
         isAll: true,
-        lives: [{ origin: "f".repeat(32) as PeerId, epoch: 1, seen: [1, 2], kept: [3, 4] }],
+        epochs: [{ origin: "f".repeat(32) as PeerId, epoch: 1, seen: [1, 2], kept: [3, 4] }],
       },
     ],
   ])("tells once, and why, when a neighbor is dropped for %s", async (_what, message) => {

@@ -53,8 +53,8 @@ test.runIf(isLong)(
     const nothing: Mutation = {
       name: "",
       file: "core/history/gaps.js",
-      from: "const holes = holesOf(life.seen.bounds);",
-      to: "const holes = holesOf(life.seen.bounds);",
+      from: "const holes = holesOf(log.seen.bounds);",
+      to: "const holes = holesOf(log.seen.bounds);",
       promise: "",
       foundBy: 0,
     };

@@ -86,7 +86,7 @@ const bounds = fc
       return [first, last];
     });
   });
-const lifeMarks = fc.record({ origin: peerId, epoch: number, seen: bounds, kept: bounds });
+const epochInventory = fc.record({ origin: peerId, epoch: number, seen: bounds, kept: bounds });
 
 const tags = fc
   .uniqueArray(
@@ -161,7 +161,7 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
   direct: fc.record({
     type: fc.constant("direct" as const),
     to: peerId,
-    life: number,
+    toEpoch: number,
     kind: fc.constantFrom(...directKinds),
     about: number,
     first: number,
@@ -189,9 +189,9 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
   receipt: fc.record({
     type: fc.constant("receipt" as const),
     to: peerId,
-    life: number,
+    toEpoch: number,
     by: peerId,
-    byLife: number,
+    byEpoch: number,
     seq: number,
   }),
   ihave: fc.record({
@@ -207,10 +207,10 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     tree: fc.option(peerId, { nil: undefined }),
   }),
   prune: fc.record({ type: fc.constant("prune" as const), tree: peerId }),
-  marks: fc.record({
-    type: fc.constant("marks" as const),
+  inventory: fc.record({
+    type: fc.constant("inventory" as const),
     isAll: fc.boolean(),
-    lives: fc.array(lifeMarks, { maxLength: 100 }),
+    epochs: fc.array(epochInventory, { maxLength: 100 }),
   }),
   want: fc.record({ type: fc.constant("want" as const), origin: peerId, epoch: number, seqs: bounds }),
   repair: fc.record({ type: fc.constant("repair" as const), ageMs: growing, round: growing, batch }),

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { type BatchHead, type Content, NewBatch } from "../../src/core/batch.js";
 import { parsePeerId } from "../../src/core/identity.js";
-import type { LifeMarks, Marks, Message, NativeGossip } from "../../src/core/message.js";
+import type { EpochInventory, InventoryList, Message, NativeGossip } from "../../src/core/message.js";
 import { sealedBatch } from "../../src/wire/native/batch.js";
 import { codecs } from "../../src/wire/native/messages.js";
 import { encodeBatch, encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../src/wire/native.js";
@@ -125,13 +125,13 @@ describe("a reader", () => {
     }
   });
 
-  test("makes no more of marks than their 65,536 bytes can say: 63,488 numbers, or 1,024 lives", () => {
+  test("makes no more of an inventory than its 65,536 bytes can say: 63,488 numbers, or 1,024 epochs", () => {
     const evens = Array.from({ length: 512 }, (_, i) => 2 * (i >> 1) + 2);
-    const numbers = marks(62, { origin: one, epoch: 1, seen: evens, kept: evens });
-    const lives = marks(1_024, { origin: one, epoch: 1, seen: [], kept: [] });
-    for (const most of [numbers, lives]) {
+    const numbers = inventory(62, { origin: one, epoch: 1, seen: evens, kept: evens });
+    const epochs = inventory(1_024, { origin: one, epoch: 1, seen: [], kept: [] });
+    for (const most of [numbers, epochs]) {
       expect(read([encodeNative(most)]).messages).toEqual([most]);
-      expect(() => encodeNative({ ...most, lives: [...most.lives, ...most.lives] })).toThrow(RangeError);
+      expect(() => encodeNative({ ...most, epochs: [...most.epochs, ...most.epochs] })).toThrow(RangeError);
     }
   });
 
@@ -218,7 +218,7 @@ describe("a writer", () => {
       { type: "summary", set, lower: 0, upper: -1, count: 0 },
       { type: "sums", set, parts: [{ prefix: "", sums: [1] }] },
       { type: "sums", set, parts: new Array(257).fill({ prefix: "", sums: new Array(16).fill(0) }) },
-      { type: "marks", isAll: true, lives: new Array(1_025).fill(life) },
+      { type: "inventory", isAll: true, epochs: new Array(1_025).fill(life) },
       { type: "registered", leaseMs: 1, observedIp: "", contacts: [], classic: new Array(65).fill(contact.address) },
       { type: "gossip", tree: one, round: 1, batch: long },
     ];
@@ -239,8 +239,8 @@ function gossip(size: number): NativeGossip {
   return { type: "gossip", tree: two, round: 1, batch };
 }
 
-function marks(count: number, life: LifeMarks): Marks {
-  return { type: "marks", isAll: false, lives: new Array<LifeMarks>(count).fill(life) };
+function inventory(count: number, life: EpochInventory): InventoryList {
+  return { type: "inventory", isAll: false, epochs: new Array<EpochInventory>(count).fill(life) };
 }
 
 /** JSON has no undefined: what is absent is null there. */

@@ -69,7 +69,7 @@ export type PublisherEvent =
 
 /** The parts that the publisher uses. */
 export interface PublisherParts {
-  readonly own: Pick<OwnLife, "next" | "has">;
+  readonly own: Pick<OwnEpoch, "next" | "has">;
   readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "resend">;
   readonly keepalive: Pick<Keepalive, "request">;
   /** Whether there is no other peer. */
@@ -386,7 +386,7 @@ const texts = {
 const skippedMax = 1_000;
 
 /** Numbers this process's messages, and notices forged ones: without signatures, members can use another's name. */
-export class OwnLife {
+export class OwnEpoch {
   readonly #self: PeerSelf;
   readonly #signatures: Signatures;
   readonly #epoch: number;

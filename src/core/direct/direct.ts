@@ -11,7 +11,7 @@ import type { DownReason, LinkId } from "../effects.js";
 import type { Members } from "../failure/suspicion.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations, helloOf } from "../links/handshake.js";
-import type { Direct, DirectKind, Message, Receipt } from "../message.js";
+import { type Direct, type DirectKind, epochKey, type Message, type Receipt } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.js";
 import { sample } from "../random.js";
@@ -124,7 +124,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   /** Those with unconfirmed messages. */
   readonly #waiting = new Set<Outgoing>();
   readonly #questions = new Map<number, Question>();
-  /** By process: see {@link lifeOf}. A restarted peer counts from 1 again. */
+  /** By process: see {@link epochKey}. A restarted peer counts from 1 again. */
   readonly #heard = new Map<string, Heard>();
   /** Those that need a receipt. */
   readonly #unconfirmed = new Set<Heard>();
@@ -156,7 +156,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     }
     const question = this.#questions.get(token);
     if (question !== undefined) question.seq = seq;
-    const message: Direct = { type: "direct", to, life: record.epoch, kind, about, first: seq, heard: 0, batch };
+    const message: Direct = { type: "direct", to, toEpoch: record.epoch, kind, about, first: seq, heard: 0, batch };
     outgoing.seq = lastOfBatch(batch);
     if (to === contact.id) {
       this.io.emit(now, { type: "sent", token });
@@ -218,7 +218,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   take(now: number, link: LinkId, from: PeerId, message: Direct | Receipt): void {
     if (message.to !== this.#self.contact.id) this.#passOn(now, from, message);
     else if (message.type === "receipt") this.#confirmed(now, message);
-    else if (message.life === this.#self.epoch) this.#heardDirect(now, link, from, message);
+    else if (message.toEpoch === this.#self.epoch) this.#heardDirect(now, link, from, message);
   }
 
   /** Sends unconfirmed messages again, if necessary another way. */
@@ -299,7 +299,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   /** Fills in `first` and `heard`. Messages before `first` were confirmed or given up, so nobody waits for them. */
   #current({ to, open }: Outgoing, message: Direct): Direct {
-    const heard = this.#heard.get(lifeOf(to.id, to.epoch));
+    const heard = this.#heard.get(epochKey({ origin: to.id, epoch: to.epoch }));
     if (heard !== undefined) this.#unconfirmed.delete(heard);
     return { ...message, first: open[0]!.message.batch.seq, heard: heard?.seq ?? 0 };
   }
@@ -345,10 +345,10 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     const { batch, first, kind } = message;
     const { origin, epoch, seq } = batch;
     if (origin !== from && this.#sources.signatures.judge(message) !== "believed") return;
-    const life = lifeOf(origin, epoch);
-    const heard = this.#heard.get(life) ?? { by: origin, epoch, seq: 0, receiptAt: now, link };
-    this.#heard.delete(life);
-    this.#heard.set(life, heard);
+    const key = epochKey({ origin, epoch });
+    const heard = this.#heard.get(key) ?? { by: origin, epoch, seq: 0, receiptAt: now, link };
+    this.#heard.delete(key);
+    this.#heard.set(key, heard);
     if (this.#heard.size > heardMax) this.#heard.delete(this.#heard.keys().next().value!);
     heard.seq = Math.max(heard.seq, first - 1);
     const isNext = seq === heard.seq + 1;
@@ -357,7 +357,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     const receiptAt = kind === "question" ? now + receiptDelayMs : now;
     heard.receiptAt = this.#unconfirmed.has(heard) ? Math.min(heard.receiptAt, receiptAt) : receiptAt;
     this.#unconfirmed.add(heard);
-    this.#confirmed(now, { by: origin, byLife: epoch, life: message.life, seq: message.heard });
+    this.#confirmed(now, { by: origin, byEpoch: epoch, toEpoch: message.toEpoch, seq: message.heard });
     if (isNext) this.#arrived(now, message);
     this.#confirm(now);
   }
@@ -366,10 +366,10 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   #confirm(now: number): void {
     const by = this.#self.contact.id;
     for (const heard of this.#unconfirmed) {
-      const { by: to, epoch: life, receiptAt, seq, link } = heard;
+      const { by: to, epoch: toEpoch, receiptAt, seq, link } = heard;
       if (receiptAt > now) continue;
       this.#unconfirmed.delete(heard);
-      this.io.send(link, { type: "receipt", to, life, by, byLife: this.#self.epoch, seq });
+      this.io.send(link, { type: "receipt", to, toEpoch, by, byEpoch: this.#self.epoch, seq });
     }
     this.setTimer();
   }
@@ -389,9 +389,9 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   }
 
   /** A peer has confirmed all messages up to this number. */
-  #confirmed(now: number, { life, by, byLife, seq }: Omit<Receipt, "type" | "to">): void {
+  #confirmed(now: number, { toEpoch, by, byEpoch, seq }: Omit<Receipt, "type" | "to">): void {
     const outgoing = this.#outgoing.get(by);
-    if (outgoing === undefined || life !== this.#self.epoch || outgoing.to.epoch !== byLife) return;
+    if (outgoing === undefined || toEpoch !== this.#self.epoch || outgoing.to.epoch !== byEpoch) return;
     const before = outgoing.open.length;
     while (outgoing.open.length > 0 && lastOfBatch(outgoing.open[0]!.message.batch) <= seq) {
       const { token, message } = outgoing.open.shift()!;
@@ -419,8 +419,4 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
       this.#unanswered(now, token, reasons[code]);
     }
   }
-}
-
-function lifeOf(id: PeerId, epoch: number): string {
-  return `${id}/${epoch}`;
 }

@@ -29,7 +29,7 @@ const rangesHeldMax = 100_000;
 /** Stands for "no tree". Such batches are announced to all neighbors, and sent to those that ask. */
 export const untreed = "f".repeat(32) as PeerId;
 
-/** Batches of one life (one run of an origin's process) that a neighbor has and this peer lacks. */
+/** Batches of one epoch (one run of an origin's process) that a neighbor has and this peer lacks. */
 interface Source {
   readonly neighbor: Neighbor;
   seqs: Ranges;
@@ -41,7 +41,7 @@ interface Source {
   askedAt: number | undefined;
 }
 
-interface Life {
+interface Missing {
   readonly origin: PeerId;
   readonly epoch: number;
   sources: Source[];
@@ -82,7 +82,7 @@ export class Fetch {
   readonly #history: History;
   readonly #pace: Pace;
   readonly #timers: Timers;
-  readonly #lives = new Map<string, Life>();
+  readonly #missing = new Map<string, Missing>();
   readonly #asked = new Map<Neighbor, Asked>();
   #rangesHeld = 0;
   /** The longest recent delay of a batch after its announcement or request. */
@@ -94,23 +94,23 @@ export class Fetch {
     this.#timers = timers;
   }
 
-  /** Number of lives with missing batches. */
+  /** Number of epochs with missing batches. */
   get size(): number {
-    return this.#lives.size;
+    return this.#missing.size;
   }
 
   get waitMs(): number {
     return Math.min(Math.max(this.#pace.atMost(waitMs), Math.ceil(1.5 * this.#latenessMs)), waitMaxMs);
   }
 
-  /** Numbers of a life that neighbors have and this peer has not seen. */
+  /** Numbers of an epoch that neighbors have and this peer has not seen. */
   known(origin: PeerId, epoch: number): Ranges {
-    const sources = this.#lives.get(epochKey({ origin, epoch }))?.sources ?? [];
+    const sources = this.#missing.get(epochKey({ origin, epoch }))?.sources ?? [];
     return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), noRanges);
   }
 
   /**
-   * A neighbor has these numbers of a life. This peer has seen none of them.
+   * A neighbor has these numbers of an epoch. This peer has seen none of them.
    *
    * @param tree - the tree that should deliver them; {@link untreed} for none
    * @param forMs - how long to wait before asking for them
@@ -125,25 +125,25 @@ export class Fetch {
   ): void {
     const key = epochKey({ origin, epoch });
     const dueAt = now + forMs;
-    const life = this.#lives.get(key) ?? { origin, epoch, sources: [], dueAt };
-    const news = life.sources.reduce(
+    const missing = this.#missing.get(key) ?? { origin, epoch, sources: [], dueAt };
+    const news = missing.sources.reduce(
       (left, one) => (one.neighbor === neighbor ? subtract(left, one.seqs) : left),
       seqs,
     );
     if (news.length === 0 || this.#rangesHeld >= rangesHeldMax) return;
-    this.#lives.set(key, life);
-    life.sources.push({ neighbor, seqs: news, tree, knownSince: now, dueAt, askedAt: undefined });
-    life.dueAt = Math.min(life.dueAt, dueAt);
+    this.#missing.set(key, missing);
+    missing.sources.push({ neighbor, seqs: news, tree, knownSince: now, dueAt, askedAt: undefined });
+    missing.dueAt = Math.min(missing.dueAt, dueAt);
     this.#rangesHeld += news.length / 2;
     this.#timers.setBy("fetch", dueAt);
   }
 
   /** The history has taken a batch from a neighbor. @returns what was known of the batch */
   arrived(now: number, from: Neighbor, { origin, epoch, seq }: Batch): Expected | undefined {
-    if (this.#lives.size === 0) return undefined;
-    const life = this.#lives.get(epochKey({ origin, epoch }));
-    const sources = life?.sources.filter(({ seqs }) => includes(seqs, seq)) ?? [];
-    if (life === undefined || sources.length === 0) return undefined;
+    if (this.#missing.size === 0) return undefined;
+    const missing = this.#missing.get(epochKey({ origin, epoch }));
+    const sources = missing?.sources.filter(({ seqs }) => includes(seqs, seq)) ?? [];
+    if (missing === undefined || sources.length === 0) return undefined;
     const { tree, knownSince } = sources.find((source) => source.tree !== untreed) ?? sources[0]!;
     const isAsked = sources.some(({ askedAt }) => askedAt !== undefined);
     const askedAt = sources.find(({ neighbor }) => neighbor === from)?.askedAt;
@@ -151,50 +151,50 @@ export class Fetch {
     if (askedAt !== undefined || tree !== untreed) {
       this.#latenessMs = Math.max(now - (askedAt ?? knownSince), this.#latenessMs * (63 / 64));
     }
-    this.#tidy(life);
+    this.#tidy(missing);
     return { tree, knownSince, holders: sources.map(({ neighbor }) => neighbor), isAsked };
   }
 
   /** A neighbor is gone. Others are asked at once for what it had not sent. */
   neighborDown(now: number, neighbor: Neighbor): void {
-    for (const life of this.#lives.values()) this.#lose(now, life, (source) => source.neighbor === neighbor);
+    for (const missing of this.#missing.values()) this.#lose(now, missing, (source) => source.neighbor === neighbor);
     this.#asked.delete(neighbor);
   }
 
-  /** A neighbor has told everything that it keeps of a life. Others are asked at once for the rest. */
-  told(now: number, neighbor: Neighbor, { origin, epoch }: Pick<Life, "origin" | "epoch">, kept: Ranges): void {
-    const life = this.#lives.get(epochKey({ origin, epoch }));
-    if (life === undefined) return;
-    this.#lose(now, life, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);
+  /** A neighbor has told everything that it keeps of an epoch. Others are asked at once for the rest. */
+  told(now: number, neighbor: Neighbor, { origin, epoch }: Pick<Missing, "origin" | "epoch">, kept: Ranges): void {
+    const missing = this.#missing.get(epochKey({ origin, epoch }));
+    if (missing === undefined) return;
+    this.#lose(now, missing, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);
   }
 
   /** Some sources will send nothing more. */
-  #lose(now: number, life: Life, isLost: (source: Source) => boolean): void {
-    const wasAsked = life.sources.some((source) => source.askedAt !== undefined && isLost(source));
-    this.#keep(life, (source) => !isLost(source));
+  #lose(now: number, missing: Missing, isLost: (source: Source) => boolean): void {
+    const wasAsked = missing.sources.some((source) => source.askedAt !== undefined && isLost(source));
+    this.#keep(missing, (source) => !isLost(source));
     if (!wasAsked) return;
-    for (const source of life.sources) if (source.askedAt === undefined) source.dueAt = now;
-    life.dueAt = now;
+    for (const source of missing.sources) if (source.askedAt === undefined) source.dueAt = now;
+    missing.dueAt = now;
     this.#timers.setBy("fetch", now);
   }
 
   takeDue(now: number): Request[] {
     const requests: Request[] = [];
     let next = Number.POSITIVE_INFINITY;
-    for (const life of this.#lives.values()) {
-      if (life.dueAt <= now) this.#look(now, life, requests);
-      next = Math.min(next, life.dueAt);
+    for (const missing of this.#missing.values()) {
+      if (missing.dueAt <= now) this.#look(now, missing, requests);
+      next = Math.min(next, missing.dueAt);
     }
     this.#timers.set("fetch", next);
     return requests;
   }
 
   /** Gives up on neighbors whose time is over, and asks others. Those with the fewest open requests come first. */
-  #look(now: number, life: Life, requests: Request[]): void {
-    const { origin, epoch } = life;
+  #look(now: number, missing: Missing, requests: Request[]): void {
+    const { origin, epoch } = missing;
     const answerMs = Math.min(Math.max(retryMs, Math.ceil(1.5 * this.#latenessMs)), retryMaxMs);
-    this.#tidy(life);
-    this.#keep(life, (source) => {
+    this.#tidy(missing);
+    this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;
       const { sentAt } = this.#asked.get(source.neighbor)!;
       source.dueAt = Math.min(Math.max(source.askedAt, sentAt) + answerMs, source.askedAt + patience * answerMs);
@@ -202,12 +202,12 @@ export class Fetch {
     });
     let open = this.#history.seen(origin, epoch);
     let openUntil = now + answerMs;
-    for (const { askedAt, seqs, dueAt } of life.sources) {
+    for (const { askedAt, seqs, dueAt } of missing.sources) {
       if (askedAt === undefined) continue;
       open = union(open, seqs);
       openUntil = Math.min(openUntil, dueAt);
     }
-    const due = life.sources.filter(({ askedAt, dueAt }) => askedAt === undefined && dueAt <= now);
+    const due = missing.sources.filter(({ askedAt, dueAt }) => askedAt === undefined && dueAt <= now);
     for (const source of due.sort((a, b) => this.#openAt(a.neighbor) - this.#openAt(b.neighbor))) {
       const { neighbor, tree, knownSince } = source;
       const seqs = subtract(source.seqs, open).slice(0, 2 * rangesMax);
@@ -215,7 +215,7 @@ export class Fetch {
       if (seqs.length === 0) continue;
       // Others are asked for the rest. This neighbor may be asked for it later.
       const rest = subtract(source.seqs, seqs);
-      if (rest.length > 0) life.sources.push({ ...source, seqs: rest });
+      if (rest.length > 0) missing.sources.push({ ...source, seqs: rest });
       this.#rangesHeld += (seqs.length + rest.length - source.seqs.length) / 2;
       source.seqs = seqs;
       source.askedAt = now;
@@ -224,7 +224,7 @@ export class Fetch {
       requests.push({ neighbor, origin, epoch, seqs, tree, knownSince });
       open = union(open, seqs);
     }
-    life.dueAt = life.sources.reduce((first, { dueAt }) => Math.min(first, dueAt), Number.POSITIVE_INFINITY);
+    missing.dueAt = missing.sources.reduce((first, { dueAt }) => Math.min(first, dueAt), Number.POSITIVE_INFINITY);
   }
 
   #openAt(neighbor: Neighbor): number {
@@ -232,19 +232,20 @@ export class Fetch {
   }
 
   /** Forgets sources whose batches have all been seen. */
-  #tidy(life: Life): void {
+  #tidy(missing: Missing): void {
     const seen =
-      this.#history.life(life.origin, life.epoch)?.seen.bounds ?? this.#history.seen(life.origin, life.epoch);
-    this.#keep(life, ({ seqs }) => subtract(seqs, seen).length > 0);
+      this.#history.epoch(missing.origin, missing.epoch)?.seen.bounds ??
+      this.#history.seen(missing.origin, missing.epoch);
+    this.#keep(missing, ({ seqs }) => subtract(seqs, seen).length > 0);
   }
 
-  #keep(life: Life, isKept: (source: Source) => boolean): void {
-    life.sources = life.sources.filter((source) => {
+  #keep(missing: Missing, isKept: (source: Source) => boolean): void {
+    missing.sources = missing.sources.filter((source) => {
       if (isKept(source)) return true;
       this.#rangesHeld -= source.seqs.length / 2;
       if (source.askedAt !== undefined) this.#asked.get(source.neighbor)!.open--;
       return false;
     });
-    if (life.sources.length === 0) this.#lives.delete(epochKey(life));
+    if (missing.sources.length === 0) this.#missing.delete(epochKey(missing));
   }
 }

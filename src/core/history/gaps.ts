@@ -12,17 +12,17 @@
 
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type LifeMarks, listMax, type Ranges } from "../message.js";
+import { type EpochInventory, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import { holesOf, intersect, noRanges, subtract, union } from "../ranges.js";
 import type { Fetch } from "./fetch.js";
-import { type Gap, gapOf, type History, holeLookMs, type LifeView } from "./history.js";
+import { type EpochView, type Gap, gapOf, type History, holeLookMs } from "./history.js";
 
 /** Events about messages that will never arrive. */
 export type GapsEvent =
   /** Messages were given up. */
   | { readonly type: "gap"; readonly gap: Gap }
-  /** Numbers of a life were given up, with or without a `gap` event. The messages after them can be delivered. */
+  /** Numbers of an epoch were given up, with or without a `gap` event. The messages after them can be delivered. */
   | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number };
 
 interface Hole {
@@ -49,7 +49,7 @@ export class Gaps {
   readonly #fetch: Fetch;
   readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<GapsEvent>;
-  readonly #holes = new Map<LifeView, Hole>();
+  readonly #holes = new Map<EpochView, Hole>();
 
   constructor(
     config: ReconcileConfig,
@@ -68,13 +68,13 @@ export class Gaps {
   /** Asks neighbors about holes, and gives up those that are due. */
   timeout(now: number): void {
     this.#io.timers.clear("gaps");
-    for (const life of this.#holes.keys()) {
-      if (life.seen.isWhole || this.#history.life(life.origin, life.epoch) !== life) this.#holes.delete(life);
+    for (const log of this.#holes.keys()) {
+      if (log.seen.isWhole || this.#history.epoch(log.origin, log.epoch) !== log) this.#holes.delete(log);
     }
     const unclear = new Map<Neighbor, Set<PeerId>>(this.#neighbors().map((neighbor) => [neighbor, new Set()]));
-    for (const life of [...this.#history.holed]) {
-      while (this.#history.hasTooManyHoles(life)) this.giveUp(now, life, life.seen.lowestHole!);
-      for (const neighbor of this.#look(now, life)) unclear.get(neighbor)!.add(life.origin);
+    for (const log of [...this.#history.holed]) {
+      while (this.#history.hasTooManyHoles(log)) this.giveUp(now, log, log.seen.lowestHole!);
+      for (const neighbor of this.#look(now, log)) unclear.get(neighbor)!.add(log.origin);
       this.#io.timers.setBy("gaps", now + holeLookMs);
     }
     for (const [{ link }, ids] of unclear) {
@@ -85,18 +85,18 @@ export class Gaps {
     }
   }
 
-  /** A neighbor has told what it has of an origin. `lives` is complete: it fits into one message. */
-  told(now: number, neighbor: Neighbor, origin: PeerId, lives: readonly LifeMarks[]): void {
+  /** A neighbor has told what it has of an origin. `epochs` is complete: it fits into one message. */
+  told(now: number, neighbor: Neighbor, origin: PeerId, epochs: readonly EpochInventory[]): void {
     if (this.#holes.size === 0) return;
-    for (const life of this.#history.livesOf(origin)) {
-      const hole = this.#holes.get(life);
+    for (const log of this.#history.epochsOf(origin)) {
+      const hole = this.#holes.get(log);
       if (hole === undefined) continue;
       hole.told.add(neighbor);
-      const { seen, kept } = lives.find(({ epoch }) => epoch === life.epoch) ?? { seen: noRanges, kept: noRanges };
+      const { seen, kept } = epochs.find(({ epoch }) => epoch === log.epoch) ?? { seen: noRanges, kept: noRanges };
       hole.gone = union(hole.gone, subtract(seen, kept));
       if (!this.#neighbors().every((one) => hole.told.has(one))) continue;
-      const gone = intersect(hole.gone, holesOf(life.seen.bounds));
-      this.giveUp(now, life, subtract(gone, this.#fetch.known(life.origin, life.epoch)));
+      const gone = intersect(hole.gone, holesOf(log.seen.bounds));
+      this.giveUp(now, log, subtract(gone, this.#fetch.known(log.origin, log.epoch)));
     }
   }
 
@@ -109,27 +109,27 @@ export class Gaps {
   }
 
   /** Gives up lost messages. @returns the neighbors that must still tell what they have */
-  #look(now: number, life: LifeView): readonly Neighbor[] {
+  #look(now: number, log: EpochView): readonly Neighbor[] {
     const { holeAfterMs } = this.#config;
-    if (now < life.holedAt + holeLookMs) return [];
-    const holes = holesOf(life.seen.bounds);
-    const hole = this.#holes.get(life) ?? {
+    if (now < log.holedAt + holeLookMs) return [];
+    const holes = holesOf(log.seen.bounds);
+    const hole = this.#holes.get(log) ?? {
       since: now,
       holes,
       askedAt: now,
       told: new Set<Neighbor>(),
       gone: noRanges,
     };
-    this.#holes.set(life, hole);
+    this.#holes.set(log, hole);
     if (now >= hole.since + holeAfterMs) {
       const lasting = intersect(hole.holes, holes);
       const isPatient = now < hole.since + patience * holeAfterMs;
-      const fetchable = isPatient ? this.#fetch.known(life.origin, life.epoch) : noRanges;
+      const fetchable = isPatient ? this.#fetch.known(log.origin, log.epoch) : noRanges;
       if (intersect(lasting, fetchable).length === 0) {
         hole.since = now;
         hole.holes = holes;
       }
-      this.giveUp(now, life, subtract(lasting, fetchable));
+      this.giveUp(now, log, subtract(lasting, fetchable));
     }
     if (now >= hole.askedAt + toldMs) {
       hole.askedAt = now;
@@ -139,8 +139,8 @@ export class Gaps {
     return this.#neighbors().filter((neighbor) => !hole.told.has(neighbor));
   }
 
-  /** Gives up these numbers of a life, and emits the events. */
-  giveUp(now: number, { origin, epoch }: Pick<LifeView, "origin" | "epoch">, holes: Ranges): void {
+  /** Gives up these numbers of an epoch, and emits the events. */
+  giveUp(now: number, { origin, epoch }: Pick<EpochView, "origin" | "epoch">, holes: Ranges): void {
     for (let i = 0; i < holes.length; i += 2) {
       const first = holes[i]!;
       const last = holes[i + 1]!;
@@ -152,7 +152,7 @@ export class Gaps {
   /** Emits the events for numbers that were given up. */
   tell(now: number, gap: Gap): void {
     const { origin, epoch, first } = gap;
-    // A peer that wants no past messages gets no gap for the beginning of a life.
+    // A peer that wants no past messages gets no gap for the beginning of an epoch.
     if (this.#config.history !== "none" || first !== 1) this.#io.emit(now, { type: "gap", gap });
     this.#io.emit(now, { type: "skipped", origin, epoch });
   }

@@ -2,7 +2,7 @@
  * The messages that a peer remembers: the numbers of all that it has seen, and the latest messages whole, for neighbors
  * that lack them.
  *
- * Messages are numbered for each life of their origin: one run of its process. So a few numbers say what was seen, and
+ * Messages are numbered for each epoch of their origin: one run of its process. So a few numbers say what was seen, and
  * can be remembered for long. Whole messages are limited in number, size and age. Age counts from when a message
  * entered the network. So a late repair is kept no longer than elsewhere, and does not travel in circles. All peers
  * drop messages at multiples of the same interval, so their sums stay equal.
@@ -29,7 +29,7 @@ export interface Retained {
   readonly arrivedAt: number;
 }
 
-/** Messages that will never arrive: numbers `first` to `last` of one life. */
+/** Messages that will never arrive: numbers `first` to `last` of one epoch. */
 export interface Gap {
   readonly origin: PeerId;
   readonly epoch: number;
@@ -38,8 +38,8 @@ export interface Gap {
   readonly count: number;
 }
 
-/** What is remembered of one life of an origin: one run of its process. */
-export interface LifeView {
+/** What is remembered of one epoch of an origin: one run of its process. */
+export interface EpochView {
   readonly origin: PeerId;
   readonly epoch: number;
   /** When its last message arrived. */
@@ -52,7 +52,7 @@ export interface LifeView {
   readonly kept: SequenceRanges;
 }
 
-class Life implements LifeView {
+class EpochLog implements EpochView {
   readonly origin: PeerId;
   readonly epoch: number;
   readonly seen = new SequenceRanges();
@@ -63,7 +63,7 @@ class Life implements LifeView {
   count = 0;
   heardAt = 0;
   holedAt = 0;
-  /** This life's part in the version of its origin. Undefined while none of its messages is kept. */
+  /** This epoch's part in the version of its origin. Undefined while none of its messages is kept. */
   version: Version | undefined = undefined;
 
   constructor(origin: PeerId, epoch: number) {
@@ -73,18 +73,18 @@ class Life implements LifeView {
 }
 
 interface Kept extends Retained {
-  readonly life: Life;
+  readonly log: EpochLog;
 }
 
 /** A hole counts after this time, because messages can overtake each other. */
 export const holeLookMs = 1_000;
-/** Limit for the lives of one origin. All of them must fit into one message. */
-const livesMax = 250;
-/** Limit for the average number of lives per origin. Only attackers reach it. */
-const meanLivesMax = 8;
-/** Limit for lives of which only the last number is remembered. */
+/** Limit for the epochs of one origin. All of them must fit into one message. */
+const epochsMax = 250;
+/** Limit for the average number of epochs per origin. Only attackers reach it. */
+const meanEpochsMax = 8;
+/** Limit for epochs of which only the last number is remembered. */
 const endedMax = 20_000;
-/** All ranges of kept numbers in one life must fit into one message. The lowest range is dropped first. */
+/** All ranges of kept numbers in one epoch must fit into one message. The lowest range is dropped first. */
 const keptRangesMax = 250;
 /** Steps of the retention time. They begin at the same moments everywhere, so all peers drop messages together. */
 const ageSteps = 128;
@@ -95,25 +95,25 @@ const overheadBytes = 100;
 /** The messages that one peer has seen. */
 export class History {
   readonly #config: HistoryConfig & HistoryLimits;
-  /** The lives of each origin, oldest first. The origin that was silent for longest comes first. */
-  readonly #origins = new Map<PeerId, Life[]>();
+  /** The epochs of each origin, oldest first. The origin that was silent for longest comes first. */
+  readonly #origins = new Map<PeerId, EpochLog[]>();
   #latestOrigin: PeerId | undefined;
   /** Origins that are classic texts. Their epoch is 0. */
   readonly #texts = new Set<PeerId>();
-  /** Lives of restarted origins without kept messages: the last number of each. All numbers up to it count as seen. */
+  /** Epochs of restarted origins without kept messages: the last number of each. All numbers up to it count as seen. */
   readonly #ended = new Map<string, number>();
   readonly #versions = new Versions();
-  /** Lives that have changed since their versions were computed. */
-  readonly #changed = new Set<Life>();
+  /** Epochs that have changed since their versions were computed. */
+  readonly #changed = new Set<EpochLog>();
   readonly #timers: Timers;
   /** All kept batches, in order of arrival. */
   readonly #kept = new Set<Kept>();
   /** An iterator at the oldest kept batch. A new one would have to pass all entries that were deleted recently. */
   #oldest = this.#kept.values();
   readonly #stepMs: number;
-  readonly #holed = new Set<Life>();
-  #recent: Life | undefined;
-  #lives = 0;
+  readonly #holed = new Set<EpochLog>();
+  #recent: EpochLog | undefined;
+  #epochCount = 0;
   #size = 0;
   #bytes = 0;
   readonly #lost: (now: number, gap: Gap) => void;
@@ -121,7 +121,7 @@ export class History {
 
   /**
    * @param timers - `retention` is set to the next {@link wake}, and `gaps` to when holes need attention
-   * @param lost - called with each hole of a life that had to be forgotten
+   * @param lost - called with each hole of an epoch that had to be forgotten
    */
   constructor(
     config: HistoryConfig & Partial<HistoryLimits>,
@@ -144,15 +144,15 @@ export class History {
     return this.#bytes;
   }
 
-  /** Lives with holes: missing numbers below seen ones. */
-  get holed(): Iterable<LifeView> {
+  /** Epochs with holes: missing numbers below seen ones. */
+  get holed(): Iterable<EpochView> {
     return this.#holed;
   }
 
   /** Whether a message was seen or given up. */
   has(id: MessageId): boolean {
-    const life = this.#find(id.origin, id.epoch);
-    return life === undefined ? id.seq <= this.#endOf(id.origin, id.epoch) : life.seen.has(id.seq);
+    const log = this.#find(id.origin, id.epoch);
+    return log === undefined ? id.seq <= this.#endOf(id.origin, id.epoch) : log.seen.has(id.seq);
   }
 
   /** The batch that begins with this message, if it is kept. */
@@ -161,10 +161,10 @@ export class History {
     return kept?.batch.seq === seq ? kept : undefined;
   }
 
-  /** The first kept batch of a life that begins with this number or a higher one. */
+  /** The first kept batch of an epoch that begins with this number or a higher one. */
   next(origin: PeerId, epoch: number, seq: number): Retained | undefined {
-    const life = this.#find(origin, epoch);
-    return life?.batches[placeOf(life.batches, seq)];
+    const log = this.#find(origin, epoch);
+    return log?.batches[placeOf(log.batches, seq)];
   }
 
   /** The slot of the neighbor that sent the batch; -1 for own batches, and for those that are not kept. */
@@ -172,32 +172,32 @@ export class History {
     return this.get(id)?.from ?? -1;
   }
 
-  life(origin: PeerId, epoch: number): LifeView | undefined {
+  epoch(origin: PeerId, epoch: number): EpochView | undefined {
     return this.#find(origin, epoch);
   }
 
-  *allLives(): Iterable<LifeView> {
-    for (const lives of this.#origins.values()) yield* lives;
+  *allEpochs(): Iterable<EpochView> {
+    for (const logs of this.#origins.values()) yield* logs;
   }
 
-  livesOf(origin: PeerId): readonly LifeView[] {
+  epochsOf(origin: PeerId): readonly EpochView[] {
     return this.#origins.get(origin) ?? [];
   }
 
-  /** The numbers of a life that were seen or given up. A copy. */
+  /** The numbers of an epoch that were seen or given up. A copy. */
   seen(origin: PeerId, epoch: number): Ranges {
-    const life = this.#find(origin, epoch);
-    if (life !== undefined) return life.seen.bounds.slice();
+    const log = this.#find(origin, epoch);
+    if (log !== undefined) return log.seen.bounds.slice();
     const end = this.#endOf(origin, epoch);
     return end > 0 ? [1, end] : [];
   }
 
-  /** The numbers of a life that are kept whole. A copy. */
+  /** The numbers of an epoch that are kept whole. A copy. */
   kept(origin: PeerId, epoch: number): Ranges {
     return this.#find(origin, epoch)?.kept.bounds.slice() ?? [];
   }
 
-  /** The last number before the first hole of a life; 0 for an unknown life. */
+  /** The last number before the first hole of an epoch; 0 for an unknown epoch. */
   frontier(origin: PeerId, epoch: number): number {
     return this.#find(origin, epoch)?.seen.frontier ?? this.#endOf(origin, epoch);
   }
@@ -212,41 +212,41 @@ export class History {
    */
   add(now: number, batch: Batch, round: number, from: number, ageMs = 0): boolean {
     const { origin, epoch, seq } = batch;
-    let life = this.#find(origin, epoch);
-    if (life === undefined) {
+    let log = this.#find(origin, epoch);
+    if (log === undefined) {
       if (seq <= this.#endOf(origin, epoch)) return false;
-      life = this.#begin(origin, epoch);
+      log = this.#begin(origin, epoch);
     }
-    const isNext = seq === life.seen.last + 1;
-    if (!life.seen.add(seq, lastOfBatch(batch))) return false;
-    life.heardAt = now;
+    const isNext = seq === log.seen.last + 1;
+    if (!log.seen.add(seq, lastOfBatch(batch))) return false;
+    log.heardAt = now;
     if (this.#latestOrigin !== origin) {
-      const lives = this.#origins.get(origin)!;
+      const logs = this.#origins.get(origin)!;
       this.#origins.delete(origin);
-      this.#origins.set(origin, lives);
+      this.#origins.set(origin, logs);
       this.#latestOrigin = origin;
     }
-    if (!isNext) this.#noteHoles(now, life);
-    this.#changed.add(life);
-    this.#keep(now, { life, batch, round, from, arrivedAt: now - ageMs });
+    if (!isNext) this.#noteHoles(now, log);
+    this.#changed.add(log);
+    this.#keep(now, { log, batch, round, from, arrivedAt: now - ageMs });
     this.#tellLost(now);
     return true;
   }
 
-  /** Gives up numbers of a life: they count as seen. Emits nothing. The cost depends on the number of ranges only. */
+  /** Gives up numbers of an epoch: they count as seen. Emits nothing. The cost depends on the number of ranges only. */
   skip(now: number, origin: PeerId, epoch: number, bounds: Ranges): void {
     if (bounds.length === 0) return;
     const known = this.#find(origin, epoch);
     if (known === undefined && lastOf(bounds) <= this.#endOf(origin, epoch)) return;
-    const life = known ?? this.#begin(origin, epoch);
-    life.seen.addAll(bounds);
-    this.#changed.add(life);
-    this.#noteHoles(now, life);
+    const log = known ?? this.#begin(origin, epoch);
+    log.seen.addAll(bounds);
+    this.#changed.add(log);
+    this.#noteHoles(now, log);
     this.#tellLost(now);
   }
 
-  /** Whether the lowest hole of a life must be given up to make room for newer ones. */
-  hasTooManyHoles({ seen }: LifeView): boolean {
+  /** Whether the lowest hole of an epoch must be given up to make room for newer ones. */
+  hasTooManyHoles({ seen }: EpochView): boolean {
     return seen.size - (seen.first === 1 ? 1 : 0) > this.#config.holesMax;
   }
 
@@ -267,68 +267,68 @@ export class History {
     return [...this.#kept].map(({ batch }) => batch);
   }
 
-  /** Versions for comparisons. The version of an origin covers what was seen of its lives that have kept messages. */
+  /** Versions for comparisons. The version of an origin covers what was seen of its epochs that have kept messages. */
   get versions(): Versions {
-    for (const life of this.#changed) {
-      if (life.version !== undefined) this.#versions.remove(life.origin, life.version);
-      life.version = life.count === 0 ? undefined : hashOf(life.origin, life.epoch, life.seen.bounds);
-      if (life.version !== undefined) this.#versions.add(life.origin, life.version);
+    for (const log of this.#changed) {
+      if (log.version !== undefined) this.#versions.remove(log.origin, log.version);
+      log.version = log.count === 0 ? undefined : hashOf(log.origin, log.epoch, log.seen.bounds);
+      if (log.version !== undefined) this.#versions.add(log.origin, log.version);
     }
     this.#changed.clear();
     return this.#versions;
   }
 
-  #find(origin: PeerId, epoch: number): Life | undefined {
+  #find(origin: PeerId, epoch: number): EpochLog | undefined {
     const recent = this.#recent;
     if (recent !== undefined && recent.epoch === epoch && recent.origin === origin) return recent;
-    const life = this.#origins.get(origin)?.find((one) => one.epoch === epoch);
-    if (life !== undefined) this.#recent = life;
-    return life;
+    const log = this.#origins.get(origin)?.find((one) => one.epoch === epoch);
+    if (log !== undefined) this.#recent = log;
+    return log;
   }
 
-  /** The last number of a life of which only that is remembered; otherwise 0. */
+  /** The last number of an epoch of which only that is remembered; otherwise 0. */
   #endOf(origin: PeerId, epoch: number): number {
     return this.#ended.size === 0 ? 0 : (this.#ended.get(epochKey({ origin, epoch })) ?? 0);
   }
 
-  #begin(origin: PeerId, epoch: number): Life {
+  #begin(origin: PeerId, epoch: number): EpochLog {
     const { originsMax } = this.#config;
-    if (this.#lives >= meanLivesMax * originsMax) this.#forgetOrigin();
+    if (this.#epochCount >= meanEpochsMax * originsMax) this.#forgetOrigin();
     if (!this.#origins.has(origin) && this.#origins.size >= originsMax) this.#forgetOrigin();
-    const life = new Life(origin, epoch);
-    this.#lives++;
+    const log = new EpochLog(origin, epoch);
+    this.#epochCount++;
     const end = this.#endOf(origin, epoch);
     if (end > 0) {
       this.#ended.delete(epochKey({ origin, epoch }));
-      life.seen.addAll([1, end]);
+      log.seen.addAll([1, end]);
     }
     if (epoch === 0) this.#texts.add(origin);
-    const lives = this.#origins.get(origin) ?? [];
-    this.#limitLives(lives);
-    lives.push(life);
-    this.#origins.set(origin, lives);
-    return life;
+    const logs = this.#origins.get(origin) ?? [];
+    this.#limitEpochs(logs);
+    logs.push(log);
+    this.#origins.set(origin, logs);
+    return log;
   }
 
   /**
-   * Makes room when an origin begins another life. Epochs don't decide which life goes, because clocks can be set back.
-   * If that life sends messages again, it continues at its last number.
+   * Makes room when an origin begins another epoch. Epochs don't decide which epoch goes, because clocks can be set back.
+   * If that epoch sends messages again, it continues at its last number.
    */
-  #limitLives(lives: Life[]): void {
-    for (const life of [...lives]) if (life.count === 0 && life.seen.isWhole) this.#end(lives, life);
-    if (lives.length < livesMax) return;
+  #limitEpochs(logs: EpochLog[]): void {
+    for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(logs, log);
+    if (logs.length < epochsMax) return;
     this.#end(
-      lives,
-      lives.reduce((quietest, life) => (life.heardAt < quietest.heardAt ? life : quietest)),
+      logs,
+      logs.reduce((quietest, log) => (log.heardAt < quietest.heardAt ? log : quietest)),
     );
   }
 
-  /** Forgets all of a life but its last number. */
-  #end(lives: Life[], life: Life): void {
-    lives.splice(lives.indexOf(life), 1);
-    this.#letGo(life);
+  /** Forgets all of an epoch but its last number. */
+  #end(logs: EpochLog[], log: EpochLog): void {
+    logs.splice(logs.indexOf(log), 1);
+    this.#letGo(log);
     if (this.#ended.size >= endedMax) this.#ended.delete(this.#ended.keys().next().value!);
-    this.#ended.set(epochKey(life), life.seen.last);
+    this.#ended.set(epochKey(log), log.seen.last);
   }
 
   /** Forgets the origin that was silent for longest. Classic texts go first: anybody can make thousands of them. */
@@ -336,7 +336,7 @@ export class History {
     const [text] = this.#texts;
     const [oldest] = this.#origins.keys();
     const id = text ?? oldest!;
-    for (const life of this.#origins.get(id)!) this.#letGo(life);
+    for (const log of this.#origins.get(id)!) this.#letGo(log);
     this.#origins.delete(id);
     this.#texts.delete(id);
     if (this.#latestOrigin === id) this.#latestOrigin = undefined;
@@ -347,14 +347,14 @@ export class History {
     return (Math.floor(arrivedAt / this.#stepMs) + ageSteps + 1) * this.#stepMs;
   }
 
-  #letGo(life: Life): void {
-    this.#lives--;
-    for (const kept of [...life.batches]) this.#drop(kept);
-    const holes = holesOf(life.seen.bounds);
-    const { origin, epoch } = life;
+  #letGo(log: EpochLog): void {
+    this.#epochCount--;
+    for (const kept of [...log.batches]) this.#drop(kept);
+    const holes = holesOf(log.seen.bounds);
+    const { origin, epoch } = log;
     for (let i = 0; i < holes.length; i += 2) this.#gaps.push(gapOf(origin, epoch, holes[i]!, holes[i + 1]!));
-    this.#holed.delete(life);
-    if (this.#recent === life) this.#recent = undefined;
+    this.#holed.delete(log);
+    if (this.#recent === log) this.#recent = undefined;
   }
 
   /** Called after all other changes, because the callback may publish. */
@@ -362,32 +362,32 @@ export class History {
     if (this.#gaps.length > 0) for (const gap of this.#gaps.splice(0)) this.#lost(now, gap);
   }
 
-  #noteHoles(now: number, life: Life): void {
-    if (life.seen.isWhole) {
-      this.#holed.delete(life);
+  #noteHoles(now: number, log: EpochLog): void {
+    if (log.seen.isWhole) {
+      this.#holed.delete(log);
       return;
     }
-    if (!this.#holed.has(life)) life.holedAt = now;
-    this.#holed.add(life);
-    this.#timers.setBy("gaps", this.hasTooManyHoles(life) ? now : now + holeLookMs);
+    if (!this.#holed.has(log)) log.holedAt = now;
+    this.#holed.add(log);
+    this.#timers.setBy("gaps", this.hasTooManyHoles(log) ? now : now + holeLookMs);
   }
 
   #keep(now: number, kept: Kept): void {
-    const { life, batch, arrivedAt } = kept;
+    const { log, batch, arrivedAt } = kept;
     if (this.#dueAt(arrivedAt) <= now) return;
-    const { batches } = life;
+    const { batches } = log;
     batches.splice(placeOf(batches, batch.seq), 0, kept);
-    life.kept.add(batch.seq, lastOfBatch(batch));
-    life.count += batch.count;
+    log.kept.add(batch.seq, lastOfBatch(batch));
+    log.count += batch.count;
     this.#size += batch.count;
     this.#bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
     this.#timers.setBy("retention", this.#dueAt(arrivedAt));
     const { retainedMax, retainedMaxBytes, retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
-    while (life.count > retainedPerOriginMax && batches.length > 1) this.#drop(batches[0]!);
-    if (life.kept.size > keptRangesMax) {
-      const last = life.kept.bounds[1]!;
+    while (log.count > retainedPerOriginMax && batches.length > 1) this.#drop(batches[0]!);
+    if (log.kept.size > keptRangesMax) {
+      const last = log.kept.bounds[1]!;
       while (batches[0]!.batch.seq <= last) this.#drop(batches[0]!);
     }
     while ((this.#size > retainedMax || this.#bytes > retainedMaxBytes) && this.#size > batch.count) {
@@ -401,17 +401,17 @@ export class History {
   }
 
   #drop(kept: Kept): void {
-    const { life, batch } = kept;
-    const { batches } = life;
+    const { log, batch } = kept;
+    const { batches } = log;
     if (batches[0] === kept) batches.shift();
     else batches.splice(placeOf(batches, batch.seq), 1);
-    life.kept.remove(batch.seq, lastOfBatch(batch));
-    life.count -= batch.count;
+    log.kept.remove(batch.seq, lastOfBatch(batch));
+    log.count -= batch.count;
     this.#size -= batch.count;
     this.#bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
     batch.release?.();
-    if (life.count === 0) this.#changed.add(life);
+    if (log.count === 0) this.#changed.add(log);
   }
 }
 

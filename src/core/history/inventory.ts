@@ -5,20 +5,20 @@
 
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type LifeMarks, listMax, type Marks, type Ranges } from "../message.js";
+import { type EpochInventory, type InventoryList, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import { isRanges, lastOf, noRanges, subtract } from "../ranges.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Versions } from "../sync/versions.js";
 import { type Fetch, untreed } from "./fetch.js";
 import type { Gaps, GapsEvent } from "./gaps.js";
-import type { History, LifeView } from "./history.js";
+import type { EpochView, History } from "./history.js";
 
 /** A message that a neighbor has may still arrive by itself for this long. Then this peer asks for it. */
 const waitMs = 300;
 /** On a link younger than this, missing messages are most likely old ones. They are fetched without a wait. */
 const youngMs = 3_000;
-/** A life without messages for this long has none on their way. */
+/** An epoch without messages for this long has none on their way. */
 const quietMs = 1_000;
 /** How often to check whether all past messages have arrived. */
 const lookMs = 50;
@@ -85,40 +85,40 @@ export class Inventory implements ComparedSet {
 
   /** See {@link ComparedSet}. */
   tell(_now: number, { link }: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
-    let lives: LifeMarks[] = [];
+    let epochs: EpochInventory[] = [];
     let bytes = 0;
     let told = 0;
     // Includes origins without kept messages. A peer that wants no past learns from them where the past ends.
-    const origins = isAll ? new Set(Array.from(this.#history.allLives(), ({ origin }) => origin)) : ids;
+    const origins = isAll ? new Set(Array.from(this.#history.allEpochs(), ({ origin }) => origin)) : ids;
     for (const id of origins) {
-      const its = marksOf(id, this.#history.livesOf(id));
-      const itsBytes = its.reduce((sum, life) => sum + bytesOf(life), 0);
-      if (bytes + itsBytes > messageMaxBytes || lives.length + its.length > listMax) {
-        this.#io.send(link, { type: "marks", isAll: false, lives });
-        lives = [];
+      const its = inventoryOf(id, this.#history.epochsOf(id));
+      const itsBytes = its.reduce((sum, item) => sum + bytesOf(item), 0);
+      if (bytes + itsBytes > messageMaxBytes || epochs.length + its.length > listMax) {
+        this.#io.send(link, { type: "inventory", isAll: false, epochs });
+        epochs = [];
         bytes = 0;
       }
-      lives.push(...its);
+      epochs.push(...its);
       bytes += itsBytes;
       told += itsBytes;
     }
     // A peer that knows nothing of the past can't tell where it ends.
     const isEnd = isAll && !this.#isNew;
-    if (isEnd || lives.length > 0) this.#io.send(link, { type: "marks", isAll: isEnd, lives });
+    if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
     return told;
   }
 
   /** Reads what a neighbor has. @returns false if the message makes no sense */
-  told(now: number, neighbor: Neighbor, { isAll, lives }: Marks): boolean {
-    const byOrigin = new Map<PeerId, LifeMarks[]>();
-    for (const life of lives) {
-      if (!isRanges(life.seen) || !isRanges(life.kept) || subtract(life.kept, life.seen).length > 0) return false;
-      const its = byOrigin.get(life.origin);
-      if (its === undefined) byOrigin.set(life.origin, [life]);
-      else its.push(life);
+  told(now: number, neighbor: Neighbor, { isAll, epochs }: InventoryList): boolean {
+    const byOrigin = new Map<PeerId, EpochInventory[]>();
+    for (const item of epochs) {
+      if (!isRanges(item.seen) || !isRanges(item.kept) || subtract(item.kept, item.seen).length > 0) return false;
+      const its = byOrigin.get(item.origin);
+      if (its === undefined) byOrigin.set(item.origin, [item]);
+      else its.push(item);
     }
     for (const [origin, its] of byOrigin) {
-      for (const life of its) this.#learn(now, neighbor, life);
+      for (const item of its) this.#learn(now, neighbor, item);
       this.#gaps.told(now, neighbor, origin, its);
     }
     if (isAll) this.#pastEnds(now);
@@ -132,37 +132,37 @@ export class Inventory implements ComparedSet {
     this.#gaps.forgive(now);
   }
 
-  #learn(now: number, neighbor: Neighbor, life: LifeMarks): void {
-    const { origin, epoch, seen, kept } = life;
+  #learn(now: number, neighbor: Neighbor, item: EpochInventory): void {
+    const { origin, epoch, seen, kept } = item;
     if (this.#isNew) {
       if (seen.length > 0) this.#history.skip(now, origin, epoch, [1, lastOf(seen)]);
       this.#io.emit(now, { type: "skipped", origin, epoch });
       return;
     }
-    this.#fetch.told(now, neighbor, life, kept);
+    this.#fetch.told(now, neighbor, item, kept);
     const lacking = subtract(kept, this.#history.seen(origin, epoch));
     if (!this.#isPastKnown && lacking.length > 0) this.#past?.push({ origin, epoch, seqs: lacking });
-    const heardAt = this.#history.life(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
+    const heardAt = this.#history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
     const isOld = now - neighbor.since < youngMs && now - heardAt > quietMs;
-    this.#fetch.add(now, neighbor, life, lacking, untreed, isOld ? 0 : waitMs);
+    this.#fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : waitMs);
   }
 }
 
 /** What to tell of one origin: as much as fits into one message. */
-function marksOf(origin: PeerId, lives: Iterable<LifeView>): LifeMarks[] {
-  const marks: LifeMarks[] = [];
+function inventoryOf(origin: PeerId, epochs: Iterable<EpochView>): EpochInventory[] {
+  const items: EpochInventory[] = [];
   let bytes = 0;
-  for (const { epoch, seen, kept } of lives) {
+  for (const { epoch, seen, kept } of epochs) {
     // Copied, because the originals change.
-    const life = { origin, epoch, seen: seen.bounds.slice(), kept: kept.bounds.slice() };
-    bytes += bytesOf(life);
+    const item = { origin, epoch, seen: seen.bounds.slice(), kept: kept.bounds.slice() };
+    bytes += bytesOf(item);
     if (bytes > messageMaxBytes) break;
-    marks.push(life);
+    items.push(item);
   }
-  return marks.length > 0 ? marks : [{ origin, epoch: 0, seen: noRanges, kept: noRanges }];
+  return items.length > 0 ? items : [{ origin, epoch: 0, seen: noRanges, kept: noRanges }];
 }
 
 /** Approximate size: 16 bytes for the id, 6 for the epoch, and some 4 for each bound. */
-function bytesOf({ seen, kept }: LifeMarks): number {
+function bytesOf({ seen, kept }: EpochInventory): number {
   return 24 + 4 * (seen.length + kept.length);
 }

@@ -1,5 +1,5 @@
 /**
- * Puts the messages of each life in the order of their numbers, each once.
+ * Puts the messages of each epoch in the order of their numbers, each once.
  *
  * A message's turn has come when the history has no hole below it. Holes close when a message arrives or is given up.
  * Messages that arrive too early wait here, even after the history has dropped them.
@@ -15,7 +15,7 @@ export interface SequencerOwner {
   /** The batch's turn has come. */
   ordered(batch: Batch, arrivedAt: number): void;
   /** Too many messages wait. The owner must give up this hole, and then call {@link Sequencer.skipped}. */
-  giveUp(now: number, life: Pick<MessageId, "origin" | "epoch">, hole: Ranges): void;
+  giveUp(now: number, of: Pick<MessageId, "origin" | "epoch">, hole: Ranges): void;
 }
 
 interface Held {
@@ -38,7 +38,7 @@ export class Sequencer {
   readonly #config: HistoryConfig;
   readonly #history: History;
   readonly #owner: SequencerOwner;
-  /** The life that has waited for longest comes first. */
+  /** The epoch that has waited for longest comes first. */
   readonly #waiting = new Map<string, Waiting>();
   #count = 0;
   #bytes = 0;
@@ -66,12 +66,12 @@ export class Sequencer {
     }
   }
 
-  /** Numbers of a life were given up, and the gap was reported. */
+  /** Numbers of an epoch were given up, and the gap was reported. */
   skipped(origin: PeerId, epoch: number): void {
     const waiting = this.#count === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     if (waiting === undefined) return;
-    // If the history has forgotten this life, nothing else will arrive. All waiting messages are released.
-    const isLetGo = this.#history.life(origin, epoch) === undefined;
+    // If the history has forgotten this epoch, nothing else will arrive. All waiting messages are released.
+    const isLetGo = this.#history.epoch(origin, epoch) === undefined;
     this.#release(waiting, isLetGo ? Number.POSITIVE_INFINITY : this.#history.frontier(origin, epoch));
   }
 
@@ -90,9 +90,9 @@ export class Sequencer {
     this.#put(waiting, held);
     const { reorderMax, reorderMaxBytes } = this.#config;
     while (this.#count > reorderMax || this.#bytes > reorderMaxBytes) {
-      // Gives up the lowest hole of the life that has waited for longest.
+      // Gives up the lowest hole of the epoch that has waited for longest.
       const [longest] = this.#waiting.values();
-      const hole = this.#history.life(longest!.origin, longest!.epoch)?.seen.lowestHole;
+      const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
       if (hole === undefined) break;
       this.#owner.giveUp(now, longest!, hole);
     }
@@ -126,18 +126,18 @@ export class Sequencer {
 }
 
 /**
- * Sorts the batches of each life by number. Among each other, the lives keep the order of arrival.
+ * Sorts the batches of each epoch by number. Among each other, the epochs keep the order of arrival.
  *
  * @param arrived - batches in order of arrival. A late repair stands behind batches with higher numbers
  */
 export function inReleaseOrder(arrived: readonly Batch[]): Batch[] {
-  const lives = new Map<string, Batch[]>();
+  const byEpoch = new Map<string, Batch[]>();
   for (const batch of arrived) {
     const key = epochKey(batch);
-    const life = lives.get(key);
-    if (life === undefined) lives.set(key, [batch]);
-    else life.push(batch);
+    const batches = byEpoch.get(key);
+    if (batches === undefined) byEpoch.set(key, [batch]);
+    else batches.push(batch);
   }
-  for (const life of lives.values()) life.sort((a, b) => b.seq - a.seq);
-  return arrived.map((batch) => lives.get(epochKey(batch))!.pop()!);
+  for (const batches of byEpoch.values()) batches.sort((a, b) => b.seq - a.seq);
+  return arrived.map((batch) => byEpoch.get(epochKey(batch))!.pop()!);
 }

@@ -20,9 +20,9 @@ export type ServeEvent =
   | { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
 
 interface Asker {
-  /** What to send, by life. Only kept messages are added, which limits the size. */
+  /** What to send, by epoch. Only kept messages are added, which limits the size. */
   readonly wants: Map<string, Want>;
-  /** Numbers sent since the neighbor last confirmed everything, by life. It may ask again for those under way. */
+  /** Numbers sent since the neighbor last confirmed everything, by epoch. It may ask again for those under way. */
   readonly sent: Map<string, Ranges>;
   isCongested: boolean;
   /** Limit for the bytes under way to this neighbor. */

@@ -71,8 +71,8 @@ export function grabbedNumbers(victim: Victim, random: Random): Message {
   const claims: Message[] = [
     forgedMessage(victim, random, grabbed),
     { type: "ihave", entries: [{ origin, epoch, seq: published + 1, count: grabbed, tree: origin }] },
-    { type: "marks", isAll: false, lives: [{ origin, epoch, seen, kept: [] }] },
-    { type: "marks", isAll: false, lives: [{ origin, epoch, seen, kept: seen }] },
+    { type: "inventory", isAll: false, epochs: [{ origin, epoch, seen, kept: [] }] },
+    { type: "inventory", isAll: false, epochs: [{ origin, epoch, seen, kept: seen }] },
   ];
   return claims[random.below(claims.length)]!;
 }

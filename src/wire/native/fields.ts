@@ -6,7 +6,7 @@ import {
   type Beacon,
   directKinds,
   type Entry,
-  type LifeMarks,
+  type EpochInventory,
   type PrefixSums,
   type Ranges,
   type SetName,
@@ -173,7 +173,7 @@ export const seq: Field<number> = {
 };
 
 /** The entry has the origin and epoch of the entry before. */
-const sameLife = 1;
+const sameEpoch = 1;
 /** The entry has the tree of the entry before. */
 const sameTree = 2;
 /** The root of the tree is the origin. */
@@ -188,10 +188,10 @@ export const announcements: Field<readonly Announcement[]> = {
     writeCount(to, entries.length, maxAnnouncements);
     let last: Announcement | undefined;
     for (const entry of entries) {
-      const life = entry.origin === last?.origin && entry.epoch === last.epoch ? sameLife : 0;
+      const epochFlag = entry.origin === last?.origin && entry.epoch === last.epoch ? sameEpoch : 0;
       const tree = entry.tree === last?.tree ? sameTree : entry.tree === entry.origin ? ownTree : 0;
-      to.u8(life | tree);
-      if (life === 0) {
+      to.u8(epochFlag | tree);
+      if (epochFlag === 0) {
         to.peerId(entry.origin);
         to.varint(entry.epoch);
       }
@@ -207,10 +207,10 @@ export const announcements: Field<readonly Announcement[]> = {
     let last: Announcement | undefined;
     while (entries.length < count) {
       const shared = from.u8();
-      if (shared > (sameLife | ownTree) || (last === undefined && (shared & (sameLife | sameTree)) !== 0)) {
+      if (shared > (sameEpoch | ownTree) || (last === undefined && (shared & (sameEpoch | sameTree)) !== 0)) {
         from.fail("bad-value", `an entry cannot begin with ${shared}`);
       }
-      const before = (shared & sameLife) === 0 ? undefined : last;
+      const before = (shared & sameEpoch) === 0 ? undefined : last;
       const origin = before?.origin ?? from.peerId();
       const epoch = before?.epoch ?? from.varint();
       const number = seq.read(from);
@@ -226,7 +226,7 @@ export const announcements: Field<readonly Announcement[]> = {
 /** The fields of a direct message, except its proof and its batch. */
 export const directFields = {
   to: peerId,
-  life: varint,
+  toEpoch: varint,
   kind: choice(...directKinds),
   about: varint,
   first: varint,
@@ -320,7 +320,7 @@ export const set: Field<SetName> = choice(...setNames);
 export const prefixSums: Field<PrefixSums> = record<PrefixSums>({ prefix, sums: exactly(u32, 16) });
 
 /** The messages that a peer has of one process of a publisher. */
-export const lifeMarks: Field<LifeMarks> = record<LifeMarks>({
+export const epochInventory: Field<EpochInventory> = record<EpochInventory>({
   origin: peerId,
   epoch: varint,
   seen: bounds,
