@@ -6,6 +6,7 @@
  */
 import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
+import type { Batch } from "../core/batch.js";
 import type { LinkId } from "../core/effects.js";
 import type { Message } from "../core/message.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble } from "../wire/native.js";
@@ -41,6 +42,8 @@ export class NativeConnection extends Connection {
   readonly #limits: NativeLimits;
   readonly #reader: NativeReader;
   readonly #writer = new FrameWriter();
+  /** The batches in `#writer`. They are held until the socket no longer needs their bytes. */
+  #held: Batch[] = [];
   /** Sent with the first frames. */
   #preamble: Uint8Array | undefined = nativePreamble();
   /** Whether the first message has arrived. It says who the other side is. */
@@ -132,6 +135,10 @@ export class NativeConnection extends Connection {
       this.#owner.turned({ remote: this.remote, why: "unwritable", error });
       return;
     }
+    if ("batch" in message) {
+      message.batch.hold?.();
+      this.#held.push(message.batch);
+    }
     const isAwaited = message.type === "direct" && !this.isAwaited;
     if (isAwaited) this.isAwaited = true;
     // A direct message does not wait, even if the connection waits for its next write.
@@ -202,7 +209,8 @@ export class NativeConnection extends Connection {
       socket.cork();
       for (let i = 0; i < last; i++) socket.write(pieces[i]!);
     }
-    const held = this.#writer.takeHeld();
+    const held = this.#held;
+    this.#held = [];
     socket.write(pieces[last]!, (error) => {
       if (!error) for (const batch of held) batch.release?.();
       this.#written();

@@ -7,7 +7,6 @@
  *
  * A batch is encoded once, by its publisher. All others pass on the same bytes.
  */
-import type { Batch } from "../core/batch.js";
 import type { Message } from "../core/message.js";
 import { batchFrameMaxBytes, encodeBatch } from "./native/batch.js";
 import { ByteReader } from "./native/byte-reader.js";
@@ -60,7 +59,6 @@ export function encodeNative(message: Message): Uint8Array {
  */
 export class FrameWriter {
   readonly #to = new ByteWriter();
-  #held: Batch[] = [];
 
   /** Number of bytes that {@link take} will return. */
   get bytes(): number {
@@ -68,7 +66,7 @@ export class FrameWriter {
   }
 
   /**
-   * Appends a message. A large batch is not copied, but held: see {@link takeHeld}.
+   * Appends a message. A large batch is not copied, so the caller must hold it until its bytes are sent.
    *
    * @throws RangeError for a message that every reader would refuse: a number that is no safe integer, a text of more
    *   than 255 bytes, or a list above its limit. Nothing of it is written. The size of payloads is not checked
@@ -83,8 +81,6 @@ export class FrameWriter {
         const bytes = encodeBatch(message.batch);
         if (bytes.length >= referencedBytes) {
           to.endFrameWith(bytes);
-          message.batch.hold?.();
-          this.#held.push(message.batch);
           return;
         }
         to.raw(bytes);
@@ -101,13 +97,6 @@ export class FrameWriter {
   /** Everything added since the last call, to be sent in this order. These bytes will not change. */
   take(): Uint8Array[] {
     return this.#to.take();
-  }
-
-  /** The batches that were held since the last call. Release them when their bytes are sent. */
-  takeHeld(): Batch[] {
-    const held = this.#held;
-    this.#held = [];
-    return held;
   }
 }
 
