@@ -10,7 +10,7 @@
  * In addition, the time until the last peer had each message is measured. Maelstrom tells its peers their neighbors.
  * Our peers find each other before the clock starts.
  */
-import type { PeerTuning } from "../../src/core/peer-config.js";
+import type { PeerTuning } from "../../src/core/config.js";
 import { seededRandom } from "../../src/core/random.js";
 import type { Panel } from "../picture/picture.js";
 import type { Progress, Values } from "./broadcast.js";

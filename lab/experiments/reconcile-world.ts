@@ -4,8 +4,9 @@
  */
 import type { Address } from "../../src/core/address.js";
 import type { Batch } from "../../src/core/batch.js";
-import { Broadcast, type BroadcastEvent, broadcastDefaults } from "../../src/core/broadcast/broadcast.js";
+import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
 import {
+  broadcastDefaults,
   type HistoryConfig,
   type HistoryLimits,
   historyDefaults,

@@ -1,6 +1,6 @@
 /** Starts a peer with the options of a command. */
 
-import type { PresetName } from "../core/peer-config.js";
+import type { PresetName } from "../core/config.js";
 import type { Tags } from "../core/record.js";
 import { type PeerOptions, type StartedPeer, startPeer } from "../net/create-peer.js";
 import { given } from "../net/option-checks.js";

@@ -1,7 +1,7 @@
 /** The options of `hearsay peer`, and the dialect that each one needs. */
 
+import type { PresetName } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
-import type { PresetName } from "../core/peer-config.js";
 import type { Tags } from "../core/record.js";
 import type { ContactOptions } from "./contacts.js";
 import { usageFailure } from "./failure.js";

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import type { Address } from "../core/address.js";
-import { presetNames } from "../core/peer-config.js";
+import { presetNames } from "../core/config.js";
 import { defaultNetwork } from "../net/network-name.js";
 import { usageFailure } from "./failure.js";
 import type { LatestCommandOptions } from "./latest.js";

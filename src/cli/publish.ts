@@ -3,7 +3,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { peerDefaults } from "../core/peer-config.js";
+import { peerDefaults } from "../core/config.js";
 import { type ContactOptions, readSomeContacts } from "./contacts.js";
 import { Departure } from "./departure.js";
 import { exitFine, exitInterrupted } from "./exit-codes.js";

@@ -1,7 +1,7 @@
 /** A peer that joins the network for a moment, to publish or ask something, and leaves. */
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import type { PeerTuning } from "../core/peer-config.js";
+import type { PeerTuning } from "../core/config.js";
 import { now } from "../net/clock.js";
 import type { StartedPeer } from "../net/create-peer.js";
 import { journalOf } from "../net/peer-journal.js";

@@ -5,11 +5,11 @@
 
 import type { MessageId } from "./batch.js";
 import { isInUse, type Tree } from "./broadcast/trees.js";
+import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
 import type { EpochView } from "./history/history.js";
 import type { Contact, PeerId } from "./identity.js";
 import type { Entry, Ranges } from "./message.js";
-import type { PeerConfig } from "./peer-config.js";
 import type { PeerParts } from "./peer-parts.js";
 import type { Accusation } from "./record.js";
 

@@ -7,6 +7,7 @@ import type { Batch } from "./batch.js";
 import { Broadcast, type BroadcastEvent } from "./broadcast/broadcast.js";
 import { OwnEpoch, Publisher, type PublisherEvent } from "./broadcast/publisher.js";
 import type { ClassicMessage, ClassicSide, ClassicSideClass, ClassicSideEvent } from "./classic.js";
+import type { PeerConfig } from "./config.js";
 import { type DirectEvent, DirectMessages } from "./direct/direct.js";
 import { Directory, type DirectoryEvent } from "./directory/directory.js";
 import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./directory/page.js";
@@ -29,7 +30,6 @@ import { failures, Registration, type RegistrationEvent } from "./membership/reg
 import type { Message } from "./message.js";
 import { Pace, Stillness } from "./pace.js";
 import type { PartIo } from "./part.js";
-import type { PeerConfig } from "./peer-config.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
 import type { PeerRecord, PeerState } from "./record.js";

@@ -8,8 +8,6 @@ import { checkedTags } from "../api/peer-choice.js";
 import type { PeerRunner } from "../api/runner.js";
 import { ClassicBridge } from "../classic/bridge.js";
 import { type Address, isLoopback, isWildcard, joinAddress, parseAddress, splitAddress } from "../core/address.js";
-import type { PeerId } from "../core/identity.js";
-import { PeerCore } from "../core/peer.js";
 import {
   type PeerConfig,
   type PeerTuning,
@@ -17,7 +15,9 @@ import {
   peerConfig,
   presetNames,
   withPreset,
-} from "../core/peer-config.js";
+} from "../core/config.js";
+import type { PeerId } from "../core/identity.js";
+import { PeerCore } from "../core/peer.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import type { Tags } from "../core/record.js";
 import { unsigned } from "../wire/native/signed.js";

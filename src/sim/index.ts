@@ -3,7 +3,7 @@
  * time. `import "hearsay"` does not load it.
  */
 
-export type { PeerTuning } from "../core/peer-config.js";
+export type { PeerTuning } from "../core/config.js";
 export type { NetworkCounters, Travel } from "./network.js";
 export { worldRegions } from "./scenario/latency.js";
 export type { PromiseName, Violation } from "./scenario/promises.js";

@@ -23,8 +23,8 @@
 import type { Peer } from "../api/peer.js";
 import { checkedTags } from "../api/peer-choice.js";
 import { type Address, joinAddress } from "../core/address.js";
+import { type PeerConfig, type PeerTuning, peerConfig } from "../core/config.js";
 import { type PeerId, parsePeerId } from "../core/identity.js";
-import { type PeerConfig, type PeerTuning, peerConfig } from "../core/peer-config.js";
 import { type Random, seededRandom } from "../core/random.js";
 import type { Tags } from "../core/record.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../core/seed/seed.js";

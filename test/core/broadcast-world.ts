@@ -3,8 +3,8 @@
  */
 import { type Address, parseAddress } from "../../src/core/address.js";
 import { NewBatch } from "../../src/core/batch.js";
-import { Broadcast, type BroadcastEvent, broadcastDefaults } from "../../src/core/broadcast/broadcast.js";
-import { historyDefaults } from "../../src/core/config.js";
+import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
+import { broadcastDefaults, historyDefaults } from "../../src/core/config.js";
 import type { Core, Effects, LinkId } from "../../src/core/effects.js";
 import { Fetch } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";

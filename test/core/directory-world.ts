@@ -3,10 +3,10 @@
 import { ClassicBridge } from "../../src/classic/bridge.js";
 import { type Address, joinAddress } from "../../src/core/address.js";
 import type { ClassicMessage } from "../../src/core/classic.js";
+import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import { PeerCore } from "../../src/core/peer.js";
-import { type PeerTuning, peerConfig } from "../../src/core/peer-config.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import type { PeerState, PeerStatus } from "../../src/core/record.js";

@@ -3,11 +3,11 @@
 import { ClassicBridge } from "../../src/classic/bridge.js";
 import type { Address } from "../../src/core/address.js";
 import type { ClassicMessage } from "../../src/core/classic.js";
+import { peerConfig } from "../../src/core/config.js";
 import type { Effects, LinkId } from "../../src/core/effects.js";
 import { parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import { PeerCore } from "../../src/core/peer.js";
-import { peerConfig } from "../../src/core/peer-config.js";
 import type { VirtualNetwork } from "../../src/sim/network.js";
 
 export class Foe {

@@ -1,11 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
-import {
-  type PublishConfig,
-  Publisher,
-  type PublisherEvent,
-  publishDefaults,
-} from "../../src/core/broadcast/publisher.js";
+import { Publisher, type PublisherEvent } from "../../src/core/broadcast/publisher.js";
+import { type PublishConfig, publishDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import type { PeerId } from "../../src/core/identity.js";
 import { neighborOf } from "./broadcast-world.js";

@@ -4,7 +4,7 @@ import { runInNewContext } from "node:vm";
 import { expect } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
 import type { Address } from "../../src/core/address.js";
-import type { PeerTuning } from "../../src/core/peer-config.js";
+import type { PeerTuning } from "../../src/core/config.js";
 import { createPeer } from "../../src/net/create-peer.js";
 import { createSeed, type Seed } from "../../src/net/seed.js";
 import { patienceMs } from "../patience.js";

@@ -1,7 +1,7 @@
 /** `hearsay sim`: runs the protocol on a virtual network with faults, in virtual time. */
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
-import type { PeerTuning } from "../../core/peer-config.js";
+import type { PeerTuning } from "../../core/config.js";
 import { randomSeedMax } from "../../sim/scenario/checks.js";
 import { type ScenarioReport, ScenarioRun } from "../../sim/scenario/run.js";
 import { type Scenario, type Step, scenario } from "../../sim/scenario/scenario.js";

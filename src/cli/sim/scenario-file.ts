@@ -1,7 +1,7 @@
 /** Reads a scenario from a JSON file, and explains what is invalid. */
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { peerConfig } from "../../core/peer-config.js";
+import { peerConfig } from "../../core/config.js";
 import { messageMaxBytes, randomSeedMax } from "../../sim/scenario/checks.js";
 import { misdeeds } from "../../sim/scenario/model.js";
 import { type Scenario, type ScenarioParts, scenario } from "../../sim/scenario/scenario.js";

@@ -8,17 +8,12 @@
  * neighbor they are frequent.
  */
 import type { Batch } from "../batch.js";
+import type { BroadcastConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
 import { bySlot, type Neighbor } from "../identity.js";
 import type { Announcement } from "../message.js";
 import type { Pace } from "../pace.js";
 import type { Timers } from "../timers.js";
-
-/** How announcements are batched. */
-export interface AnnouncementsConfig {
-  /** Announcements go out when this many messages wait, ±25 % from peer to peer. */
-  readonly ihaveBatchCount: number;
-}
 
 /** The longest wait of an announcement while no message is missing. */
 export const calmMs = 8_000;
@@ -77,7 +72,7 @@ export class Announcements {
   #unrestUntil = Number.NEGATIVE_INFINITY;
 
   /** @param jitter - 0 to 1, different for each peer, so that neighbors do not announce at the same time */
-  constructor(config: AnnouncementsConfig, pace: Pace, jitter: number, timers: Timers) {
+  constructor(config: BroadcastConfig, pace: Pace, jitter: number, timers: Timers) {
     this.#pace = pace;
     this.#timers = timers;
     this.#batchCount = Math.max(1, Math.round(config.ihaveBatchCount * (0.75 + jitter / 2)));

@@ -6,6 +6,7 @@
  */
 
 import { type Batch, lastOfBatch } from "../batch.js";
+import type { BroadcastConfig } from "../config.js";
 import { type Expected, type Fetch, untreed } from "../history/fetch.js";
 import type { History } from "../history/history.js";
 import { repairOf } from "../history/serve.js";
@@ -15,15 +16,9 @@ import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { subtract } from "../ranges.js";
 import type { TimerName } from "../timers.js";
-import { Announcements, type AnnouncementsConfig } from "./announcements.js";
+import { Announcements } from "./announcements.js";
 import type { Tree } from "./trees.js";
 import { Trees } from "./trees.js";
-
-/** Tunables of the broadcast. */
-export interface BroadcastConfig extends AnnouncementsConfig {}
-
-/** For networks with latencies of some ten milliseconds. */
-export const broadcastDefaults: BroadcastConfig = { ihaveBatchCount: 15 };
 
 /** Events of the broadcast. */
 export type BroadcastEvent =

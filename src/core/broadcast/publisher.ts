@@ -8,6 +8,7 @@
  */
 
 import { type Batch, type Content, lastOfBatch, type MessageId, NewBatch } from "../batch.js";
+import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
@@ -17,30 +18,10 @@ import type { Signatures } from "../signatures.js";
 import { lateMs } from "../timers.js";
 import type { Broadcast } from "./broadcast.js";
 
-/** Tunables of publishing. */
-export interface PublishConfig {
-  /** Time limit from the request to the first acknowledgement, waiting included. */
-  readonly publishTimeoutMs: number;
-  /** Payload bytes that are sent but not acknowledged. More must wait. */
-  readonly windowMaxBytes: number;
-  /** Batches that are sent but not acknowledged. More must wait. */
-  readonly windowMax: number;
-  /** Messages that wait. More are refused as `busy`. */
-  readonly waitingMax: number;
-}
-
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
 const askAllAfterMs = 250;
 /** Payload bytes of all waiting requests. */
 const waitingMaxBytes = 16_777_216;
-
-/** For messages of up to 1 MiB. */
-export const publishDefaults: PublishConfig = {
-  publishTimeoutMs: 5_000,
-  windowMaxBytes: 4_194_304,
-  windowMax: 4_096,
-  waitingMax: 10_000,
-};
 
 /** A request to publish messages. */
 export interface PublishRequest {

@@ -11,37 +11,12 @@
  * connections.
  */
 
+import type { LinkConfig } from "../config.js";
 import type { Neighbor } from "../identity.js";
 import type { LocalHealth } from "../local-health.js";
 import type { Ack, Probe } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { NeighborState } from "../peer-events.js";
-
-/** When neighbors are probed, and when they are given up. */
-export interface LinkConfig {
-  /** A neighbor that is silent for this long is probed; up to a fifth sooner if this peer is awake anyway. */
-  readonly probeIntervalMs: number;
-  /** How long an ack may take. After that the next probe is sent. */
-  readonly probeTimeoutMs: number;
-  /** The link to a neighbor is given up after this many silent probes in a row. The first one starts a check. */
-  readonly silencesMax: number;
-  /** How long a neighbor may send messages but answer no probe. Busy links get a probe every 3 × `probeIntervalMs`. */
-  readonly unresponsiveMaxMs: number;
-  /**
-   * How long a neighbor may read more slowly than this peer sends, before another one replaces it. Does not apply if
-   * all neighbors are slow: then this peer's own network is the cause.
-   */
-  readonly slowMaxMs: number;
-}
-
-/** For machines near each other: a stopped neighbor is given up after 2.8 s at most. */
-export const linkDefaults: LinkConfig = {
-  probeIntervalMs: 1_000,
-  probeTimeoutMs: 600,
-  silencesMax: 3,
-  unresponsiveMaxMs: 6_000,
-  slowMaxMs: 10_000,
-};
 
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;

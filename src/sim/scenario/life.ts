@@ -6,11 +6,11 @@
 import { ClassicBridge } from "../../classic/bridge.js";
 import type { Address } from "../../core/address.js";
 import type { Envelope } from "../../core/batch.js";
+import type { PeerConfig } from "../../core/config.js";
 import type { Effects } from "../../core/effects.js";
 import type { PeerId } from "../../core/identity.js";
 import type { Message } from "../../core/message.js";
 import { PeerCore } from "../../core/peer.js";
-import type { PeerConfig } from "../../core/peer-config.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, sample } from "../../core/random.js";
 import type { VirtualNetwork } from "../network.js";

@@ -6,8 +6,8 @@
  * all agree on the directory and the shared maps, the overlay is connected, and no limit is exceeded.
  */
 import type { Envelope } from "../../core/batch.js";
+import type { PeerConfig } from "../../core/config.js";
 import type { PeerId } from "../../core/identity.js";
-import type { PeerConfig } from "../../core/peer-config.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { entryOf } from "./entry-of.js";
 import { forgeryMark } from "./forgeries.js";

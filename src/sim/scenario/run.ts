@@ -1,8 +1,8 @@
 /** Runs a scenario: the real cores on the virtual network. The scenario and its random seed determine the whole run. */
 import { joinAddress } from "../../core/address.js";
 import type { ClassicMessage } from "../../core/classic.js";
+import { type PeerConfig, peerConfig } from "../../core/config.js";
 import type { Message } from "../../core/message.js";
-import { type PeerConfig, peerConfig } from "../../core/peer-config.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../../core/seed/seed.js";
