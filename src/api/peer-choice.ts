@@ -3,6 +3,7 @@
 import type { Dialect } from "../core/effects.js";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../core/record.js";
 import { HearsayError } from "./errors.js";
+import { choice } from "./option-names.js";
 
 /** Traits that a peer must have, all of them. */
 export interface PeerTraitsWanted {
@@ -31,7 +32,7 @@ export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => bo
   if (where === undefined) return () => true;
   if (typeof where === "function") return where;
   if (typeof where !== "object" || where === null) {
-    throw new HearsayError("bad-option", "where is an object of traits, or a function");
+    throw new HearsayError("bad-option", "where must be an object of traits, or a function");
   }
   const unknown = Object.keys(where).find((name) => !traits.some((trait) => trait === name));
   if (unknown !== undefined) {
@@ -39,20 +40,15 @@ export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => bo
   }
   const { status, dialect, isSelf } = where;
   const wanted = status === undefined ? undefined : [status].flat();
-  for (const one of wanted ?? []) mustBeOne("status", one, statuses);
-  if (dialect !== undefined) mustBeOne("dialect", dialect, dialects);
-  if (isSelf !== undefined) mustBeOne("isSelf", isSelf, [true, false]);
+  for (const one of wanted ?? []) choice("status", one, statuses);
+  if (dialect !== undefined) choice("dialect", dialect, dialects);
+  if (isSelf !== undefined) choice("isSelf", isSelf, [true, false]);
   const tags = Object.entries(checkedTags(where.tags ?? {}));
   return (peer) =>
     (wanted === undefined || wanted.includes(peer.status)) &&
     (dialect === undefined || peer.dialect === dialect) &&
     (isSelf === undefined || peer.isSelf === isSelf) &&
     tags.every(([name, value]) => peer.tags[name] === value);
-}
-
-function mustBeOne(name: string, value: unknown, words: readonly unknown[]): void {
-  if (words.includes(value)) return;
-  throw new HearsayError("bad-option", `${name} is one of ${words.join(", ")}; not ${JSON.stringify(value)}`);
 }
 
 /**

@@ -10,7 +10,7 @@ import type { PeerState, Tags } from "../core/record.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
-import { checkNames } from "./option-names.js";
+import { checkNames, choice } from "./option-names.js";
 import { ownerOf } from "./ownership.js";
 import { PayloadCopies } from "./payload.js";
 import { checkedTags, isWanted, type PeersWhere } from "./peer-choice.js";
@@ -190,7 +190,7 @@ export class Peer implements AsyncDisposable {
     checkNames(options, askOptions);
     const { to, where, timeoutMs = askTimeoutMs, signal } = options;
     checkTopic(topic);
-    if (!(timeoutMs > 0)) throw new HearsayError("bad-option", `timeoutMs is a number above 0, not ${timeoutMs}`);
+    if (!(timeoutMs > 0)) throw new HearsayError("bad-option", `timeoutMs must be a number above 0, not ${timeoutMs}`);
     this.#mustBeOpen();
     const peers =
       to === undefined ? this.#present().filter(({ isSelf }) => !isSelf) : [to].flat().map((id) => this.#known(id));
@@ -297,7 +297,7 @@ export class Peer implements AsyncDisposable {
     }
     checkNames(options, subscribeOptions);
     const request = checkedRequest(topic, options);
-    const history = choice("history", options.history, ["retained", "none"]);
+    const history = choice("history", options.history ?? "retained", ["retained", "none"]);
     this.#mustBeOpen();
     return this.#runner.call((core, now) => {
       if (history === "none") return this.#inbox.subscribe({ ...request, since: now }, []);
@@ -386,7 +386,7 @@ export class Peer implements AsyncDisposable {
    */
   async ready({ atLeast = 2, signal }: ReadyOptions = {}): Promise<PeerState[]> {
     if (!Number.isInteger(atLeast) || atLeast < 1) {
-      throw new HearsayError("bad-option", `atLeast is an integer from 1 on, not ${atLeast}`);
+      throw new HearsayError("bad-option", `atLeast must be an integer of at least 1, not ${atLeast}`);
     }
     this.#mustBeOpen();
     const isEnough = () => this.peers({ where: { status: "alive" } }).length >= atLeast;
@@ -508,23 +508,16 @@ export class Peer implements AsyncDisposable {
 function checkedRequest(topic: string | undefined, options: SubscribeOptions): SubscriptionRequest {
   return {
     topic,
-    order: choice("order", options.order, ["origin", "any"]),
+    order: choice("order", options.order ?? "origin", ["origin", "any"]),
     signal: options.signal,
     since: Number.NEGATIVE_INFINITY,
     bufferMax: limit("bufferMax", options.bufferMax ?? bufferMaxDefault),
     bufferMaxBytes: limit("bufferMaxBytes", options.bufferMaxBytes ?? bufferMaxBytesDefault),
-    overflow: choice("overflow", options.overflow, ["error", "drop-oldest", "drop-newest"]),
+    overflow: choice("overflow", options.overflow ?? "error", ["error", "drop-oldest", "drop-newest"]),
   };
-}
-
-/** Checks a word. The first one is the default. */
-function choice<Word extends string>(name: string, given: Word | undefined, words: readonly [Word, ...Word[]]): Word {
-  const word = given ?? words[0];
-  if (words.includes(word)) return word;
-  throw new HearsayError("bad-option", `${name} is one of ${words.join(", ")}; not ${JSON.stringify(word)}`);
 }
 
 function limit(name: string, value: number): number {
   if (value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && value >= 1)) return value;
-  throw new HearsayError("bad-option", `${name} is an integer from 1 on, not ${value}`);
+  throw new HearsayError("bad-option", `${name} must be an integer of at least 1, not ${value}`);
 }

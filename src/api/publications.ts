@@ -1,8 +1,9 @@
 /**
  * Collects published messages into batches. The core answers once for a batch, and all of its promises are settled.
  *
- * A batch closes at the end of the current turn of the event loop, or a millisecond later if another batch has just
- * closed. So a single message does not wait, and hundreds of messages share the cost of a batch.
+ * A batch closes when the publishing code returns or awaits, but no sooner than 1 ms after the previous batch (4 ms
+ * with signatures: see `turns` in `net/create-peer.ts`). A full batch, of 64 KiB or 4,096 messages, closes at once. So
+ * a single message does not wait, and hundreds of messages share the cost of a batch.
  */
 import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Content } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";

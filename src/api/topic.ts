@@ -14,7 +14,8 @@ const halfPair = /\p{Surrogate}/u;
  *   too: it would arrive as another topic
  */
 export function checkTopic(topic: string): void {
-  if (typeof topic !== "string") throw badTopic(`a topic is a string, not ${topic === null ? "null" : typeof topic}`);
+  if (typeof topic !== "string")
+    throw badTopic(`a topic must be a string, not ${topic === null ? "null" : typeof topic}`);
   if (plainTopic.test(topic)) return;
   if (topic === "") throw badTopic("a topic needs at least one character");
   if (halfPair.test(topic)) throw badTopic("the topic holds half of a surrogate pair");

@@ -213,7 +213,7 @@ export function peerConfig(tuning: PeerTuning = {}): PeerConfig {
   const config = merged("config", peerDefaults, tuning) as unknown as PeerConfig;
   const { activeViewMax } = config.overlay;
   if (activeViewMax < 1 || activeViewMax > slotsMax) {
-    throw new RangeError(`config.overlay.activeViewMax is an integer from 1 to ${slotsMax}, not ${activeViewMax}`);
+    throw new RangeError(`config.overlay.activeViewMax must be an integer from 1 to ${slotsMax}, not ${activeViewMax}`);
   }
   return config;
 }
@@ -228,12 +228,13 @@ function merged(path: string, defaults: object, changes: object): Tunables {
     if (value === undefined) continue;
     if (standard === undefined) throw new RangeError(`there is no ${place}`);
     if (typeof value !== typeof standard || value === null) {
-      throw new RangeError(`${place} is a ${typeof standard}, not ${value === null ? "null" : `a ${typeof value}`}`);
+      throw new RangeError(
+        `${place} must be a ${typeof standard}, not ${value === null ? "null" : `a ${typeof value}`}`,
+      );
     }
-    if (typeof value === "number" && !(value >= 0))
-      throw new RangeError(`${place} is a number from 0 on, not ${value}`);
+    if (typeof value === "number" && !(value >= 0)) throw new RangeError(`${place} must be 0 or more, not ${value}`);
     if (typeof standard === "number" && Number.isInteger(standard) && !isWhole(value as number)) {
-      throw new RangeError(`${place} is an integer, not ${value}`);
+      throw new RangeError(`${place} must be an integer, not ${value}`);
     }
     result[name] = typeof value === "object" ? merged(place, standard as object, value) : value;
   }

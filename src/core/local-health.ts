@@ -8,7 +8,7 @@
  */
 
 /** A timer that is later than this is a sign of a slow process. */
-const lateMs = 150;
+const slowTimerMs = 150;
 /** The highest score. Timeouts for others are multiplied by 1 + score. */
 const scoreMax = 7;
 /** How long this peer accuses nobody of silence after several peers were silent at the same time. */
@@ -57,7 +57,7 @@ export class LocalHealth {
 
   /** A timer was late. @returns whether that is a sign of a slow or stopped process */
   timerLate(now: number, byMs: number): boolean {
-    if (byMs < lateMs) return false;
+    if (byMs < slowTimerMs) return false;
     this.#score = Math.min(scoreMax, this.#score + 1 + Math.floor(byMs / 1_000));
     this.#doubtUntil = Math.max(this.#doubtUntil, now + Math.min(doubtMaxMs, Math.max(doubtMinMs, 2 * byMs)));
     return true;

@@ -192,7 +192,7 @@ export interface Direct {
   readonly heard: number;
   /** The sender's signature, if a neighbor forwards the message and the network has a secret. */
   readonly proof?: Uint8Array | undefined;
-  /** The messages. Numbers begin at 1 for each pair of sending and receiving processes. */
+  /** The messages. A process numbers them from 1 for each receiver, across restarts of the receiver. */
   readonly batch: Batch;
 }
 

@@ -1,7 +1,7 @@
 /**
  * A Hearsay peer. All inputs of the core come in here.
  *
- * This file has the only switch over incoming messages. A link leads to a neighbor, to a seed, to a peer that is
+ * This file routes each incoming message to its part. A link leads to a neighbor, to a seed, to a peer that is
  * checked or gets direct messages, or to a stranger. Every message of a neighbor is a sign of life for keepalive. Then
  * the message goes to the part that handles it. `peer-parts.ts` connects the parts with each other.
  */
@@ -320,7 +320,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /**
    * Takes a batch if its signature is valid and its origin is in the directory. Until then, none of its numbers count
-   * as seen. If the origin's record has not arrived yet, the batch waits for it.
+   * as seen. A forged batch ends the link to the neighbor that sent it. If the origin's record has not arrived yet, the
+   * batch waits for it.
    */
   #take(now: number, neighbor: Neighbor, message: NativeGossip | Repair): void {
     const { history, classic, own, signatures, directory, config } = this.#parts;

@@ -2,7 +2,7 @@
  * Signatures prove who said something. Neighbors pass on what others say about themselves, whom they accuse, and what
  * they publish. In a network with a secret, each peer signs all that, so no member can speak in another's name.
  *
- * The driver makes the signatures: see `net/security/`.
+ * The driver makes the signatures: see `net/security/`. `peer.ts` has batches checked as they arrive.
  */
 import type { Batch } from "./batch.js";
 import type { Direct, Entry } from "./message.js";

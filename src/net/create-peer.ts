@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { abortError, HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { PeerInbox } from "../api/inbox.js";
-import { checkNames } from "../api/option-names.js";
+import { checkNames, choice } from "../api/option-names.js";
 import { Peer } from "../api/peer.js";
 import { checkedTags } from "../api/peer-choice.js";
 import type { PeerRunner } from "../api/runner.js";
@@ -174,7 +174,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const { port: listenPort = 0 } = listen;
   checkPort(listenPort);
   if (!(joinTimeoutMs >= 0)) {
-    throw new HearsayError("bad-option", `joinTimeoutMs is a number from 0 on, not ${joinTimeoutMs}`);
+    throw new HearsayError("bad-option", `joinTimeoutMs must be 0 or more, not ${joinTimeoutMs}`);
   }
   const others = [...seeds, ...peers];
   const advertise = advertised(options, listenPort || 1);
@@ -418,19 +418,15 @@ function configOf(options: PeerOptions): PeerConfig {
   }
 }
 
-function choice<Word extends string>(name: string, given: Word, words: readonly Word[]): Word {
-  if (words.includes(given)) return given;
-  throw new HearsayError("bad-option", `${name} is one of ${words.join(", ")}; not ${JSON.stringify(given)}`);
-}
-
 async function identityOf(path: string | undefined): Promise<Identity> {
   if (path === undefined) return createIdentity();
-  if (typeof path !== "string" || path === "") throw new HearsayError("bad-option", "identity is the path of a file");
+  if (typeof path !== "string" || path === "")
+    throw new HearsayError("bad-option", "identity must be the path of a file");
   return loadIdentity(path);
 }
 
 function addressesOf(name: string, texts: readonly string[] = []): Address[] {
-  if (!Array.isArray(texts)) throw new HearsayError("bad-option", `${name} is a list of addresses: ["ip:port"]`);
+  if (!Array.isArray(texts)) throw new HearsayError("bad-option", `${name} must be a list of addresses: ["ip:port"]`);
   return texts.map(addressOf);
 }
 

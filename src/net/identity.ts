@@ -44,7 +44,10 @@ export async function loadIdentity(path: string): Promise<Identity> {
   if (isMine) return identity;
   const theirs = await read(path);
   if (theirs === undefined)
-    throw new IdentityError("unreadable", `the identity file ${path} is created and removed by other programs`);
+    throw new IdentityError(
+      "unreadable",
+      `the identity file ${path} was created and then removed by another program: try again`,
+    );
   return theirs;
 }
 

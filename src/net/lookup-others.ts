@@ -25,7 +25,7 @@ export function lookupOthers(
       const others = error === null ? sample(random, all, all.length).filter(({ address }) => !isOwn(address)) : [];
       const [first] = others;
       if (first === undefined) {
-        callback(error ?? Object.assign(new Error(`${name} is this process alone`), { code: "ENOTFOUND" }), "");
+        callback(error ?? Object.assign(new Error(`${name} resolves only to this process`), { code: "ENOTFOUND" }), "");
         return;
       }
       if (others.length > 1) found(others.map(({ address }) => address));

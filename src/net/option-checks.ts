@@ -5,7 +5,7 @@ import { maxNetworkBytes } from "./network-name.js";
 /** @throws HearsayError `bad-option` for an invalid port. 0 is valid: it means any free port */
 export function checkPort(port: number): void {
   if (Number.isInteger(port) && port >= 0 && port <= 65_535) return;
-  throw new HearsayError("bad-option", `listen.port is an integer from 0 to 65535, not ${JSON.stringify(port)}`);
+  throw new HearsayError("bad-option", `listen.port must be an integer from 0 to 65535, not ${JSON.stringify(port)}`);
 }
 
 /** @throws HearsayError `bad-option` for unknown fields: if they were ignored, the peer would listen elsewhere */
@@ -15,21 +15,21 @@ export function checkListen(listen: unknown): void {
   if (names.every((name) => name === "port" || name === "host")) return;
   throw new HearsayError(
     "bad-option",
-    `listen is an object, as { port: 7946, host: "0.0.0.0" }; not ${JSON.stringify(listen)}`,
+    `listen must be an object, as { port: 7946, host: "0.0.0.0" }; not ${JSON.stringify(listen)}`,
   );
 }
 
 /** @throws HearsayError `bad-option` for an invalid network name */
 export function checkNetwork(network: string): void {
   if (typeof network === "string" && network !== "" && Buffer.byteLength(network) <= maxNetworkBytes) return;
-  throw new HearsayError("bad-option", `a network's name has 1 to ${maxNetworkBytes} bytes of UTF-8`);
+  throw new HearsayError("bad-option", `a network's name must have 1 to ${maxNetworkBytes} bytes of UTF-8`);
 }
 
 /** @throws HearsayError `bad-option` for anything but an AbortSignal */
 export function checkSignal(signal: AbortSignal | undefined): void {
   // Not by `instanceof`: in the sandbox of a test runner, there may be two classes of that name.
   if (signal === undefined || typeof signal?.aborted === "boolean") return;
-  throw new HearsayError("bad-option", "signal is an AbortSignal");
+  throw new HearsayError("bad-option", "signal must be an AbortSignal");
 }
 
 /** Options without undefined ones. */

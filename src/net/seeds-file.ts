@@ -24,7 +24,10 @@ export async function readSeedsFile(path: string): Promise<Address[]> {
   }
   const bytes = Buffer.concat(pieces);
   if (bytes.length > maxFileBytes) {
-    throw new SeedsFileError("unreadable", `${path}: more than ${maxFileBytes} bytes is no list of seeds`);
+    throw new SeedsFileError(
+      "unreadable",
+      `${path}: too large for a list of seeds; the limit is ${maxFileBytes} bytes`,
+    );
   }
   return parseSeeds(bytes.toString("utf8"), path);
 }
@@ -45,12 +48,12 @@ export function parseSeeds(text: string, name: string): Address[] {
       const shown = JSON.stringify(content.length > 60 ? `${content.slice(0, 60)}…` : content);
       throw new SeedsFileError(
         "bad-line",
-        `${name}:${index + 1}: ${shown} is no address of a seed; expected ip:port, [ipv6]:port or name:port`,
+        `${name}:${index + 1}: ${shown} is not a seed address; expected ip:port, [ipv6]:port or name:port`,
       );
     }
     seeds.add(address);
   }
-  if (seeds.size === 0) throw new SeedsFileError("empty", `${name}: names no seed; expected one ip:port a line`);
+  if (seeds.size === 0) throw new SeedsFileError("empty", `${name}: names no seed; expected one ip:port per line`);
   return [...seeds];
 }
 

@@ -266,7 +266,8 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   #endOf(forMs: number): number {
-    if (!Number.isInteger(forMs) || forMs < 0) throw new RangeError(`milliseconds are an integer from 0, not ${forMs}`);
+    if (!Number.isInteger(forMs) || forMs < 0)
+      throw new RangeError(`milliseconds must be an integer of at least 0, not ${forMs}`);
     return this.now + forMs;
   }
 

@@ -66,7 +66,8 @@ export class Uplinks<Message> {
    */
   set(of: readonly Address[] | undefined, bandwidth: Bandwidth | undefined): void {
     for (const value of [bandwidth?.linkBytesPerS, bandwidth?.peerBytesPerS]) {
-      if (value !== undefined && !(value >= 1)) throw new RangeError(`a bandwidth is at least 1 byte/s, not ${value}`);
+      if (value !== undefined && !(value >= 1))
+        throw new RangeError(`a bandwidth must be at least 1 byte/s, not ${value}`);
     }
     if (of === undefined) this.#common = bandwidth ?? {};
     else if (bandwidth === undefined) for (const address of of) this.#special.delete(address);

@@ -144,11 +144,11 @@ describe("peers({ where })", () => {
 
   test.each([
     [{ state: "alive" }, "peers have no trait state; there are status, dialect, tags, isSelf"],
-    ["alive", "where is an object of traits, or a function"],
-    [null, "where is an object of traits, or a function"],
-    [{ status: "alve" }, `status is one of alive, suspect, dead, left; not "alve"`],
-    [{ status: ["alive", "gone"] }, `status is one of alive, suspect, dead, left; not "gone"`],
-    [{ dialect: "klingon" }, `dialect is one of native, classic; not "klingon"`],
+    ["alive", "where must be an object of traits, or a function"],
+    [null, "where must be an object of traits, or a function"],
+    [{ status: "alve" }, `status must be one of alive, suspect, dead, left; not "alve"`],
+    [{ status: ["alive", "gone"] }, `status must be one of alive, suspect, dead, left; not "gone"`],
+    [{ dialect: "klingon" }, `dialect must be one of native, classic; not "klingon"`],
     [{ tags: "worker" }, "tags must be an object of strings"],
   ])("names a mistake: %j", (where, message) => {
     const { peer } = scene();
@@ -276,7 +276,7 @@ describe("ready", () => {
     const { peer } = scene();
     await expect(peer.ready({ atLeast: atLeast as number })).rejects.toMatchObject({
       code: "bad-option",
-      message: `atLeast is an integer from 1 on, not ${atLeast}`,
+      message: `atLeast must be an integer of at least 1, not ${atLeast}`,
     });
   });
 });

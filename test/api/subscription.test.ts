@@ -346,7 +346,7 @@ test("what would be passed over in silence is an error that says what to write",
   expect(wrong(() => peer.subscribe("news", { histroy: "none" } as never))).toMatch(
     /^there is no option histroy; there are order, history/,
   );
-  expect(wrong(() => peer.subscribe("news", "none" as never))).toBe("options are an object, not string");
+  expect(wrong(() => peer.subscribe("news", "none" as never))).toBe("options must be an object, not string");
   expect(wrong(() => peer.on("message" as never, () => {}))).toBe(
     "there is no event message; messages come from subscribe(topic)",
   );

@@ -52,7 +52,7 @@ test.each([
   const text = `# seeds\r\n\r\n127.0.0.1:5001\n${line}\n127.0.0.1:5002`;
   expect(failureOf(() => parseSeeds(text, "config.txt"))).toEqual([
     "bad-line",
-    `config.txt:4: ${JSON.stringify(line)} is no address of a seed; expected ip:port, [ipv6]:port or name:port`,
+    `config.txt:4: ${JSON.stringify(line)} is not a seed address; expected ip:port, [ipv6]:port or name:port`,
   ]);
 });
 
@@ -68,7 +68,7 @@ test.each(["", "\n", "# nothing\n\n", "\uFEFF", "\r\n \r\n"])(
     const path = join(folder, "empty.txt");
     writeFileSync(path, text);
     await expect(readSeedsFile(path)).rejects.toThrow(
-      new SeedsFileError("empty", `${path}: names no seed; expected one ip:port a line`),
+      new SeedsFileError("empty", `${path}: names no seed; expected one ip:port per line`),
     );
   },
 );
@@ -82,7 +82,9 @@ test("a missing file, a folder and a huge file are unreadable, and the message s
   const huge = join(folder, "huge.txt");
   writeFileSync(huge, "");
   truncateSync(huge, 2_000_000);
-  await expect(readSeedsFile(huge)).rejects.toThrow(/huge\.txt: more than 1048576 bytes is no list of seeds$/);
+  await expect(readSeedsFile(huge)).rejects.toThrow(
+    /huge\.txt: too large for a list of seeds; the limit is 1048576 bytes$/,
+  );
 });
 
 test.skipIf(isRoot)("a file that is not ours to read", async () => {

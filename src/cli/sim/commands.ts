@@ -78,7 +78,7 @@ export function simCommand(): Command {
     )
     .option("--kill <fault>", "kill peers, without a goodbye", faultValues.kill)
     .option("--freeze <fault>", "stop peers for a while (default duration: 5s)", faultValues.freeze)
-    .option("--restart <fault>", "start ended peers again, with the same identity", faultValues.restart)
+    .option("--restart <fault>", "restart peers that have ended, with the same identity", faultValues.restart)
     .option("--join <fault>", "start new peers", faultValues.join)
     .option("--leave <fault>", "let peers leave, with a goodbye", faultValues.leave)
     .option(

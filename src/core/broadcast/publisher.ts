@@ -20,7 +20,7 @@ import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
 const askAllAfterMs = 250;
-/** Payload bytes of all waiting requests. */
+/** Limit for the payload bytes of all waiting requests. */
 const waitingMaxBytes = 16_777_216;
 
 /** A request to publish messages. */
@@ -29,7 +29,10 @@ export interface PublishRequest {
   readonly token: number;
   /** At least one message. All of them form one batch. Must not change afterwards. */
   readonly contents: readonly Content[];
-  /** Whether publishing succeeds without an acknowledgement. The messages are kept for peers that join later. */
+  /**
+   * Whether publishing also succeeds without neighbors, or when none acknowledges in time. The messages are kept for
+   * peers that join later.
+   */
   readonly allowAlone: boolean;
   /** Whether the request succeeds only after an acknowledgement. If not: as soon as it is sent. Default: true. */
   readonly ack?: boolean;
@@ -394,7 +397,7 @@ export class OwnEpoch {
     return epoch === this.#epoch && origin === this.#self.contact.id;
   }
 
-  /** Whether a batch claims to be from this process, but is not. Its sequence numbers are skipped then. */
+  /** Whether a batch claims to be from this process, but is not. Its numbers are skipped, unless they are far ahead. */
   isImpersonated(now: number, batch: Batch): boolean {
     if (!this.has(batch)) return false;
     const last = lastOfBatch(batch);

@@ -59,7 +59,7 @@ interface Case {
   readonly since: number;
   /** One per accuser. */
   readonly accusations: Accusation[];
-  /** When the last accusation came that had enough accusers. Undefined while there are too few. */
+  /** Time of the latest accusation, once there are enough accusers. Undefined while there are too few. */
   agreedAt: number | undefined;
   /** When this peer checks the accused itself. */
   checkAt: number;
@@ -297,7 +297,7 @@ const refutersMax = 64;
 /**
  * How credible accusations are at the moment.
  *
- * A liar can accuse in many names: in any name without signatures, in the names of invented peers with them.
+ * Without signatures, a liar can accuse in any peer's name. With signatures, it can still invent peers.
  * Refutations expose it. A process that is gone can't refute, and several silent peers seldom refute together. After
  * such refutations, a slow peer or a liar may sit between the accused and this peer. So the accused get more time for a
  * minute.

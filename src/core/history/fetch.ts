@@ -103,7 +103,7 @@ export class Fetch {
     return Math.min(Math.max(this.#pace.atMost(waitMs), Math.ceil(1.5 * this.#latenessMs)), waitMaxMs);
   }
 
-  /** Numbers of an epoch that neighbors have and this peer has not seen. */
+  /** Numbers of an epoch that neighbors have offered. Some may have arrived since. */
   known(origin: PeerId, epoch: number): Ranges {
     const sources = this.#missing.get(epochKey({ origin, epoch }))?.sources ?? [];
     return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), noRanges);

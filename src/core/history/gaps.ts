@@ -4,8 +4,9 @@
  * Only holes are given up: missing numbers below one that has arrived. So a neighbor that claims to have a billion more
  * messages can't make this peer skip them. When a hole is a second old, all neighbors are asked what they have.
  * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once.
- * - **Lost**: no neighbor knows the message. It is given up after `holeAfterMs`, or after four times as long if a
- *   neighbor claims to keep it but never sends it.
+ * - **Lost**: no neighbor knows the message. It is given up after `holeAfterMs` (30 s), or after four times as long if
+ *   a neighbor claims to keep it but never sends it.
+ * - **No room**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once.
  *
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */
@@ -29,7 +30,7 @@ interface Hole {
   /** When `holes` was recorded. */
   since: number;
   holes: Ranges;
-  /** When the neighbors were first asked. After {@link toldMs} they are asked again. */
+  /** When the current round of questions began. After {@link toldMs} they are asked again. */
   askedAt: number;
   /** Neighbors that have answered. */
   readonly told: Set<Neighbor>;

@@ -100,7 +100,7 @@ export class History {
   #latestOrigin: PeerId | undefined;
   /** Origins that are classic texts. Their epoch is 0. */
   readonly #texts = new Set<PeerId>();
-  /** Epochs of restarted origins without kept messages: the last number of each. All numbers up to it count as seen. */
+  /** The last number of each epoch that `#limitEpochs` has removed. All numbers up to it count as seen. */
   readonly #ended = new Map<string, number>();
   readonly #versions = new Versions();
   /** Epochs that have changed since their versions were computed. */
@@ -261,7 +261,7 @@ export class History {
     this.#timers.set("retention", next);
   }
 
-  /** The kept batches, in order of arrival. They stay readable for the caller. */
+  /** The kept batches, in order of arrival. Each gets a hold, so the caller may keep them. */
   retained(): Batch[] {
     for (const { batch } of this.#kept) batch.hold?.();
     return [...this.#kept].map(({ batch }) => batch);
@@ -286,7 +286,7 @@ export class History {
     return log;
   }
 
-  /** The last number of an epoch of which only that is remembered; otherwise 0. */
+  /** The last number of an epoch in `#ended`; 0 for all other epochs. */
   #endOf(origin: PeerId, epoch: number): number {
     return this.#ended.size === 0 ? 0 : (this.#ended.get(epochKey({ origin, epoch })) ?? 0);
   }
@@ -311,8 +311,8 @@ export class History {
   }
 
   /**
-   * Makes room when an origin begins another epoch. Epochs don't decide which epoch goes, because clocks can be set back.
-   * If that epoch sends messages again, it continues at its last number.
+   * Makes room when an origin begins another epoch. At the limit, the epoch silent for longest is removed, not the
+   * lowest one: clocks can be set back. If that epoch sends messages again, it continues at its last number.
    */
   #limitEpochs(logs: EpochLog[]): void {
     for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(logs, log);

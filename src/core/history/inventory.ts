@@ -18,7 +18,7 @@ import type { EpochView, History } from "./history.js";
 const waitMs = 300;
 /** On a link younger than this, missing messages are most likely old ones. They are fetched without a wait. */
 const youngMs = 3_000;
-/** An epoch without messages for this long has none on their way. */
+/** If an epoch was silent for this long, this peer assumes that none of its messages is under way. */
 const quietMs = 1_000;
 /** How often to check whether all past messages have arrived. */
 const lookMs = 50;
@@ -125,7 +125,7 @@ export class Inventory implements ComparedSet {
     return true;
   }
 
-  /** From now on this peer wants all messages, even if it wants no past ones. */
+  /** With `history: "none"`: stops skipping messages. Missing ones are fetched from now on. */
   #pastEnds(now: number): void {
     if (!this.#isNew) return;
     this.#isNew = false;

@@ -126,7 +126,7 @@ export class Sequencer {
 }
 
 /**
- * Sorts the batches of each epoch by number. Among each other, the epochs keep the order of arrival.
+ * Sorts the batches of each epoch by number. Each epoch keeps the positions that its batches had in the list.
  *
  * @param arrived - batches in order of arrival. A late repair stands behind batches with higher numbers
  */

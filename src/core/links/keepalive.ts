@@ -7,8 +7,8 @@
  * the probe.
  *
  * A process that was stopped has received nothing, and must not blame others. After a late timer all neighbors get
- * their full time again, and longer timeouts from then on (`local-health.ts`). `failure/checker.ts` checks peers by new
- * connections.
+ * their full time again, and longer timeouts until acks arrive in time again (`local-health.ts`). `failure/checker.ts`
+ * checks peers by new connections.
  */
 
 import type { LinkConfig } from "../config.js";
@@ -20,7 +20,10 @@ import type { NeighborState } from "../peer-events.js";
 
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
-/** An ack is in time if it takes at most this much longer than the fastest one. TCP needs longer to retransmit. */
+/**
+ * An ack is in time if it takes at most this much longer than the fastest one, or at most twice as long. TCP needs
+ * longer to retransmit.
+ */
 const jitterMaxMs = 150;
 /** How far the fastest round trip moves towards each slower one: the path may have become longer for good. */
 const rising = 1 / 32;
@@ -127,7 +130,7 @@ export class Keepalive {
   neighborDown(neighbor: Neighbor): void {
     const index = this.#all.findIndex((watched) => watched.neighbor === neighbor);
     if (index >= 0) this.#all.splice(index, 1);
-    // Otherwise the timer may be too early, which does no harm.
+    // If neighbors remain, the timer may fire too early, which does no harm.
     if (this.#all.length === 0) this.#io.timers.clear("keepalive");
   }
 

@@ -293,7 +293,7 @@ function unasked(address: Address): Seed {
   return { address, isChosen: false, state: "unasked", leaseEndsAt: 0, repeats: 0, askAt: never, isNative: false };
 }
 
-/** What a peer or seed does, after its address. */
+/** Text for each failure of a link. In an error message it follows the address. */
 export const failures: Readonly<Record<DownReason, string>> = {
   refused: "refuses connections",
   unreachable: "cannot be reached (no route, or a name that does not resolve)",

@@ -209,7 +209,7 @@ export class SharedState implements ComparedSet {
     for (const [neighbor, ids] of byNeighbor) this.tell(now, neighbor, ids, false);
   }
 
-  /** Sets a value of this peer, with a time later than `after`. */
+  /** Signs and stores a value of this peer. */
   #say(now: number, { kind, map, key, value }: EntryRequest, time: number): boolean {
     const { contact, epoch } = this.#self;
     return this.#take(now, this.#signatures.sign({ kind, map, key, origin: contact.id, epoch, time, value }));

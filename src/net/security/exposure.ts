@@ -26,7 +26,7 @@ export function isConfined(options: SecurityOptions): boolean {
   const { insecure = false } = options;
   if (typeof insecure === "boolean") return !isEncrypted(options) && !insecure;
   // A text from the environment would count as true, even "false".
-  throw new HearsayError("bad-option", `insecure is true or false, not ${JSON.stringify(insecure)}`);
+  throw new HearsayError("bad-option", `insecure must be true or false, not ${JSON.stringify(insecure)}`);
 }
 
 /** @throws ExposedError if these options don't allow that; HearsayError like {@link isConfined} */

@@ -80,7 +80,7 @@ async function keySeedOf(text: string): Promise<Buffer> {
   if ([...secret].length >= secretMinLength) return slowHash(secret.normalize("NFC"), "hearsay secret", 32, scryptCost);
   throw new HearsayError(
     "bad-option",
-    `a secret has at least ${secretMinLength} characters; "hearsay secret" prints a good one`,
+    `a secret must have at least ${secretMinLength} characters; "hearsay secret" prints a good one`,
   );
 }
 

@@ -74,7 +74,7 @@ export function distrustText(
   if (!isEncrypted) return "has a secret or certificate, and this program has none: set HEARSAY_SECRET";
   if (why === "bad-certificate" && error !== undefined) return `is not trusted: ${error.message}`;
   if (why === "handshake-failed")
-    return "has no secret or certificate, and this program has one; or it is another program";
+    return "has no secret or certificate, and this program has one; or it is not a Hearsay peer or seed";
   return "has another secret or certificate authority than this program";
 }
 

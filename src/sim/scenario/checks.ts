@@ -113,7 +113,7 @@ function checkLatency(place: string, model: LatencyModel): void {
     case "regions": {
       const { ms } = model;
       if (ms.length === 0 || ms.some((row) => row.length !== ms.length)) {
-        throw new RangeError(`${place}.ms: the latencies between regions are a square matrix`);
+        throw new RangeError(`${place}.ms: the latencies between regions must be a square matrix`);
       }
       for (const row of ms) for (const value of row) within(`${place}.ms`, value, 0, longestMs);
     }

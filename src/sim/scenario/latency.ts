@@ -33,7 +33,7 @@ export function latencyDraw(model: LatencyModel): LatencyDraw {
     case "regions": {
       const { ms } = model;
       if (ms.length === 0 || ms.some((row) => row.length !== ms.length)) {
-        throw new RangeError("the latencies between regions are a square matrix");
+        throw new RangeError("the latencies between regions must be a square matrix");
       }
       return (random, from, to) => {
         const median = ms[regionOf(from, ms.length)]![regionOf(to, ms.length)]!;

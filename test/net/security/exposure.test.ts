@@ -125,6 +125,6 @@ test.each([
 
 test("a text is no answer to whether insecure links are meant: 'false' would count as true", async () => {
   const options = { insecure: "false" } as unknown as PeerOptions;
-  const message = 'insecure is true or false, not "false"';
+  const message = 'insecure must be true or false, not "false"';
   await expect(createPeer(options)).rejects.toMatchObject({ code: "bad-option", message });
 });
