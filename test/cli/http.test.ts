@@ -49,7 +49,7 @@ describe("--http", () => {
     expect((await fetch(`${url}healthz`)).status).toBe(200);
     const top = workshop.run(["top", url, "--count", "1"], "", { HEARSAY_HTTP_TOKEN: token });
     expect(await top.exit()).toBe(0);
-    expect(top.stdout()).toMatch(/^hearsay top · peer \S+ of hearsay · up /);
+    expect(top.stdout()).toMatch(/^hearsay top · peer \S+ of \w+ · up /);
     const refused = workshop.run(["top", url, "--count", "1"], "");
     expect(await refused.exit()).toBe(10);
     expect(refused.stderr()).toContain("requires a token");

@@ -76,7 +76,7 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
     ["subscribe --for 5", 2, /Did you mean 5s\?; see hearsay subscribe --help/],
     ["peer --dialect classic --port 0", 5, /^error: config\.txt: no such file\n$/],
     ["peer --port 0 --config empty.txt", 5, /empty\.txt: names no seed/],
-    ["peer --port 0 --config garbled.txt", 5, /garbled\.txt:3: "the other one" is no address/],
+    ["peer --port 0 --config garbled.txt", 5, /garbled\.txt:3: "the other one" is not a seed address/],
     ["publish news hello --config garbled.txt", 5, /garbled\.txt:3: /],
   ];
   for (const [args, code, line, input] of cases) {

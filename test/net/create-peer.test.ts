@@ -21,7 +21,7 @@ test.each([
   [{ peers: [5001] }, `"5001" is no address: write ip:port or name:port`],
   [{ seeds: "127.0.0.1:5001" }, `seeds must be a list of addresses: ["ip:port"]`],
   [{ listen: { port: 70_000 } }, "listen.port must be an integer from 0 to 65535, not 70000"],
-  [{ network: "" }, "a network's name has 1 to 255 bytes of UTF-8"],
+  [{ network: "" }, "a network's name must have 1 to 255 bytes of UTF-8"],
   [{ history: "all" }, `history must be one of retained, none; not "all"`],
   [{ config: { reconcile: { history: "all" } } }, `history must be one of retained, none; not "all"`],
   [
@@ -37,7 +37,7 @@ test.each([
   [{ directory: "half" }, `directory must be one of full, neighbors; not "half"`],
   [{ config: { directory: { directory: "half" } } }, `directory must be one of full, neighbors; not "half"`],
   [{ config: { directory: { sweepMs: 1 } } }, "there is no config.directory.sweepMs"],
-  [{ identity: "" }, "identity is the path of a file"],
+  [{ identity: "" }, "identity must be the path of a file"],
   [
     { seed: "127.0.0.1:5001" },
     "there is no option seed; there are seeds, peers, listen, advertise, network, secret, tls, insecure, classic, history, tags, preset, directory, identity, config, joinTimeoutMs, signal, randomSeed",

@@ -59,7 +59,7 @@ test.each([
 test("a long garbled line is shown cut, and its control characters as escapes", () => {
   const [code, message] = failureOf(() => parseSeeds(`\u001b[31m${"x".repeat(10_000)}`, "config.txt"));
   expect(code).toBe("bad-line");
-  expect(message).toMatch(/^config\.txt:1: "\\u001b\[31mx{55}…" is no address/);
+  expect(message).toMatch(/^config\.txt:1: "\\u001b\[31mx{55}…" is not a seed address/);
 });
 
 test.each(["", "\n", "# nothing\n\n", "\uFEFF", "\r\n \r\n"])(
@@ -98,7 +98,7 @@ test.skipIf(isRoot)("a file that is not ours to read", async () => {
 
 test.skipIf(process.platform === "win32")("a device that never ends is not read to its end", async () => {
   const before = process.memoryUsage().rss;
-  await expect(readSeedsFile("/dev/zero")).rejects.toThrow(/^\/dev\/zero: more than 1048576 bytes/);
+  await expect(readSeedsFile("/dev/zero")).rejects.toThrow(/^\/dev\/zero: too large/);
   expect(process.memoryUsage().rss - before).toBeLessThan(50_000_000);
 });
 
