@@ -76,7 +76,7 @@ async function measure(options: BroadcastBenchOptions, peers: number): Promise<M
   return Promise.all(processes.map((one) => books(one, taken.get(one)!)));
 }
 
-/** Runs a system until its memory has stopped growing. */
+/** Runs a system for as many messages as fill a history. */
 async function fill(one: SystemProcess, options: BroadcastBenchOptions, bytes: number): Promise<void> {
   options.progress(`${one.peers} peers, ${bytes} bytes: warming up ${one.system.name}`);
   const until = performance.now() + fillMaxMs;

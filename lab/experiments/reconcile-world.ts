@@ -78,7 +78,7 @@ export class ReconcilePeer {
         this.ordered.push(batch);
         for (const { seq } of batch.messages) this.told.push(seq);
       },
-      giveUp: (now, of, hole) => this.#gaps.giveUp(now, of, hole),
+      giveUp: (now, publisher, hole) => this.#gaps.giveUp(now, publisher, hole),
     });
     const config = { ...reconcileDefaults, ...options.reconcile };
     const io: PartIo<BroadcastEvent | InventoryEvent | ServeEvent | ComparisonEvent> = {

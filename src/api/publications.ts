@@ -1,9 +1,9 @@
 /**
  * Collects published messages into batches. The core answers once for a batch, and all of its promises are settled.
  *
- * A batch closes when the publishing code returns or awaits, but no sooner than 1 ms after the previous batch (4 ms
- * with signatures: see `turns` in `net/create-peer.ts`). A full batch, of 64 KiB or 4,096 messages, closes at once. So
- * a single message does not wait, and hundreds of messages share the cost of a batch.
+ * A batch closes when the publishing code returns or awaits, so a single message does not wait. The next one stays open
+ * until 1 ms later (4 ms with signatures: see `turns` in `net/create-peer.ts`), so hundreds of messages share its cost.
+ * A batch closes sooner when it has 64 KiB, or no room for the next message.
  */
 import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Content } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";

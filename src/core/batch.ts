@@ -56,7 +56,7 @@ export interface Batch extends BatchHead {
    * after the current input. A hold that is never released leaves the memory to the garbage collector.
    */
   hold?(): void;
-  /** Ends one hold. A new batch has one, which the history ends. */
+  /** Ends one hold. A new batch has one, which ends when the history drops the batch. */
   release?(): void;
 }
 

@@ -229,7 +229,7 @@ function merged(path: string, defaults: object, changes: object): Tunables {
     if (standard === undefined) throw new RangeError(`there is no ${place}`);
     if (typeof value !== typeof standard || value === null) {
       throw new RangeError(
-        `${place} must be a ${typeof standard}, not ${value === null ? "null" : `a ${typeof value}`}`,
+        `${place} must be of type ${typeof standard}, not ${value === null ? "null" : typeof value}`,
       );
     }
     if (typeof value === "number" && !(value >= 0)) throw new RangeError(`${place} must be 0 or more, not ${value}`);

@@ -117,7 +117,7 @@ export class PeerParts {
     this.own = new OwnEpoch(self, this.signatures, this.history);
     this.sequencer = new Sequencer(config.history, this.history, {
       ordered: (batch, arrivedAt) => effects.ordered(batch, arrivedAt),
-      giveUp: (now, of, hole) => this.gaps.giveUp(now, of, hole),
+      giveUp: (now, publisher, hole) => this.gaps.giveUp(now, publisher, hole),
     });
     const health = new LocalHealth();
     const io: PartIo<PartEvent> = {

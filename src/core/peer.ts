@@ -331,14 +331,14 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       if (verdict === "forged") this.#parts.drop(now, neighbor, "misbehaved");
       if (verdict !== "believed" || own.isImpersonated(now, batch)) return;
       if (config.directory.directory === "full" && directory.table.get(batch.origin) === undefined) {
-        this.#hold(neighbor, message);
+        this.#postpone(neighbor, message);
         return;
       }
     }
     this.#parts.broadcast.receive(now, neighbor, message);
   }
 
-  #hold(neighbor: Neighbor, message: NativeGossip | Repair): void {
+  #postpone(neighbor: Neighbor, message: NativeGossip | Repair): void {
     const { origin } = message.batch;
     this.#earlyBytes += weightOf(message.batch);
     if (this.#earlyBytes > earlyMaxBytes) {

@@ -25,6 +25,13 @@ test("variables stand in for options that are not given, of a seed and of a peer
   expect(stranger).toMatchObject({ network: "other", isAlone: true, address: expect.stringMatching(/^127\.0\.0\.1:/) });
 });
 
+test("without a variable or an option, the network is called hearsay", async () => {
+  setVariables({ NETWORK: "" });
+  await using seed = await createSeed();
+  await using peer = await createPeer();
+  expect([seed.network, peer.network]).toEqual(["hearsay", "hearsay"]);
+});
+
 test("a wrong value is named with its variable, and only where it is needed", async () => {
   setVariables({ SEEDS: "10.0.0.1", LISTEN: "70000", ADVERTISE: "0.0.0.0", NETWORK: "n".repeat(256) });
   for (const name of ["seeds", "listen", "advertise", "network"] as const) {

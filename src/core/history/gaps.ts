@@ -6,7 +6,8 @@
  * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once.
  * - **Lost**: no neighbor knows the message. It is given up after `holeAfterMs` (30 s), or after four times as long if
  *   a neighbor claims to keep it but never sends it.
- * - **No room**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once.
+ * - **No room**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
+ *   history must forget an epoch, all its holes are given up.
  *
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */

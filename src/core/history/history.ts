@@ -312,7 +312,7 @@ export class History {
 
   /**
    * Makes room when an origin begins another epoch. At the limit, the epoch silent for longest is removed, not the
-   * lowest one: clocks can be set back. If that epoch sends messages again, it continues at its last number.
+   * lowest one: clocks can be set back. If more messages of that epoch arrive, it continues at its last number.
    */
   #limitEpochs(logs: EpochLog[]): void {
     for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(logs, log);

@@ -15,7 +15,7 @@ export interface SequencerOwner {
   /** The batch's turn has come. */
   ordered(batch: Batch, arrivedAt: number): void;
   /** Too many messages wait. The owner must give up this hole, and then call {@link Sequencer.skipped}. */
-  giveUp(now: number, of: Pick<MessageId, "origin" | "epoch">, hole: Ranges): void;
+  giveUp(now: number, publisher: Pick<MessageId, "origin" | "epoch">, hole: Ranges): void;
 }
 
 interface Held {

@@ -159,7 +159,7 @@ export class Judge {
     const honest = this.#world.lives.filter((life) => life.isHonest);
     const isInParts = this.#cutOff(honest) !== undefined;
     let graceMs = this.#disagreement(honest)?.graceMs ?? 0;
-    // Packet loss goes on after the calm, so this grace starts with the first suspicion.
+    // Packet loss goes on after the calm, so this grace starts when the judge first sees a suspect.
     if (graceMs === suspectGraceMs) {
       this.#suspectAfterMs ??= overdueMs;
       graceMs += this.#suspectAfterMs;
