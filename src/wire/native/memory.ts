@@ -3,7 +3,7 @@
  *
  * A large batch has a buffer of its own, which is used again when the history has dropped the batch and nothing else
  * holds it: see `hold` in `core/batch.ts`. V8 runs a full garbage collection for every 64 MB of new buffers, and that
- * took a third of the processor time at full speed. Applications never see this memory: they get copies.
+ * took a third of the processor time with large payloads. Applications never see this memory: they get copies.
  */
 
 /** Not larger, because one batch that is kept for long keeps its whole segment in memory. */
