@@ -20,7 +20,7 @@ export const overlayDefaults: OverlayConfig = {
 
 /** How many messages a peer remembers. */
 export interface HistoryConfig {
-  /** Messages that are kept whole, of all origins together. The oldest are dropped first. */
+  /** Messages that are kept whole, of all origins together. The oldest go first, but each origin's last batch stays. */
   readonly retainedMax: number;
   /** Messages that are kept whole of one run of an origin's process. The lowest numbers are dropped first. */
   readonly retainedPerOriginMax: number;

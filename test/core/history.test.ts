@@ -29,14 +29,32 @@ describe("the history", () => {
     expect(history.get(batch(5_000 % 3, 1, Math.ceil(5_000 / 3)))).toBeDefined();
   });
 
+  test("keeps the last batch of a quiet publisher through a flood, until its next one comes", () => {
+    const history = new History(config);
+    for (const seq of [1, 2]) history.add(0, batch(1, 1, seq), 1, 0);
+    for (let seq = 1; seq <= 500; seq++) history.add(0, batch(2, 1, seq), 1, 0);
+    expect([history.size, history.kept(idOf(1), 1)]).toEqual([101, [2, 2]]);
+    history.add(0, batch(1, 1, 3), 1, 0);
+    expect([history.size, history.kept(idOf(1), 1)]).toEqual([100, [3, 3]]);
+  });
+
+  test("gives last batches half of its bytes at most, and drops them for a batch that needs all of them", () => {
+    const history = new History({ ...config, retainedMax: 10, retainedMaxBytes: 10_000 });
+    for (let origin = 2; origin <= 20; origin++) history.add(0, batch(origin, 1, 1, 900), 1, 0);
+    for (let seq = 1; seq <= 50; seq++) history.add(0, batch(1, 1, seq, 10), 1, 0);
+    expect([history.size, history.kept(idOf(1), 1)]).toEqual([15, [41, 50]]);
+    history.add(0, batch(1, 1, 51, 9_900), 1, 0);
+    expect([history.size, history.kept(idOf(1), 1)]).toEqual([1, [51, 51]]);
+  });
+
   test("bounds what is kept by weight, and what is kept of one life by number", () => {
     const history = new History({ ...config, retainedMaxBytes: 10_000, retainedPerOriginMax: 5 });
     for (let seq = 1; seq <= 20; seq++) history.add(0, batch(1, 1, seq, 100), 1, 0);
     expect(history.kept(idOf(1), 1)).toEqual([16, 20]);
     expect(history.bytes).toBe(1_000);
     for (let origin = 2; origin <= 20; origin++) history.add(0, batch(origin, 1, 1, 900), 1, 0);
-    expect(history.bytes).toBe(10_000);
-    expect(history.kept(idOf(1), 1)).toEqual([]);
+    expect(history.bytes).toBe(9_200);
+    expect(history.kept(idOf(1), 1)).toEqual([20, 20]);
     expect(history.seen(idOf(1), 1)).toEqual([1, 20]);
   });
 
@@ -119,7 +137,7 @@ describe("the history", () => {
       for (let origin = 1; origin <= 50; origin++) history.add(epoch, batch(origin, epoch, 2), 1, 0);
     }
     expect([...history.allEpochs()].length).toBeLessThanOrEqual(8 * config.originsMax);
-    expect(history.size).toBe(config.retainedMax);
+    expect(history.size).toBe([...history.allEpochs()].length);
   });
 
   test("bounds the origins it remembers: the one unheard for longest goes first", () => {
@@ -168,7 +186,8 @@ describe("the history", () => {
     }
     expect(kept).toBe(history.size);
     expect(history.retained()).toHaveLength(kept);
-    expect(kept).toBeLessThanOrEqual(60);
+    // The last batch of each epoch may stay beyond the limit.
+    expect(kept).toBeLessThanOrEqual(60 + seen.size);
 
     // One that has got there by another way, in one step for each life, has the same sums.
     const twin = new History(config);

@@ -16,6 +16,10 @@ describe("the swarm", () => {
     expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);
   });
 
+  test.each([30_013_560, 30_002_475])("loses no last message in silence when histories are full (%i)", (number) => {
+    expect(runScenario(swarmScenario(number)).violations).toEqual([]);
+  });
+
   test("gives a peer time to refute if packet loss makes it suspect at the very end", () => {
     expect(runScenario(swarmScenario(12_004_594, { peersMax: 8 })).violations).toEqual([]);
   });

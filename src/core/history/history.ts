@@ -61,6 +61,8 @@ class EpochLog implements EpochView {
   readonly batches: Kept[] = [];
   /** Number of messages in `batches`. */
   count = 0;
+  /** The last batch, if it has stayed when it was the oldest in a full history. */
+  spared: Kept | undefined = undefined;
   heardAt = 0;
   holedAt = 0;
   /** This epoch's part in the version of its origin. Undefined while none of its messages is kept. */
@@ -116,6 +118,9 @@ export class History {
   #epochCount = 0;
   #size = 0;
   #bytes = 0;
+  /** The parts of `#size` and `#bytes` that spared batches take. */
+  #sparedSize = 0;
+  #sparedBytes = 0;
   readonly #lost: (now: number, gap: Gap) => void;
   readonly #gaps: Gap[] = [];
 
@@ -375,7 +380,8 @@ export class History {
   #keep(now: number, kept: Kept): void {
     const { log, batch, arrivedAt } = kept;
     if (this.#dueAt(arrivedAt) <= now) return;
-    const { batches } = log;
+    const { batches, spared } = log;
+    if (spared !== undefined && spared.batch.seq < batch.seq) this.#drop(spared);
     batches.splice(placeOf(batches, batch.seq), 0, kept);
     log.kept.add(batch.seq, lastOfBatch(batch));
     log.count += batch.count;
@@ -383,21 +389,45 @@ export class History {
     this.#bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
     this.#timers.setBy("retention", this.#dueAt(arrivedAt));
-    const { retainedMax, retainedMaxBytes, retainedPerOriginMax } = this.#config;
+    const { retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
     while (log.count > retainedPerOriginMax && batches.length > 1) this.#drop(batches[0]!);
     if (log.kept.size > keptRangesMax) {
       const last = log.kept.bounds[1]!;
       while (batches[0]!.batch.seq <= last) this.#drop(batches[0]!);
     }
-    while ((this.#size > retainedMax || this.#bytes > retainedMaxBytes) && this.#size > batch.count) {
+    while (this.#isOverfull(batch)) {
       let oldest = this.#oldest.next();
       if (oldest.done) {
         this.#oldest = this.#kept.values();
         oldest = this.#oldest.next();
       }
-      this.#drop(oldest.value!);
+      if (oldest.value !== kept && !this.#spare(oldest.value!)) this.#drop(oldest.value!);
     }
+  }
+
+  /** Whether other batches must make room for the newest one. */
+  #isOverfull(newest: Batch): boolean {
+    const { retainedMax, retainedMaxBytes } = this.#config;
+    if (this.#size - this.#sparedSize > Math.max(retainedMax, newest.count)) return true;
+    return this.#bytes > retainedMaxBytes && this.#size > newest.count;
+  }
+
+  /**
+   * Lets the last batch of an epoch stay in a full history. Without it, a neighbor that missed the end of that epoch
+   * would see no hole, and report no gap. Only their bytes are limited, to half of `retainedMaxBytes`.
+   *
+   * @returns whether the batch stays
+   */
+  #spare(kept: Kept): boolean {
+    const { log, batch } = kept;
+    if (log.spared !== undefined || log.batches.at(-1) !== kept || this.#texts.has(log.origin)) return false;
+    const bytes = this.#sparedBytes + batch.payloadBytes + overheadBytes;
+    if (2 * bytes > this.#config.retainedMaxBytes) return false;
+    this.#sparedSize += batch.count;
+    this.#sparedBytes = bytes;
+    log.spared = kept;
+    return true;
   }
 
   #drop(kept: Kept): void {
@@ -410,6 +440,11 @@ export class History {
     this.#size -= batch.count;
     this.#bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
+    if (log.spared === kept) {
+      log.spared = undefined;
+      this.#sparedSize -= batch.count;
+      this.#sparedBytes -= batch.payloadBytes + overheadBytes;
+    }
     batch.release?.();
     if (log.count === 0) this.#changed.add(log);
   }

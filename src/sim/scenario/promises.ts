@@ -318,7 +318,9 @@ export class Judge {
   #bounds(honest: readonly Life[]): void {
     const { history, overlay } = this.#config;
     for (const life of honest) {
-      const kept = life.core.retained("any").length;
+      const batches = life.core.retained("any");
+      // The last batch of each epoch may stay beyond the limit.
+      const kept = batches.length - new Set(batches.map(lifeKeyOf)).size;
       const neighbors = life.core.neighbors().filter(({ dialect }) => dialect === "native").length;
       const found =
         kept > history.retainedMax

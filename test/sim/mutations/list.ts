@@ -117,7 +117,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "the history has no limit",
     file: "core/history/history.js",
-    from: "(this.#size > retainedMax || this.#bytes > retainedMaxBytes)",
+    from: "this.#isOverfull(batch)",
     to: "this.#bytes > retainedMaxBytes",
     promise: "bounded",
     foundBy: 26,
