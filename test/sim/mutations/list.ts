@@ -118,7 +118,7 @@ export const mutations: readonly Mutation[] = [
     name: "the history has no limit",
     file: "core/history/history.js",
     from: "this.#isOverfull(batch)",
-    to: "this.#bytes > retainedMaxBytes",
+    to: "this.#bytes > this.#config.retainedMaxBytes",
     promise: "bounded",
     foundBy: 26,
   },
