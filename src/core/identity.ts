@@ -41,12 +41,19 @@ export interface Neighbor {
   readonly slot: number;
   /** When the neighbor's process started, in milliseconds since 1970. */
   readonly epoch: number;
+  /** The capability bits of its hello. Default: none. */
+  readonly capabilities?: number;
   /** When it became a neighbor. */
   readonly since: number;
   /** The IP at the other end of the link, or the name that was dialed. The peer itself may claim another address. */
   readonly ip: string;
   /** The fastest recent round trip, in milliseconds. `keepalive.ts` measures it. */
   rttMs: number;
+}
+
+/** Whether a neighbor has named this capability bit in its hello. */
+export function isCapable({ capabilities = 0 }: Neighbor, capability: number): boolean {
+  return (capabilities & capability) !== 0;
 }
 
 /** Sorts by slot. Messages are sent in this order. */

@@ -417,3 +417,5 @@ export type Message =
 
 /** The capability bit of a seed. A seed takes registrations, and never is a neighbor. */
 export const seedCapability = 1;
+/** The capability bits that a peer names to its neighbors. */
+export const peerCapabilities = 0;

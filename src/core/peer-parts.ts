@@ -27,7 +27,7 @@ import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { LocalHealth } from "./local-health.js";
 import { type Loss, Overlay, type OverlayEvent } from "./membership/overlay.js";
 import { failures, Registration, type RegistrationEvent } from "./membership/registration.js";
-import type { Message } from "./message.js";
+import { type Message, peerCapabilities } from "./message.js";
 import { Pace, Stillness } from "./pace.js";
 import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
@@ -167,7 +167,7 @@ export class PeerParts {
     this.publisher = new Publisher(config.publish, { own, broadcast, keepalive, isAlone }, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(
-      self,
+      { ...self, capabilities: peerCapabilities },
       config.overlay,
       {
         answerTo: (now, message) => this.#answer(now, message),

@@ -173,6 +173,8 @@ export interface Handshake extends Conversation {
   contact: Contact | undefined;
   /** When the other side's process started; 0 before its hello. */
   epoch: number;
+  /** The capability bits of the other side; 0 before its hello. */
+  capabilities: number;
   /** When this side last sent a message. */
   saidAt: number;
   /** How long the last answer took. */
@@ -234,6 +236,7 @@ export class Handshakes extends Conversations<Handshake> {
     if (isMismatched) return "mismatched";
     handshake.contact = hello.self;
     handshake.epoch = hello.epoch;
+    handshake.capabilities = hello.capabilities;
     this.say(now, handshake, "greeted");
     return undefined;
   }
@@ -263,6 +266,7 @@ export class Handshakes extends Conversations<Handshake> {
       rttMs: 0,
       since: now,
       epoch: 0,
+      capabilities: 0,
     });
   }
 

@@ -429,8 +429,8 @@ export class Overlay {
   #admit(now: number, handshake: Handshake): void {
     const contact = handshake.contact!;
     this.#handshakes.remove(handshake);
-    const { link, epoch, rttMs } = handshake;
-    const neighbor = this.#views.addNeighbor(now, contact, link, epoch, ipOf(handshake), rttMs);
+    const { link, epoch, rttMs, capabilities } = handshake;
+    const neighbor = this.#views.addNeighbor(now, contact, link, epoch, ipOf(handshake), rttMs, capabilities);
     this.#isAlone = false;
     this.#io.emit(now, { type: "neighbor-up", neighbor });
     this.#joined(now);

@@ -75,10 +75,18 @@ export class Views {
   }
 
   /** Adds a neighbor, in the lowest free slot. */
-  addNeighbor(now: number, contact: Contact, link: LinkId, epoch: number, ip: string, rttMs: number): Neighbor {
+  addNeighbor(
+    now: number,
+    contact: Contact,
+    link: LinkId,
+    epoch: number,
+    ip: string,
+    rttMs: number,
+    capabilities = 0,
+  ): Neighbor {
     let slot = 0;
     while (this.neighbors[slot]?.slot === slot) slot++;
-    const neighbor = { contact, link, slot, epoch, since: now, ip, rttMs };
+    const neighbor = { contact, link, slot, epoch, since: now, ip, rttMs, capabilities };
     this.neighbors.splice(slot, 0, neighbor);
     this.forget(contact.id);
     return neighbor;
