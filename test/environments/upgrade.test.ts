@@ -1,170 +1,224 @@
-/**
- * The release before this one beside this one, in processes of their own: the last tag `v…`, or the commit before this one while there is no
- * tag. Building it takes a minute, so this runs only with `HEARSAY_LONG` or `CI`. `HEARSAY_BEFORE` names another commit.
- */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+/** The last release beside the build in `lib/`, in processes of their own. Only CI insists on a history that has the release. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { isDeepStrictEqual } from "node:util";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { buildLastRelease, hasLastRelease, lastRelease } from "../../build/release.js";
 import { freePorts } from "../interop/programs.js";
 import { patienceMs } from "../patience.js";
 
-const isLong = Boolean(process.env.HEARSAY_LONG ?? process.env.CI);
-const speaker = fileURLToPath(new URL("./speaker.mjs", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "hearsay-upgrade-"));
+const script = fileURLToPath(new URL("./upgrade-program.mjs", import.meta.url));
 const children: ChildProcess[] = [];
-afterAll(() => {
-  for (const child of children) child.kill("SIGKILL");
-  rmSync(folder, { recursive: true });
-});
+const places = [0, 1, 2];
+const addressOf = (port: number) => `127.0.0.1:${port}`;
 
-function git(...words: readonly string[]): string {
-  return execFileSync("git", words, { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] }).trim();
-}
-
-/** Undefined where there is no commit before, as in a clone that is one commit deep. */
-function commitBefore(): string | undefined {
-  if (process.env.HEARSAY_BEFORE !== undefined) return process.env.HEARSAY_BEFORE;
-  for (const words of [
-    ["describe", "--tags", "--abbrev=0", "--match", "v*", "HEAD^"],
-    ["rev-parse", "HEAD^"],
-  ]) {
-    try {
-      return git(...words);
-    } catch {}
-  }
-  return undefined;
-}
-
-/** Programs refuse each other when these differ. */
-function framingVersion(root: string): string {
-  return /framingVersion = (\d+)/.exec(readFileSync(join(root, "src/wire/native/preamble.ts"), "utf8"))![1]!;
-}
-
-/** What `speaker.mjs` says. */
-interface Line {
-  readonly address: string;
-  readonly published: number;
-  /** By life. */
-  readonly heard: Readonly<Record<string, number>>;
+/** What a program knows. A seed has only `faults` and `peers`. */
+interface View {
   readonly faults: readonly string[];
+  readonly peers: readonly string[];
+  readonly id: string;
+  readonly heard: Readonly<Record<string, number>>;
+  readonly settings: Readonly<Record<string, string>>;
+  readonly room: Readonly<Record<string, string>>;
 }
 
-/** One peer that publishes all the time. */
-class Speaker {
+/** One process of `upgrade-program.mjs`. */
+class Program {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
 
   constructor(
-    root: string,
-    readonly life: number,
-    port: number,
-    peers: readonly string[],
+    library: string,
+    readonly name: string,
   ) {
-    // All processes want the processor when they start: `wan` is patient enough for a busy machine.
-    const options = JSON.stringify({ listen: { host: "127.0.0.1", port }, peers, preset: "wan" });
-    const library = join(root, "lib/index.js");
-    this.#child = spawn(process.execPath, [speaker, library, String(life), options], {
-      stdio: ["pipe", "pipe", "inherit"],
-    });
+    this.#child = spawn(process.execPath, [script, library], { stdio: ["pipe", "pipe", "inherit"] });
     children.push(this.#child);
     this.#lines = createInterface(this.#child.stdout!)[Symbol.asyncIterator]();
   }
 
-  async next(): Promise<Line> {
+  async order<Result>(...words: readonly unknown[]): Promise<Result> {
+    this.#child.stdin!.write(`${JSON.stringify(words)}\n`);
     const { value, done } = await this.#lines.next();
-    if (done) throw new Error("the program has ended");
-    return JSON.parse(value) as Line;
+    if (done) throw new Error(`${this.name} has ended during "${words[0]}"`);
+    return JSON.parse(value) as Result;
   }
 
-  order(order: "stop" | "tell"): Promise<Line> {
-    this.#child.stdin!.write(`${order}\n`);
-    return this.next();
+  /** Fails after any refusal, death, gap or trouble with a file. */
+  async view(): Promise<View> {
+    const view = await this.order<View>("tell");
+    expect(view.faults, this.name).toEqual([]);
+    return view;
   }
 
-  /** Resolves when it has said goodbye, and its process has ended. */
+  async reaches<Part>(part: (view: View) => Part, wanted: Part): Promise<void> {
+    const end = performance.now() + patienceMs;
+    while (!isDeepStrictEqual(part(await this.view()), wanted) && performance.now() < end) await sleep(20);
+    expect(part(await this.view()), this.name).toEqual(wanted);
+  }
+
   async leave(): Promise<void> {
+    await this.view();
     this.#child.stdin!.end();
-    expect(await new Promise((end) => this.#child.once("exit", end))).toBe(0);
+    expect(await once(this.#child, "exit"), this.name).toEqual([0, null]);
   }
 }
 
-const commit = isLong ? commitBefore() : undefined;
-if (isLong && commit === undefined) console.warn("skipped: the test of upgrades needs the commit before this one");
+interface Version {
+  readonly name: string;
+  readonly library: string;
+}
 
-describe.skipIf(commit === undefined)("the release before and this one", { timeout: 900_000 }, () => {
-  const before = join(folder, "before");
-  const now = resolve(".");
+/** Peers and seeds at fixed places, each with its port and files; and what all peers must know. */
+class Network {
+  readonly #peers: Program[] = [];
+  readonly #seeds: Program[] = [];
+  readonly #ids: string[] = [];
+  readonly #published: Record<string, number> = {};
+  readonly #settings: Record<string, string> = {};
+  readonly #room: Record<string, string> = {};
+  #starts = 0;
+  #round = 0;
 
-  beforeAll(() => {
-    mkdirSync(before);
-    const archive = execFileSync("git", ["archive", commit!], { maxBuffer: 2 ** 30 });
-    execFileSync("tar", ["-x", "-C", before], { input: archive });
-    symlinkSync(resolve("node_modules"), join(before, "node_modules"));
-    execFileSync("npm", ["run", "-s", "build"], { cwd: before });
-  }, 600_000);
+  constructor(
+    readonly folder: string,
+    readonly peerPorts: readonly number[],
+    readonly seedPorts: readonly number[],
+    readonly secret: string | undefined,
+  ) {}
 
-  test("are one network while peers are upgraded, and one goes back: nothing is lost, nobody is dead", async () => {
-    if (framingVersion(before) !== framingVersion(now)) return refuseEachOther();
-    const ports = await freePorts(4);
-    const addresses = ports.map((port) => `127.0.0.1:${port}`);
-    /** How many messages each life has published. */
-    const published: number[] = [];
-    let lives = 0;
-    const begin = async (root: string, place: number) => {
-      const others = addresses.filter((_address, other) => other !== place);
-      const one = new Speaker(root, lives++, ports[place]!, others);
-      await one.next();
-      return one;
-    };
-    const stop = async (one: Speaker) => {
-      published[one.life] = (await one.order("stop")).published;
-      expect((await one.order("tell")).faults).toEqual([]);
-    };
-    const speakers = await Promise.all(ports.map((_port, place) => begin(before, place)));
-    const steps = [...ports.map((_port, place) => [place, now] as const), [0, before] as const];
-    for (const [place, root] of steps) {
-      // So that each one has something to lose.
-      await hearing(speakers, (heard) => Object.keys(heard).length === lives);
-      await stop(speakers[place]!);
-      await speakers[place]!.leave();
-      speakers[place] = await begin(root, place);
+  /** Starts the seed of a place, instead of the one that runs there. */
+  async startSeed(place: number, { name, library }: Version): Promise<void> {
+    await this.#seeds[place]?.leave();
+    const seed = new Program(library, `${name}-seed-${place}`);
+    this.#seeds[place] = seed;
+    await seed.order("seed", { listen: { host: "127.0.0.1", port: this.seedPorts[place] }, secret: this.secret });
+  }
+
+  /** Starts the peer of a place, instead of the one that runs there. */
+  async startPeer(place: number, version: Version): Promise<void> {
+    if (this.#peers[place] !== undefined) await this.#stopPeer(this.#peers[place]);
+    const contacts =
+      this.seedPorts.length > 0
+        ? { seeds: this.seedPorts.map(addressOf) }
+        : { peers: this.peerPorts.filter((_port, other) => other !== place && this.#peers[other]).map(addressOf) };
+    this.#peers[place] = await this.#open(place, version, contacts);
+    const address = addressOf(this.peerPorts[place]!);
+    for (const seed of this.#seeds) await seed.reaches(({ peers }) => peers.includes(address), true);
+  }
+
+  /** Each peer asks the others and changes both maps. Afterwards all know the same. */
+  async work(): Promise<void> {
+    const names = this.#peers.map(({ name }) => name).sort();
+    for (const peer of this.#peers) await peer.reaches(({ peers }) => peers.toSorted(), names);
+    await this.#mapsAgree();
+    const round = ++this.#round;
+    for (const [place, peer] of this.#peers.entries()) {
+      const question = `round ${round} of ${peer.name}`;
+      const answers = names.filter((name) => name !== peer.name).map((name) => `${name}: ${question}`);
+      expect(await peer.order("ask", question, patienceMs)).toEqual({ answers, missing: [] });
+
+      // Turns change with each round, so a peer overwrites and deletes what another one wrote.
+      const turn = (place + round) % places.length;
+      for (const key of [`kept ${round} ${turn}`, `replaced ${turn}`, `deleted ${round} ${turn}`]) {
+        await peer.order("set", key, question);
+        this.#settings[key] = question;
+      }
+      await peer.order("delete", `deleted ${round - 1} ${turn}`);
+      delete this.#settings[`deleted ${round - 1} ${turn}`];
+      for (const key of [`${peer.name} stays ${round}`, `${peer.name} changes`, `${peer.name} visits ${round}`]) {
+        await peer.order("track", key, question);
+        this.#room[key] = question;
+      }
+      await peer.order("untrack", `${peer.name} visits ${round - 1}`);
+      delete this.#room[`${peer.name} visits ${round - 1}`];
     }
-    for (const one of speakers) await stop(one);
-    // Each of them came late for something, and was told of it by others.
-    await hearing(speakers, (heard) => published.every((count, life) => heard[life] === count));
-    for (const one of speakers) {
-      expect((await one.order("tell")).faults).toEqual([]);
-      await one.leave();
-    }
+    await this.#mapsAgree();
+  }
+
+  /** Ends all programs, once each peer has all messages, also those from before its start. */
+  async stop(): Promise<void> {
+    for (const peer of this.#peers) this.#published[peer.name] = await peer.order("stop");
+    for (const peer of this.#peers) await peer.reaches(({ heard }) => heard, this.#published);
+    for (const program of [...this.#peers, ...this.#seeds]) await program.leave();
+  }
+
+  /** A peer that is alone has the settings from its file only. It changes one, so that its version writes the file. */
+  async openAlone(place: number, version: Version): Promise<void> {
+    const peer = await this.#open(place, version, {});
+    expect((await peer.view()).settings, peer.name).toEqual(this.#settings);
+    await peer.order("set", peer.name, "alone");
+    this.#settings[peer.name] = "alone";
+    await peer.leave();
+  }
+
+  async #open(place: number, version: Version, contacts: object): Promise<Program> {
+    const peer = new Program(version.library, `${version.name}-${this.#starts++}`);
+    await peer.order("peer", {
+      ...contacts,
+      name: peer.name,
+      file: join(this.folder, `${place}.map`),
+      identity: join(this.folder, `${place}.pem`),
+      listen: { host: "127.0.0.1", port: this.peerPorts[place] },
+      secret: this.secret,
+      // All processes want the processor when they start: `wan` is patient enough for a busy machine.
+      preset: "wan",
+    });
+    const { id } = await peer.view();
+    this.#ids[place] ??= id;
+    expect(id).toBe(this.#ids[place]);
+    return peer;
+  }
+
+  async #stopPeer(peer: Program): Promise<void> {
+    this.#published[peer.name] = await peer.order("stop");
+    await peer.leave();
+    for (const key of Object.keys(this.#room)) if (key.startsWith(`${peer.name} `)) delete this.#room[key];
+  }
+
+  async #mapsAgree(): Promise<void> {
+    const wanted = { settings: this.#settings, room: this.#room };
+    for (const peer of this.#peers) await peer.reaches(({ settings, room }) => ({ settings, room }), wanted);
+  }
+}
+
+describe.runIf(process.env.CI || hasLastRelease())(`release ${lastRelease.version} and this version`, () => {
+  const current: Version = { name: "new", library: resolve("lib/index.js") };
+  let released: Version;
+  let folder: string;
+
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), "hearsay-upgrade-"));
+    released = { name: "old", library: await buildLastRelease(join(folder, "release")) };
   });
+  afterEach(() => {
+    for (const child of children.splice(0)) child.kill("SIGKILL");
+  });
+  afterAll(() => rmSync(folder, { recursive: true }));
 
-  /** The protocol has changed. Then both sides must say so. */
-  async function refuseEachOther(): Promise<void> {
-    const [port, other] = await freePorts(2);
-    const old = new Speaker(before, 0, port!, []);
-    const { address } = await old.next();
-    const one = new Speaker(now, 1, other!, [address]);
-    await one.next();
-    const reason = /frames of version \d+; this program reads version \d+/;
-    for (const side of [old, one]) {
-      while ((await side.order("tell")).faults.length === 0) await sleep(50);
-      expect((await side.order("tell")).faults[0]).toMatch(reason);
+  test.each([
+    ["with a secret and seeds", randomBytes(32).toString("base64url"), [0, 1]],
+    ["without a secret or seeds", undefined, []],
+  ])("share messages, questions, maps and files through an upgrade and back, %s", async (_how, secret, seeds) => {
+    const ports = await freePorts(places.length + seeds.length);
+    const network = new Network(mkdtempSync(join(folder, "files-")), ports.splice(0, places.length), ports, secret);
+    for (const place of seeds) await network.startSeed(place, released);
+    for (const place of places) await network.startPeer(place, released);
+    await network.work();
+    for (const version of [current, released]) {
+      for (const place of places) {
+        await network.startPeer(place, version);
+        await network.work();
+        if (place < seeds.length) await network.startSeed(place, version);
+      }
     }
-  }
+    await network.stop();
+    for (const version of [current, released]) await network.openAlone(0, version);
+  });
 });
-
-/** Waits until it is so at each of them. */
-async function hearing(speakers: readonly Speaker[], isSo: (heard: Line["heard"]) => boolean): Promise<void> {
-  const end = performance.now() + patienceMs;
-  for (const one of speakers) {
-    for (let line = await one.order("tell"); !isSo(line.heard); line = await one.order("tell")) {
-      if (performance.now() > end) throw new Error(`waited in vain; one has heard ${JSON.stringify(line)}`);
-      await sleep(50);
-    }
-  }
-}

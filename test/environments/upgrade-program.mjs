@@ -1,0 +1,85 @@
+// A peer or seed for upgrade.test.ts. It runs on the build that its first argument names, so it uses only what the last release has.
+// Each line of its standard input is an order, as `["set", "key", "value"]`, and gets one line in return. It closes when the input ends.
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const { createPeer, createSeed } = await import(process.argv[2]);
+const faults = [];
+
+async function seed(options) {
+  const seed = await createSeed({ ...options, onWarning: (line) => faults.push(line) });
+  return { tell: () => ({ faults, peers: seed.peers() }), close: () => seed.close() };
+}
+
+async function peer({ name, file, ...options }) {
+  const peer = await createPeer(options);
+  peer.on("turned-away", ({ message }) => faults.push(message));
+  peer.on("storage", ({ message }) => faults.push(message));
+  peer.on("dead", ({ peer: { address } }) => faults.push(`${address} is dead`));
+  peer.on("gap", ({ count }) => faults.push(`${count} are lost`));
+  peer.answer("echo", (question) => `${name}: ${question.text()}`);
+  peer.setTags({ name });
+
+  /** How many messages were heard of each name. */
+  const heard = {};
+  const listening = (async () => {
+    for await (const message of peer.subscribe("load")) {
+      const [by, number] = message.text().split(" ");
+      heard[by] = (heard[by] ?? 0) + 1;
+      if (Number(number) !== heard[by]) faults.push(`${number} of ${by} came as number ${heard[by]}`);
+    }
+  })();
+
+  let isPublishing = true;
+  const publishing = (async () => {
+    let count = 0;
+    while (isPublishing) {
+      await peer.publish("load", `${name} ${++count} ${"x".repeat(100)}`, { allowAlone: true });
+      await sleep(20);
+    }
+    return count;
+  })();
+  const stop = () => {
+    isPublishing = false;
+    return publishing;
+  };
+
+  const settings = peer.latest("settings", { file });
+  const room = peer.presence("room");
+  await Promise.all([settings.ready(), room.ready(), peer.caughtUp()]);
+  const texts = (values) => Object.fromEntries(values.map((value) => [value.key, value.text()]));
+  return {
+    stop,
+    set: (key, value) => settings.set(key, value),
+    delete: (key) => settings.delete(key),
+    track: (key, value) => room.track(key, value),
+    untrack: (key) => room.untrack(key),
+    async ask(question, timeoutMs) {
+      const { answers, missing } = await peer.ask("echo", question, { timeoutMs });
+      return { answers: answers.map((answer) => answer.text()).sort(), missing };
+    },
+    tell: () => ({
+      faults,
+      id: peer.id,
+      heard,
+      peers: peer.peers().flatMap(({ status, tags }) => (status === "alive" ? [tags.name] : [])),
+      settings: texts(settings.entries()),
+      room: texts(room.list()),
+    }),
+    async close() {
+      await stop();
+      await peer.close();
+      await listening;
+    },
+  };
+}
+
+let running;
+for await (const line of createInterface(process.stdin)) {
+  const [order, ...values] = JSON.parse(line);
+  let result;
+  if (running === undefined) running = await { peer, seed }[order](...values);
+  else result = await running[order](...values);
+  console.log(JSON.stringify(result ?? null));
+}
+await running.close();
