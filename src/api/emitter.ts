@@ -35,6 +35,8 @@ const heldMax = 10_000;
  * @typeParam Events - the name of each kind, and the type of its events
  */
 export class Emitter<Events extends object> {
+  /** Runs each listener: see `PeerRunner.isolated`. */
+  isolated = (code: () => void): void => code();
   readonly #registrations = new Map<PropertyKey, readonly Registration[]>();
   /** Each function rejects a promise of `once`. They are called when no more events will come. */
   readonly #waiting = new Set<() => void>();
@@ -139,7 +141,7 @@ export class Emitter<Events extends object> {
     // An earlier listener of the same event may have removed this one.
     if (!this.#registrations.get(type)?.includes(registration)) return;
     try {
-      (registration.listener as Listener<unknown>)(event);
+      this.isolated(() => (registration.listener as Listener<unknown>)(event));
     } catch (error) {
       void Promise.reject(error);
     }

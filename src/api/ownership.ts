@@ -11,14 +11,14 @@ import { hashOf } from "../core/sync/versions.js";
 /** Takes the place of a peer's id where only the key is hashed. */
 const nobody = "0".repeat(32) as PeerId;
 
-/** The owner of a key among these peers. Undefined if there are none. */
+/** The owner of a key among these peers. Undefined if there are none, or only observers. */
 export function ownerOf(key: string, peers: readonly PeerState[]): PeerState | undefined {
   const units = Array.from(key, (_, index) => key.charCodeAt(index));
   const { lower, upper } = hashOf(nobody, key.length, units);
   let owner: PeerState | undefined;
   let highest = -1;
   for (const peer of peers) {
-    if (peer.id === undefined) continue;
+    if (peer.id === undefined || peer.isObserver) continue;
     const rank = hashOf(peer.id, lower, [upper]);
     const height = rank.upper * 0x20_0000 + (rank.lower >>> 11);
     if (height < highest || (height === highest && peer.id > owner!.id!)) continue;

@@ -1,5 +1,6 @@
 /** The option `where`: chooses peers from the directory. */
 
+import { observerTag, withObserverTag } from "../core/directory/observer.js";
 import type { Dialect } from "../core/effects.js";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../core/record.js";
 import { HearsayError } from "./errors.js";
@@ -14,12 +15,14 @@ export interface PeerTraitsWanted {
   readonly tags?: Tags | undefined;
   /** True: only the asking peer itself. False: only other peers. */
   readonly isSelf?: boolean | undefined;
+  /** True: only observers, such as tools. False: only other peers. */
+  readonly isObserver?: boolean | undefined;
 }
 
 /** Which peers are wanted: those with these traits, or those for which a function returns true. */
 export type PeersWhere = PeerTraitsWanted | ((peer: PeerState) => boolean);
 
-const traits = ["status", "dialect", "tags", "isSelf"] as const;
+const traits = ["status", "dialect", "tags", "isSelf", "isObserver"] as const;
 const statuses: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
 const dialects: readonly Dialect[] = ["native", "classic"];
 
@@ -38,16 +41,18 @@ export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => bo
   if (unknown !== undefined) {
     throw new HearsayError("bad-option", `peers have no trait ${unknown}; there are ${traits.join(", ")}`);
   }
-  const { status, dialect, isSelf } = where;
+  const { status, dialect, isSelf, isObserver } = where;
   const wanted = status === undefined ? undefined : [status].flat();
   for (const one of wanted ?? []) choice("status", one, statuses);
   if (dialect !== undefined) choice("dialect", dialect, dialects);
   if (isSelf !== undefined) choice("isSelf", isSelf, [true, false]);
+  if (isObserver !== undefined) choice("isObserver", isObserver, [true, false]);
   const tags = Object.entries(checkedTags(where.tags ?? {}));
   return (peer) =>
     (wanted === undefined || wanted.includes(peer.status)) &&
     (dialect === undefined || peer.dialect === dialect) &&
     (isSelf === undefined || peer.isSelf === isSelf) &&
+    (isObserver === undefined || peer.isObserver === isObserver) &&
     tags.every(([name, value]) => peer.tags[name] === value);
 }
 
@@ -60,4 +65,17 @@ export function checkedTags(tags: Tags): Tags {
   const fault = tagsFault(tags);
   if (fault !== undefined) throw new HearsayError("bad-option", fault);
   return Object.freeze({ ...tags });
+}
+
+/**
+ * The tags for a peer's own record.
+ *
+ * @throws HearsayError `bad-option` for invalid tags, and if `observer` is no boolean
+ */
+export function ownTags(tags: Tags, observer = false): Tags {
+  const checked = checkedTags(tags);
+  if (observerTag in checked) {
+    throw new HearsayError("bad-option", `the tag ${observerTag} is reserved: start the peer with observer: true`);
+  }
+  return choice("observer", observer, [true, false]) ? checkedTags(withObserverTag(checked)) : checked;
 }

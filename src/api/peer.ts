@@ -3,23 +3,36 @@
 /** A running peer, as applications see it. It is the same over real sockets and in the virtual network. */
 import type { Address } from "../core/address.js";
 import { classicTopic } from "../core/classic.js";
-import { historyDefaults } from "../core/config.js";
 import type { PeerId } from "../core/identity.js";
 import type { NeighborState, PeerCounters } from "../core/peer-events.js";
 import type { PeerState, Tags } from "../core/record.js";
+import {
+  type AskOptions,
+  askOptions,
+  askTimeoutMs,
+  type CloseOptions,
+  checkedRequest,
+  closeLimitOf,
+  type PublishOptions,
+  publishOptions,
+  type ReadyOptions,
+  subscribeOptions,
+} from "./call-options.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
 import { checkNames, choice } from "./option-names.js";
 import { ownerOf } from "./ownership.js";
 import { PayloadCopies } from "./payload.js";
-import { checkedTags, isWanted, type PeersWhere } from "./peer-choice.js";
+import { isWanted, ownTags, type PeersWhere } from "./peer-choice.js";
 import type { Published } from "./publications.js";
 import type { Answers, Responder } from "./requests.js";
 import type { PeerRunner } from "./runner.js";
 import type { Latest, LatestOptions, Presence } from "./shared-maps.js";
-import type { SubscribeOptions, Subscription, SubscriptionRequest } from "./subscription.js";
+import type { SubscribeOptions, Subscription } from "./subscription.js";
 import { checkTopic } from "./topic.js";
+
+export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./call-options.js";
 
 /** Properties of a peer that stay the same while it runs. */
 export interface PeerTraits {
@@ -28,64 +41,9 @@ export interface PeerTraits {
   readonly maxPayloadBytes: number;
   /** `full`: every peer knows all peers. `neighbors`: a peer knows its neighbors only. */
   readonly directory: "full" | "neighbors";
+  /** Whether it never owns a key. Default: false. */
+  readonly isObserver?: boolean;
 }
-
-/** Options of {@link Peer.publish}. */
-export interface PublishOptions {
-  /**
-   * Publish also if there is no neighbor, or if none acknowledges the message within 5 s. The message is kept for peers
-   * that join later, within the limits of history. Default: false, and `publish` rejects with `alone` or `timeout`.
-   */
-  readonly allowAlone?: boolean | undefined;
-  /**
-   * Wait until a neighbor has acknowledged the message. Default: true. With false, the promise resolves one round trip
-   * earlier, and the message is lost if this process ends before another peer has it.
-   */
-  readonly ack?: boolean | undefined;
-  /** Ends the wait. The message may still go out. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** Options of {@link Peer.ask}. */
-export interface AskOptions {
-  /** Id of one peer, or a list of ids. Default: all other peers. */
-  readonly to?: PeerId | readonly PeerId[] | undefined;
-  /** Only peers with these traits, as in {@link Peer.peers}. Default: all. */
-  readonly where?: PeersWhere | undefined;
-  /** Longest wait for an answer, in milliseconds. Default: 30,000. */
-  readonly timeoutMs?: number | undefined;
-  /** Ends the wait with an `AbortError`. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** Options of {@link Peer.ready}. */
-export interface ReadyOptions {
-  /** Number of living peers to wait for, this one included. Default: 2. */
-  readonly atLeast?: number | undefined;
-  /** Ends the wait with an `AbortError`. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-const publishOptions = { allowAlone: true, ack: true, signal: true } as const satisfies Known<PublishOptions>;
-const askOptions = { to: true, where: true, timeoutMs: true, signal: true } as const satisfies Known<AskOptions>;
-const subscribeOptions = {
-  order: true,
-  history: true,
-  bufferMax: true,
-  bufferMaxBytes: true,
-  overflow: true,
-  signal: true,
-} as const satisfies Known<SubscribeOptions>;
-type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
-
-const askTimeoutMs = 30_000;
-
-/**
- * Twice `reorderMax`: when a missing message arrives or is given up, that many waiting ones can become free at once.
- */
-const bufferMaxDefault = 2 * historyDefaults.reorderMax;
-/** Twice `reorderMaxBytes`, for the same reason. */
-const bufferMaxBytesDefault = 2 * historyDefaults.reorderMaxBytes;
 
 /**
  * A running peer. {@link Peer.close} ends it, and so does the end of an `await using` block.
@@ -104,11 +62,14 @@ export class Peer implements AsyncDisposable {
   readonly network: string;
   readonly #copies: PayloadCopies;
   readonly #knowsAll: boolean;
+  readonly #isObserver: boolean;
   readonly #runner: PeerRunner;
   readonly #inbox: PeerInbox;
   /** Look for the owner of a key again: see {@link follow}. */
   readonly #followers = new Set<() => void>();
   #closing: Promise<void> | undefined;
+  /** Set by `close` when the responders have finished. Until then, they may still use this peer. */
+  #refusesCalls = false;
 
   /** For code that runs cores; see {@link PeerInbox}. Applications call `createPeer`. */
   constructor(traits: PeerTraits, runner: PeerRunner, inbox: PeerInbox) {
@@ -117,8 +78,10 @@ export class Peer implements AsyncDisposable {
     this.address = runner.address;
     this.#copies = new PayloadCopies(traits.maxPayloadBytes);
     this.#knowsAll = traits.directory === "full";
+    this.#isObserver = traits.isObserver ?? false;
     this.#runner = runner;
     this.#inbox = inbox;
+    inbox.events.isolated = runner.isolated;
     inbox.requests.start(runner, traits.maxPayloadBytes);
     inbox.maps.start(runner);
   }
@@ -192,8 +155,9 @@ export class Peer implements AsyncDisposable {
     checkTopic(topic);
     if (!(timeoutMs > 0)) throw new HearsayError("bad-option", `timeoutMs must be a number above 0, not ${timeoutMs}`);
     this.#mustBeOpen();
-    const peers =
-      to === undefined ? this.#present().filter(({ isSelf }) => !isSelf) : [to].flat().map((id) => this.#known(id));
+    const wantsObservers = typeof where === "object" && where?.isObserver === true;
+    const isAsked = ({ isSelf, isObserver }: PeerState) => !isSelf && isObserver === wantsObservers;
+    const peers = to === undefined ? this.#present().filter(isAsked) : [to].flat().map((id) => this.#known(id));
     return this.#inbox.requests.ask(peers.filter(isWanted(where)), topic, payload, { timeoutMs, signal });
   }
 
@@ -256,7 +220,7 @@ export class Peer implements AsyncDisposable {
   answer(topic: string, responder: Responder): () => void {
     checkTopic(topic);
     this.#mustBeOpen();
-    return this.#inbox.requests.answer(topic, responder);
+    return this.#inbox.requests.responders.add(topic, responder);
   }
 
   /**
@@ -370,11 +334,11 @@ export class Peer implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags; `closed`
    */
   setTags(tags: Tags): void {
-    const checked = checkedTags(tags);
+    const checked = ownTags(tags, this.#isObserver);
     this.#mustBeOpen();
     this.#runner.call((core, now) => core.setTags(now, checked));
     // The peer's own record causes no event.
-    for (const look of this.#followers) look();
+    for (const look of this.#followers) this.#runner.isolated(look);
   }
 
   /**
@@ -437,12 +401,19 @@ export class Peer implements AsyncDisposable {
   }
 
   /**
-   * Leaves the network. Before that, it waits until published messages are acknowledged, for half a second at most.
+   * Leaves the network. Before that, it waits until running responders have finished, and until answers and messages are
+   * acknowledged. The peer stays usable while responders run, but starts none for other peers: these get `left`.
    * Subscriptions end after the messages in their buffers, and open promises of `publish` reject with `closed`. Further
    * calls return the same promise.
+   *
+   * @throws HearsayError `bad-option` as a rejection. The peer then stays open
    */
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
+  close(options: CloseOptions = {}): Promise<void> {
+    try {
+      this.#closing ??= this.#close(closeLimitOf(options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
     return this.#closing;
   }
 
@@ -474,7 +445,7 @@ export class Peer implements AsyncDisposable {
   }
 
   get #isClosed(): boolean {
-    return this.#closing !== undefined || this.#inbox.isEnded;
+    return this.#refusesCalls || this.#inbox.isEnded;
   }
 
   #mustBeOpen(): void {
@@ -488,14 +459,21 @@ export class Peer implements AsyncDisposable {
     throw new HearsayError("bad-option", `${method} needs to know all peers: start them with directory: "full"`);
   }
 
-  async #close(): Promise<void> {
-    // A process that was killed can't say goodbye.
+  async #close(limitMs: number): Promise<void> {
+    const { publications, requests } = this.#inbox;
+    let leftMs = limitMs;
+    const settle = async (isDone: () => boolean) => {
+      leftMs -= await this.#runner.settle(() => isDone() || this.#inbox.isEnded, leftMs);
+    };
     try {
+      requests.responders.drain(this.id);
+      if (requests.responders.running > 0) await settle(() => requests.responders.running === 0);
+      this.#refusesCalls = true;
+      // A process that was killed can't say goodbye.
       if (!this.#inbox.isEnded) {
-        const { publications, requests } = this.#inbox;
         publications.flush(this.#runner);
-        const isDone = () => publications.size + requests.unconfirmed === 0 || this.#inbox.isEnded;
-        if (!isDone()) await this.#runner.settle(isDone);
+        const isDone = () => publications.size + requests.unconfirmed === 0;
+        if (!isDone()) await settle(isDone);
       }
       if (!this.#inbox.isEnded) this.#runner.call((core, now) => core.leave(now));
     } finally {
@@ -503,21 +481,4 @@ export class Peer implements AsyncDisposable {
       await this.#runner.close();
     }
   }
-}
-
-function checkedRequest(topic: string | undefined, options: SubscribeOptions): SubscriptionRequest {
-  return {
-    topic,
-    order: choice("order", options.order ?? "origin", ["origin", "any"]),
-    signal: options.signal,
-    since: Number.NEGATIVE_INFINITY,
-    bufferMax: limit("bufferMax", options.bufferMax ?? bufferMaxDefault),
-    bufferMaxBytes: limit("bufferMaxBytes", options.bufferMaxBytes ?? bufferMaxBytesDefault),
-    overflow: choice("overflow", options.overflow ?? "error", ["error", "drop-oldest", "drop-newest"]),
-  };
-}
-
-function limit(name: string, value: number): number {
-  if (value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && value >= 1)) return value;
-  throw new HearsayError("bad-option", `${name} must be an integer of at least 1, not ${value}`);
 }

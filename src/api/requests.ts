@@ -17,19 +17,16 @@ import type { PeerState } from "../core/record.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { type Bytes, PayloadCopies, WithPayload } from "./payload.js";
 import { messagesOf, type ReceivedMessage } from "./received-message.js";
+import { Responders } from "./responders.js";
 import type { PeerRunner } from "./runner.js";
-import { isWantedTopic } from "./topic.js";
+
+export type { Responder } from "./responders.js";
 
 /** Events of a core about direct messages. */
 export type RequestEvent = Extract<
   PeerEvent,
   { readonly type: "direct" | "answered" | "unanswered" | "sent" | "send-failed" }
 >;
-
-/** Gets a question, and returns the answer: bytes, text, nothing, or a promise of these. */
-export type Responder = (
-  question: ReceivedMessage,
-) => Uint8Array | string | undefined | Promise<Uint8Array | string | undefined>;
 
 /** The answer of one peer. */
 export class Answer extends WithPayload {
@@ -85,17 +82,16 @@ interface HowToAsk {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Maximum length of an error message that is sent to the asking peer, in characters. */
-const errorCharactersMax = 1_000;
-
 /** The application's side of one peer's direct messages. */
 export class Requests {
-  readonly #responders = new Map<string, Responder>();
+  readonly responders = new Responders((question, kind, payload) => this.#reply(question, kind, payload));
   readonly #sending = new Map<number, Sending>();
   readonly #asked = new Map<number, Asked>();
   #runner: PeerRunner | undefined;
   #copies = new PayloadCopies(0);
+  #maxPayloadBytes = 0;
   #lastToken = 0;
+  #isEnded = false;
 
   /** Messages and answers that their receivers have not confirmed. */
   get unconfirmed(): number {
@@ -105,6 +101,7 @@ export class Requests {
   /** Sets the core that sends the messages. */
   start(runner: PeerRunner, maxPayloadBytes: number): void {
     this.#runner = runner;
+    this.#maxPayloadBytes = maxPayloadBytes;
     this.#copies = new PayloadCopies(maxPayloadBytes);
   }
 
@@ -116,20 +113,6 @@ export class Requests {
       this.#sending.set(token, { resolve, reject });
       this.#send({ token, to, kind: "message", about: 0 }, topic, bytes);
     });
-  }
-
-  /** Answers questions on a topic. @returns a function that ends it */
-  answer(topic: string, responder: Responder): () => void {
-    if (this.#responders.has(topic)) {
-      throw new HearsayError(
-        "bad-option",
-        `this peer already answers questions on ${JSON.stringify(topic)}: end that responder first`,
-      );
-    }
-    this.#responders.set(topic, responder);
-    return () => {
-      if (this.#responders.get(topic) === responder) this.#responders.delete(topic);
-    };
   }
 
   /** Asks these peers. Resolves when each has answered, or can't answer any more. */
@@ -184,7 +167,9 @@ export class Requests {
   notify(event: RequestEvent): void {
     switch (event.type) {
       case "direct":
-        for (const question of messagesOf(event.message.batch)) void this.#answer(question);
+        for (const question of messagesOf(event.message.batch)) {
+          this.#runner!.isolated(() => void this.responders.run(question));
+        }
         break;
       case "answered":
         this.#answered(event.token, event.message);
@@ -206,6 +191,7 @@ export class Requests {
   }
 
   end(): void {
+    this.#isEnded = true;
     for (const { reject } of this.#sending.values()) reject(closedError());
     this.#sending.clear();
     for (const token of [...this.#asked.keys()]) this.#take(token)!.missing(...unanswered.closed);
@@ -230,34 +216,15 @@ export class Requests {
     else asked?.missing("failed", new TextDecoder().decode(payload));
   }
 
-  /** The responder of exactly this topic, or else the one with the longest matching beginning. */
-  #responderOf(topic: string): Responder | undefined {
-    const fitting = [...this.#responders.keys()].filter((wanted) => isWantedTopic(wanted, topic));
-    const longest = fitting.sort((a, b) => b.length - a.length)[0];
-    return this.#responders.get(topic) ?? this.#responders.get(longest ?? topic);
-  }
-
-  async #answer(question: ReceivedMessage): Promise<void> {
+  #reply(question: ReceivedMessage, kind: DirectKind, payload: Uint8Array | string): void {
+    // The asker learns that this peer has left or died.
+    if (this.#isEnded) return;
     const { origin, seq, topic } = question;
-    const reply = (kind: DirectKind, payload: Uint8Array | string) => {
-      const bytes = this.#copies.copy(payload);
-      const token = ++this.#lastToken;
-      // Only `close` waits for the outcome: the asking peer may be gone by now.
-      this.#sending.set(token, { resolve() {}, reject() {} });
-      this.#send({ token, to: origin, kind, about: seq }, topic, bytes);
-    };
-    // Wait until the core has finished with the question.
-    await undefined;
-    const responder = this.#responderOf(topic);
-    if (responder === undefined) reply("no-handler", "");
-    else {
-      try {
-        reply("answer", (await responder(question)) ?? "");
-      } catch (error) {
-        const message = error instanceof Error ? error.message : String(error);
-        reply("failure", message.slice(0, errorCharactersMax));
-      }
-    }
+    const bytes = this.#copies.copy(kind === "failure" ? payload.slice(0, this.#maxPayloadBytes) : payload);
+    const token = ++this.#lastToken;
+    // Only `close` waits for the outcome. If the answer can't be delivered, the core tells the asker.
+    this.#sending.set(token, { resolve() {}, reject() {} });
+    this.#send({ token, to: origin, kind, about: seq }, topic, bytes);
   }
 }
 

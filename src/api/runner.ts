@@ -44,9 +44,13 @@ export interface PeerRunner {
    */
   soon(callback: () => void): void;
   /**
-   * Waits until the condition is true, for a moment at most: a peer that leaves wants its last messages acknowledged.
+   * Waits until the condition is true, for `limitMs` at most: a peer that leaves wants to finish its work.
+   *
+   * @returns the milliseconds that it has waited
    */
-  settle(isSettled: () => boolean): Promise<void>;
+  settle(isSettled: () => boolean, limitMs: number): Promise<number>;
+  /** Runs a listener or responder outside of the `AsyncLocalStorage` context of whoever has called the peer. */
+  readonly isolated: (code: () => void) => void;
   snapshot(path: string): Snapshot;
   /** Lets the process end while the core runs. */
   unref(): void;

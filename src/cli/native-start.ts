@@ -16,15 +16,16 @@ export interface NativeOptions extends SecretOptions {
   readonly network?: string;
   readonly history?: "retained" | "none";
   readonly tag?: Tags;
+  readonly observer?: boolean;
   readonly identity?: string;
   readonly preset?: PresetName;
 }
 
 /** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
 export function startNative(contacts: Contacts, options: NativeOptions, more: PeerOptions = {}): Promise<StartedPeer> {
-  const { port, host, advertise, network, history, tag: tags, identity, preset } = options;
+  const { port, host, advertise, network, history, tag: tags, observer, identity, preset } = options;
   const listen = given({ port, host });
-  const traits = given({ advertise, network, history, tags, identity, preset });
+  const traits = given({ advertise, network, history, tags, observer, identity, preset });
   return startPeer({ ...contacts, listen, ...traits, ...secretOf(options), ...more });
 }
 
@@ -32,8 +33,8 @@ export function startNative(contacts: Contacts, options: NativeOptions, more: Pe
 export function eventFields(event: ToldEvent): object {
   const { type: _type, ...fields } = event;
   if ("peer" in fields) {
-    const { id, address, dialect, status, epoch, incarnation, tags } = fields.peer;
-    return { peer: address, id, dialect, status, epoch, incarnation, tags };
+    const { id, address, dialect, status, epoch, incarnation, tags, isObserver } = fields.peer;
+    return { peer: address, id, dialect, status, epoch, incarnation, tags, isObserver };
   }
   if (!("neighbor" in fields)) return fields;
   const { neighbor, ...rest } = fields;

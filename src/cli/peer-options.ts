@@ -29,6 +29,7 @@ export interface PeerCommandOptions extends OutputOptions, ContactOptions, HttpO
   readonly network?: string;
   readonly history?: "retained" | "none";
   readonly tag?: Tags;
+  readonly observer?: boolean;
   /** File with the key of the peer. */
   readonly identity?: string;
   readonly preset?: PresetName;
@@ -44,6 +45,7 @@ const onlyNative = [
   "history",
   "subscribe",
   "tag",
+  "observer",
   "identity",
   "preset",
   "http",

@@ -216,6 +216,7 @@ function peerCommand(): Command {
     .option("--subscribe <topic>", "print the messages of this topic; can be repeated", topicValues)
     .addOption(historyOption())
     .option("--tag <name=value>", "describe this peer to all others, such as role=worker; can be repeated", tagValues)
+    .option("--observer", "never own a key; for a peer that only watches, such as a dashboard")
     .option(
       "--identity <file>",
       "file with the key of this peer, created if it does not exist; with it, others recognize this peer after a restart (default: a new key at each start)",

@@ -35,7 +35,7 @@ export async function runSubscribe(topics: readonly string[], options: Subscribe
   const departure = new Departure();
   const output = new Output(options, () => departure.requestOnce());
   const contacts = await readSomeContacts(options);
-  const started = await startNative(contacts, options);
+  const started = await startNative(contacts, options, { observer: true });
   const { peer } = started;
   const journal = journalOf(peer, {
     onEvent: (event) => output.event(event.type, eventFields(event)),

@@ -45,7 +45,12 @@ export class Visit {
   /** Starts to listen, and does not join yet. */
   static async begin(contacts: Contacts, options: VisitOptions, config: PeerTuning = {}): Promise<Visit> {
     const { timeout } = options;
-    const started = await startNative(contacts, options, { history: "none", joinTimeoutMs: timeout, config });
+    const started = await startNative(contacts, options, {
+      observer: true,
+      history: "none",
+      joinTimeoutMs: timeout,
+      config,
+    });
     return new Visit(started, contacts, timeout);
   }
 

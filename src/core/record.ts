@@ -75,6 +75,8 @@ export interface PeerState {
   /** The last round trip to it in milliseconds. Undefined unless it is a neighbor or was checked. */
   readonly rttMs: number | undefined;
   readonly isSelf: boolean;
+  /** Whether it was started with `observer: true`, as tools are. Such a peer never owns a key. */
+  readonly isObserver: boolean;
 }
 
 /** Limit for the tags of one peer. */

@@ -4,7 +4,7 @@ import { abortError, HearsayError, type HearsayErrorCode } from "../api/errors.j
 import { PeerInbox } from "../api/inbox.js";
 import { checkNames, choice } from "../api/option-names.js";
 import { Peer } from "../api/peer.js";
-import { checkedTags } from "../api/peer-choice.js";
+import { ownTags } from "../api/peer-choice.js";
 import type { PeerRunner } from "../api/runner.js";
 import { ClassicBridge } from "../classic/bridge.js";
 import { type Address, isLoopback, isWildcard, joinAddress, parseAddress, splitAddress } from "../core/address.js";
@@ -21,6 +21,7 @@ import { PeerCore } from "../core/peer.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import type { Tags } from "../core/record.js";
 import { unsigned } from "../wire/native/signed.js";
+import { isolated } from "./async-context.js";
 import { now } from "./clock.js";
 import { Driver, type Turned } from "./driver.js";
 import { environment, listenPlace, reachableAddress } from "./environment.js";
@@ -74,6 +75,10 @@ export interface PeerOptions extends SecurityOptions {
   readonly history?: "retained" | "none";
   /** Tags that all other peers see: short texts by name, at most 64, and 1,024 bytes in all. */
   readonly tags?: Tags;
+  /**
+   * For tools: this peer never owns a key, gets no questions that go to all, and its end is no incident. Default: false.
+   */
+  readonly observer?: boolean;
   /**
    * How long peers wait for each other: `lan` (default), `wan`, `local` for one machine, `classic` for the timing of
    * the original programs. All peers of a network should have the same.
@@ -150,6 +155,7 @@ const optionNames = {
   classic: true,
   history: true,
   tags: true,
+  observer: true,
   preset: true,
   directory: true,
   identity: true,
@@ -182,7 +188,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   checkNetwork(network);
   const config = configOf(options);
   const { maxPayloadBytes } = config;
-  const tags = checkedTags(options.tags ?? {});
+  const tags = ownTags(options.tags ?? {}, options.observer);
   const identity = await identityOf(options.identity);
   const security = await securityOf(options, identity);
   const { insecure = false, classic = security === undefined } = options;
@@ -247,9 +253,12 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     address,
     call: (input) => driver.call((core, at) => input(core, at, Date.now())),
     soon: turns(security === undefined ? batchPauseMs : signedPauseMs),
-    async settle(isSettled) {
-      for (let left = partingMaxMs / partingStepMs; !isSettled() && left > 0; left--) await pause(partingStepMs);
+    async settle(isSettled, limitMs) {
+      const start = performance.now();
+      while (!isSettled() && performance.now() - start < limitMs) await pause(partingStepMs);
+      return performance.now() - start;
     },
+    isolated,
     snapshot(path) {
       const file = new SnapshotFile(path, (message) => inbox.notify({ type: "storage", path, message }));
       snapshots.push(file);
@@ -258,12 +267,17 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     unref: () => driver.unref(),
     async close() {
       // The peer is telling its seeds, and dials take a moment.
-      await runner.settle(() => !driver.core.isParting);
+      await runner.settle(() => !driver.core.isParting, partingMaxMs);
       await Promise.all(snapshots.map((file) => file.close()));
       await driver.close();
     },
   };
-  const peer = new Peer({ id, network, maxPayloadBytes, directory: config.directory.directory }, runner, inbox);
+  const { directory } = config.directory;
+  const peer = new Peer(
+    { id, network, maxPayloadBytes, directory, isObserver: options.observer === true },
+    runner,
+    inbox,
+  );
   const join = async () => {
     try {
       const outcome = joining.wait(joinTimeoutMs, signal);
@@ -285,7 +299,9 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       links: () => reportedLinks(peer, watch),
     }),
   );
-  inbox.requests.answer(reportTopic, (question) => JSON.stringify(watch.report(parseQuestion(question.text()))));
+  inbox.requests.responders.add(reportTopic, (question) =>
+    JSON.stringify(watch.report(parseQuestion(question.text()))),
+  );
   return { peer, events: inbox.events, join, crash, watch };
 }
 

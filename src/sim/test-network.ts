@@ -21,7 +21,7 @@
  * timers make no progress here.
  */
 import type { Peer } from "../api/peer.js";
-import { checkedTags } from "../api/peer-choice.js";
+import { ownTags } from "../api/peer-choice.js";
 import { type Address, joinAddress } from "../core/address.js";
 import { type PeerConfig, type PeerTuning, peerConfig } from "../core/config.js";
 import { type PeerId, parsePeerId } from "../core/identity.js";
@@ -53,6 +53,8 @@ export interface TestNetworkOptions {
 export interface TestPeerOptions {
   /** Tags of the peer, as for `createPeer`. Default: none. */
   readonly tags?: Tags | undefined;
+  /** Whether the peer never owns a key, as for `createPeer`. Default: false. */
+  readonly observer?: boolean | undefined;
 }
 
 /** Options of {@link TestNetwork.until}. */
@@ -148,7 +150,7 @@ export class TestNetwork implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags
    */
   addPeer(options: TestPeerOptions = {}): Peer {
-    const tags = checkedTags(options.tags ?? {});
+    const tags = ownTags(options.tags ?? {}, options.observer);
     const address = addressOf(0, this.#peers.length);
     const self = { contact: { id: peerIdOf(this.#ids), address }, epoch: this.now, network: networkName, tags };
     const virtual = new VirtualPeer(this.#network, {

@@ -5,6 +5,7 @@ import type { PeerRunner } from "../api/runner.js";
 import { ClassicBridge } from "../classic/bridge.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { PeerConfig } from "../core/config.js";
+import { isObserver } from "../core/directory/observer.js";
 import type { Effects } from "../core/effects.js";
 import type { Message } from "../core/message.js";
 import { type Beginning, PeerCore, type PeerEffects, type PeerSelf } from "../core/peer.js";
@@ -43,7 +44,13 @@ export class VirtualPeer {
       },
     );
     const { maxPayloadBytes, directory } = config;
-    const traits = { id: self.contact.id, network: self.network, maxPayloadBytes, directory: directory.directory };
+    const traits = {
+      id: self.contact.id,
+      network: self.network,
+      maxPayloadBytes,
+      directory: directory.directory,
+      isObserver: isObserver({ tags: self.tags ?? {} }),
+    };
     this.peer = new Peer(traits, runnerOf(this.process, network.files, onActivity), this.#inbox);
     this.process.call((core, now) => core.start(now, beginning));
   }
@@ -95,7 +102,9 @@ function runnerOf(
     },
     async settle() {
       // Time passes only when the test says so.
+      return 0;
     },
+    isolated: (code) => code(),
     snapshot: (path) => ({
       read: async () => files.get(path) ?? [],
       save: (entries) => files.set(path, [...entries()]),

@@ -116,6 +116,7 @@ describe("peers({ where })", () => {
     seenAt: undefined,
     rttMs: undefined,
     isSelf: true,
+    isObserver: false,
   };
   const dead: PeerState = { ...alive, status: "dead", isSelf: false, tags: { role: "worker" } };
   const classic: PeerState = { ...alive, id: undefined, dialect: "classic", isSelf: false, tags: {} };
@@ -143,7 +144,7 @@ describe("peers({ where })", () => {
   });
 
   test.each([
-    [{ state: "alive" }, "peers have no trait state; there are status, dialect, tags, isSelf"],
+    [{ state: "alive" }, "peers have no trait state; there are status, dialect, tags, isSelf, isObserver"],
     ["alive", "where must be an object of traits, or a function"],
     [null, "where must be an object of traits, or a function"],
     [{ status: "alve" }, `status must be one of alive, suspect, dead, left; not "alve"`],

@@ -98,7 +98,9 @@ export function scene() {
     soon: (callback: () => void) => callback(),
     async settle() {
       life.settled++;
+      return 0;
     },
+    isolated: (code: () => void) => code(),
     snapshot: () => ({ read: async () => [], save() {} }),
     unref() {},
     async close() {

@@ -30,7 +30,8 @@ async function written(events: readonly PeerEvent[]): Promise<{ lines: string[];
     address,
     call: () => undefined as never,
     soon() {},
-    settle: nothing,
+    settle: async () => 0,
+    isolated: (code: () => void) => code(),
     snapshot,
     unref() {},
     close: nothing,
@@ -86,6 +87,7 @@ test("who comes, changes and goes, with tags whose control characters are made v
     seenAt: undefined,
     rttMs: undefined,
     isSelf: false,
+    isObserver: false,
   };
   const { lines, warnings, told } = await written([
     { type: "join", peer: state },

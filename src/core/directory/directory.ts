@@ -19,6 +19,7 @@ import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Version, type Versions } from "../sync/versions.js";
 import { Introductions } from "./introductions.js";
 import { NewsSpreader } from "./news.js";
+import { applicationTags, isObserver } from "./observer.js";
 import { type DirectorySelf, OwnRecord } from "./own-record.js";
 import { type PartitionEvent, Partitions } from "./partitions.js";
 import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
@@ -134,11 +135,25 @@ export class Directory implements ComparedSet {
 
   /** A peer's state for the application. `seenAt` and `rttMs` are this peer's own observations. */
   stateOf(record: PeerRecord, seenAt: number | undefined, rttMs: number | undefined): PeerState {
-    const { id, address, epoch, incarnation, tags, secrets } = record;
+    const { id, address, epoch, incarnation, secrets } = record;
     const status = this.#table.statusOf(id) ?? "dead";
     const since = this.#table.sinceOf(record);
     const isSelf = id === this.own.id;
-    return { id, address, dialect: "native", status, epoch, incarnation, tags, secrets, since, seenAt, rttMs, isSelf };
+    return {
+      id,
+      address,
+      dialect: "native",
+      status,
+      epoch,
+      incarnation,
+      tags: applicationTags(record),
+      secrets,
+      since,
+      seenAt,
+      rttMs,
+      isSelf,
+      isObserver: isObserver(record),
+    };
   }
 
   /** Up to `count` other peers that may be alive, for a peer that has lost all neighbors. */

@@ -10,6 +10,7 @@ import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../m
 import { Budget } from "../pace.js";
 import type { NeighborState } from "../peer-events.js";
 import { type PeerState, recordBytes, type Tags } from "../record.js";
+import { withObserverTag } from "./observer.js";
 
 /** Entries read per second on average. This takes a few percent of one processor. */
 const entriesPerSecond = 1_000_000;
@@ -89,6 +90,7 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
     seenAt: undefined,
     rttMs,
     isSelf: false,
+    isObserver: false,
   };
 }
 
@@ -109,7 +111,7 @@ export function entryOf(now: number, state: PeerState): DirectoryEntry {
     forMs: ago(since),
     seenAgoMs: seenAt === undefined ? undefined : ago(seenAt),
     rttMs: rttMs === undefined ? undefined : Math.round(rttMs),
-    tags,
+    tags: state.isObserver ? withObserverTag(tags) : tags,
     secrets,
   };
 }
