@@ -84,7 +84,11 @@ export default defineConfig([
     output: {
       ...commonJs,
       // Local names are short, or this second copy would be a fifth of the package. Those of functions stay, for stacks.
-      minify: { compress: false, mangle: { keepNames: true }, codegen: { removeWhitespace: false } },
+      minify: {
+        compress: { target: "node20", keepNames: { function: true, class: true } },
+        mangle: { keepNames: true },
+        codegen: { removeWhitespace: false },
+      },
     },
   },
   {
