@@ -1,0 +1,18 @@
+/** What the stored files hold. `write-files.ts` writes it, and the tests expect it. */
+
+/** Protects nothing but these files. */
+export const secret = "the secret of the released files";
+
+/** The day on which the files were written, by the writer's clock: long ago, as after a long pause. */
+export const writtenAt = Date.UTC(2024, 0, 1);
+
+/** Values that were set. Together they are larger than one frame of entries. */
+export const values: ReadonlyMap<string, Buffer> = new Map([
+  ["color", Buffer.from("green")],
+  ["empty", Buffer.alloc(0)],
+  ["größe 🌍", Buffer.from("大")],
+  ["k".repeat(255), Buffer.from("the longest key")],
+  ["bytes", Buffer.from(Array.from({ length: 256 }, (_byte, value) => value))],
+  ...Array.from({ length: 5 }, (_key, at) => [`large ${at}`, Buffer.alloc(16_384, `${at}`)] as const),
+  ...Array.from({ length: 40 }, (_key, at) => [`small ${at}`, Buffer.from(`value ${at}`)] as const),
+]);
