@@ -1,5 +1,14 @@
 /** Hearsay's public API: peers, seeds, a virtual network to test with, and the classic network. */
 
+export {
+  type ClassicPeerConfig,
+  classicPeerDefaults,
+  type PeerConfig,
+  peerDefaults,
+  presets,
+  type SeedConfig,
+  seedDefaults,
+} from "./api/defaults.js";
 export type { Listener, ListenOptions } from "./api/emitter.js";
 export { HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/inbox.js";
@@ -14,15 +23,13 @@ export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } fr
 export type { SubscribeOptions, Subscription } from "./api/subscription.js";
 export { type ClassicPeerEvent, PeerError } from "./classic/peer.js";
 export { type Address, joinAddress, parseAddress, splitAddress } from "./core/address.js";
-export { type ClassicPeerConfig, classicPeerDefaults, type DeathReport, type Gossip } from "./core/classic.js";
-export type { PeerConfig, PeerTuning } from "./core/config.js";
-export { type PresetName, peerDefaults, presets } from "./core/config.js";
+export type { DeathReport, Gossip } from "./core/classic.js";
+export type { PeerTuning, PresetName } from "./core/config.js";
 export type { Dialect } from "./core/effects.js";
 export type { PeerId } from "./core/identity.js";
 export type { Gap, NeighborState, PeerCounters, PeerEvent } from "./core/peer-events.js";
 export type { PeerState, PeerStatus, Tags } from "./core/record.js";
 export type { SeedEvent } from "./core/seed/seed.js";
-export { type SeedConfig, seedDefaults } from "./core/seed/seed.js";
 export { createPeer, type PeerOptions } from "./net/create-peer.js";
 export { IdentityError, ListenError, SeedsFileError } from "./net/errors.js";
 export { ClassicPeer, type ClassicPeerOptions } from "./net/peer.js";

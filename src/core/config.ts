@@ -1,5 +1,6 @@
 /** All settings of a peer, with their defaults and presets. Times are milliseconds; counts are plain numbers. */
 import { slotsMax } from "./identity.js";
+import { type RetiredTuning, renamedTunables, retiredOfPeer } from "./retired-tunables.js";
 
 /** How a peer chooses its neighbors. */
 export interface OverlayConfig {
@@ -190,7 +191,7 @@ export interface PeerConfig {
 /** Some of the settings. The others keep their defaults. */
 export type PeerTuning = {
   readonly [Part in keyof PeerConfig]?: PeerConfig[Part] extends number ? number : Partial<PeerConfig[Part]>;
-};
+} & RetiredTuning;
 
 /** For networks of up to 10,000 peers on machines near to each other. */
 export const peerDefaults: PeerConfig = {
@@ -205,12 +206,12 @@ export const peerDefaults: PeerConfig = {
 };
 
 /**
- * The defaults with some changes.
+ * The defaults with some changes. Retired tunables are checked, and set their successors or nothing.
  *
  * @throws RangeError for an unknown setting, or an impossible value
  */
 export function peerConfig(tuning: PeerTuning = {}): PeerConfig {
-  const config = merged("config", peerDefaults, tuning) as unknown as PeerConfig;
+  const config = merged("config", peerDefaults, withSuccessors(tuning), retiredOfPeer) as unknown as PeerConfig;
   const { activeViewMax } = config.overlay;
   if (activeViewMax < 1 || activeViewMax > slotsMax) {
     throw new RangeError(`config.overlay.activeViewMax must be an integer from 1 to ${slotsMax}, not ${activeViewMax}`);
@@ -220,10 +221,29 @@ export function peerConfig(tuning: PeerTuning = {}): PeerConfig {
 
 type Tunables = { readonly [name: string]: unknown };
 
-function merged(path: string, defaults: object, changes: object): Tunables {
+type Parts = { readonly [part: string]: Tunables | undefined };
+
+function withSuccessors(tuning: PeerTuning): PeerTuning {
+  const result = { ...tuning } as Record<string, Tunables | undefined>;
+  const standards = [peerDefaults, ...Object.values(presets)] as readonly Parts[];
+  for (const { from, to } of renamedTunables) {
+    // A copy lacks the retired names that the exported defaults hide.
+    const value = { ...result[from[0]] }[from[1]];
+    // An invalid value is refused later, under the name that the user wrote.
+    if (typeof value !== "number" || value < 0 || !isWhole(value)) continue;
+    const [part, name] = to;
+    const given = result[part]?.[name];
+    // A standard value comes from a preset, or from a copy such as `{ ...peerDefaults.links, deafMaxMs: 9_000 }`.
+    const isChosen = given !== undefined && standards.every((standard) => standard[part]?.[name] !== given);
+    if (!isChosen) result[part] = { ...result[part], [name]: value };
+  }
+  return result;
+}
+
+function merged(path: string, defaults: object, changes: object, retired: Tunables = {}): Tunables {
   const result: Record<string, unknown> = { ...defaults };
   for (const [name, value] of Object.entries(changes)) {
-    const standard = (defaults as Tunables)[name];
+    const standard = (defaults as Tunables)[name] ?? retired[name];
     const place = `${path}.${name}`;
     if (value === undefined) continue;
     if (standard === undefined) throw new RangeError(`there is no ${place}`);
@@ -236,7 +256,9 @@ function merged(path: string, defaults: object, changes: object): Tunables {
     if (typeof standard === "number" && Number.isInteger(standard) && !isWhole(value as number)) {
       throw new RangeError(`${place} must be an integer, not ${value}`);
     }
-    result[name] = typeof value === "object" ? merged(place, standard as object, value) : value;
+    const checked =
+      typeof value === "object" ? merged(place, standard as object, value, (retired as Parts)[name]) : value;
+    if (name in defaults) result[name] = checked;
   }
   return result;
 }

@@ -1,10 +1,13 @@
 /** A classic peer on a real port, with its log. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
+import type { ClassicPeerConfig } from "../api/defaults.js";
+import { warnOfTunables } from "../api/tunable-warnings.js";
 import { ClassicPeerCore, type ClassicPeerEvent, PeerError } from "../classic/peer.js";
 import type { Address } from "../core/address.js";
-import { type ClassicMessage, type ClassicPeerConfig, classicPeerDefaults, type Gossip } from "../core/classic.js";
+import { type ClassicMessage, classicPeerDefaults, type Gossip } from "../core/classic.js";
 import type { Effects } from "../core/effects.js";
+import { retiredOfClassicPeer } from "../core/retired-tunables.js";
 import { ClassicReader, encodeClassic } from "../wire/classic.js";
 import { Driver } from "./driver.js";
 import type { DriverOptions } from "./driver-options.js";
@@ -49,6 +52,7 @@ export class ClassicPeer {
     const lines = new PeerLines();
     const words = { linesOf: (event: ClassicPeerEvent) => lines.of(event), warningOf: peerWarning };
     const journal = new Journal<ClassicPeerEvent>(options, words);
+    warnOfTunables("classic peer", options, classicPeerDefaults, retiredOfClassicPeer);
     const config = { ...classicPeerDefaults, ...options.config };
     const advertiseIp = await resolved(options.advertiseIp);
     const localIp = advertiseIp !== undefined && isLocalIp(advertiseIp) ? advertiseIp : undefined;

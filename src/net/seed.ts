@@ -1,10 +1,14 @@
 // Users' compilers need this too: none loads `Symbol.asyncDispose` by itself.
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A seed on a real port, with its log. */
+
+import type { SeedConfig } from "../api/defaults.js";
 import { checkNames } from "../api/option-names.js";
+import { warnOfTunables } from "../api/tunable-warnings.js";
 import { type Address, isWildcard, joinAddress } from "../core/address.js";
 import type { Dialect, Effects } from "../core/effects.js";
-import { type RegisteredView, type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../core/seed/seed.js";
+import { retiredOfSeed } from "../core/retired-tunables.js";
+import { type RegisteredView, SeedCore, type SeedEvent, seedDefaults } from "../core/seed/seed.js";
 import { now } from "./clock.js";
 import { type AnyMessage, Driver } from "./driver.js";
 import type { DriverOptions } from "./driver-options.js";
@@ -114,6 +118,7 @@ export class Seed {
     const host = interfaceFor(options, { host: options.host });
     const journal = new Journal<SeedEvent>(options, { linesOf: seedLines, warningOf: seedWarning });
     const refusals = new Refusals();
+    warnOfTunables("seed", options, seedDefaults, retiredOfSeed);
     const config = { ...seedDefaults, ...options.config };
     const { connectionLifeMs: life = undecidedLifeMs } = options;
     const identity = createIdentity();

@@ -3,6 +3,8 @@
  * time. `import "hearsay"` does not load it.
  */
 
+import type { Fault } from "./scenario/scenario.js";
+
 export type { PeerTuning } from "../core/config.js";
 export type { NetworkCounters, Travel } from "./network.js";
 export { worldRegions } from "./scenario/latency.js";
@@ -49,3 +51,6 @@ export {
 export { type ShrinkOptions, shrinkScenario } from "./scenario/shrink.js";
 export { type SwarmLimits, swarmScenario } from "./scenario/swarm.js";
 export type { TraceLine, TraceWriter } from "./scenario/trace-lines.js";
+
+/** @deprecated Use {@link Fault}. */
+export type Deed = Fault;

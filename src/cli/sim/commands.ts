@@ -139,7 +139,23 @@ export function simCommand(): Command {
       messageValue,
     )
     .option("--shrink", "if a promise is broken, search for a smaller scenario that breaks it, too")
+    .addCommand(experimentCommand(), { hidden: true })
     .addHelpText("after", simExamples);
+}
+
+/** Hidden, since it works in a clone only. The lab reads the arguments. */
+function experimentCommand(): Command {
+  return new Command("experiment")
+    .description("Runs npm run lab, in a clone of Hearsay. For its options, see npm run lab -- --help.")
+    .argument("[words...]", "name of the experiment, and options of the lab")
+    .allowUnknownOption()
+    .action(async (words: readonly string[], _options: unknown, called: Command) => {
+      const { runLab } = await import("../experiment.js");
+      const all = [called, called.parent, called.parent?.parent].map((command) => command?.opts() ?? {});
+      const json = all.some((options) => options.json) ? ["--json"] : [];
+      const noColor = all.some((options) => options.color === false) ? ["--no-color"] : [];
+      await runLab([...json, ...noColor, ...words]);
+    });
 }
 
 /** Options that work with `--scenario` or `--swarm`. All others describe the scenario. */
