@@ -1,0 +1,54 @@
+/**
+ * The public surface as a graph of names, and its report as text. Each line has a path, a colon, and the names there:
+ * `hearsay PeerOptions listen: host port`.
+ */
+
+/** A type, command or schema: the names in it, and where each leads. A union may have one name several times. */
+export type Surface = (readonly [name: string, inner: Surface])[];
+
+/** Names that the types let through, but that only Hearsay's own parts use. */
+const internal = [
+  /^hearsay (Latest|Presence) (changed|end)$/,
+  /^hearsay \w+Options wires ./,
+  // Events between the core and the API, which `peer.on` does not have.
+  /^hearsay PeerEvent type="(answered|direct|entry|publish-failed|published|send-failed|sent|state-known|unanswered)"$/,
+  // The protocol's messages have vectors of their own.
+  /^hearsay\/sim RunOptions (recheck \(1?\)|\w+ \(1\) message) ./,
+];
+
+/** The report. A surface that several paths lead to is listed once, under the shortest. */
+export function reportOf(root: Surface): string {
+  const paths = new Map(root.map(([name, inner]) => [inner, name]));
+  const lines = new Set<string>();
+  for (const [surface, path] of paths) {
+    const sorted = surface
+      .filter(([name]) => !internal.some((pattern) => pattern.test(`${path} ${name}`)))
+      .toSorted(([a], [b]) => Number(a > b) - Number(a < b));
+    if (sorted.length > 0) lines.add(`${path}: ${[...new Set(sorted.map(([name]) => name))].join(" ")}\n`);
+    for (const [name, inner] of sorted) if (!paths.has(inner)) paths.set(inner, `${path} ${name}`);
+  }
+  return [...lines].sort().join("");
+}
+
+/** The paths of a report that the surface lacks, each up to its first missing name. Additions don't matter. */
+export function missingFrom(root: Surface, report: string): string[] {
+  const missing = new Set<string>();
+  for (const line of report.trim().split(/\r?\n/)) {
+    const [path, names] = line.split(": ") as [string, string];
+    for (const last of names.split(" ")) {
+      const steps = [...path.split(" "), last];
+      let reached = [root];
+      const end = steps.findIndex((step) => {
+        reached = reached.flat().flatMap(([name, inner]) => (name === step ? [inner] : []));
+        return reached.length === 0;
+      });
+      if (end >= 0) missing.add(steps.slice(0, end + 1).join(" "));
+    }
+  }
+  return [...missing];
+}
+
+/** A fixed text as a name. Spaces separate names in the report, so it has none. */
+export function literal(value: unknown): string {
+  return JSON.stringify(value).replaceAll(" ", "%20");
+}

@@ -1,0 +1,113 @@
+/** The exports of the package's entry points with their members, as the compiler sees them. */
+import { readFileSync } from "node:fs";
+import { join, posix } from "node:path";
+import {
+  API,
+  type Checker,
+  type Symbol as Declared,
+  ModifierFlags,
+  SignatureKind,
+  SymbolFlags,
+  type Type,
+} from "typescript/unstable/sync";
+import { literal, type Surface } from "./report.js";
+
+/** Members that tell the cases of a union apart. */
+const discriminants = ["type", "do", "kind"];
+
+/** The entry points of the package in a folder. `()` names a result, `(1)` a first parameter, `<>` an element. */
+export function typesOf(root: string): Surface {
+  const entries: Record<string, { default?: string }> = JSON.parse(
+    readFileSync(join(root, "package.json"), "utf8"),
+  ).exports;
+  const api = new API({ cwd: root });
+  try {
+    const { program, checker } = api
+      .updateSnapshot({ openProjects: [join(root, "tsconfig.build.json")] })
+      .getProjects()[0]!;
+    const walk = new TypeWalk(checker);
+    return Object.entries(entries).flatMap(([name, { default: built }]): Surface => {
+      if (built === undefined) return [];
+      const source = program.getSourceFile(join(root, built.replace(/lib\/(.*)\.js$/, "src/$1.ts")))!;
+      const module = checker.getSymbolAtLocation(source)!;
+      // A class that is exported as a type only is not among the module's values.
+      const values = checker.getPropertiesOfType(checker.getTypeOfSymbol(module)!);
+      const types = checker.getExportsOfModule(module).flatMap((exported): Surface => {
+        const symbol = exported.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
+        return symbol.flags & SymbolFlags.Type
+          ? [[exported.name, walk.of(checker.getDeclaredTypeOfSymbol(symbol))]]
+          : [];
+      });
+      return [[posix.join("hearsay", name), [...types, ["values", walk.members(values)]]]];
+    });
+  } finally {
+    api.close();
+  }
+}
+
+class TypeWalk {
+  readonly #surfaces = new Map<string, Surface>();
+  readonly #variants = new Map<Type, Surface>();
+
+  constructor(readonly checker: Checker) {}
+
+  of(type: Type): Surface {
+    const cases = (type.isUnionType() ? type.getTypes() : [type]).filter((one) => !one.isIntrinsicType());
+    const key = cases.map(({ id }) => id).join();
+    let surface = this.#surfaces.get(key);
+    if (surface === undefined) {
+      surface = [];
+      // Noted before it is filled, since types refer to each other.
+      this.#surfaces.set(key, surface);
+      surface.push(...cases.flatMap((one) => this.#case(one)));
+    }
+    return surface;
+  }
+
+  members(symbols: readonly Declared[]): Surface {
+    // The compiler names `[Symbol.asyncDispose]` with a number that changes.
+    return symbols.map((symbol) => [
+      symbol.name.replace(/^__(@\w+)@\d+$/, "$1"),
+      this.of(this.checker.getTypeOfSymbol(symbol)!),
+    ]);
+  }
+
+  #case(type: Type): Surface {
+    const { checker } = this;
+    if (type.isStringLiteralType()) return [[literal(type.value), []]];
+    if (!type.isObjectType() && !type.isIntersectionType()) return [];
+    // A branded string has no members of its own.
+    if (type.isIntersectionType() && type.getTypes().some((part) => part.isIntrinsicType())) return [];
+    if (type.isTypeReference() && !isOurs(type.getSymbol())) {
+      return checker.getTypeArguments(type).map((element) => ["<>", this.of(element)]);
+    }
+    const members = this.members(checker.getPropertiesOfType(type).filter((member) => this.#isPublic(member)));
+    for (const { valueType } of checker.getIndexInfosOfType(type)) members.push(["<>", this.of(valueType)]);
+    for (const signature of checker.getSignaturesOfType(type, SignatureKind.Call)) {
+      members.push(["()", this.of(checker.getReturnTypeOfSignature(signature)!)]);
+      for (const [place, [, inner]] of this.members(signature.getParameters()).entries())
+        members.push([`(${place + 1})`, inner]);
+    }
+    for (const name of discriminants) {
+      const values = members.find(([member]) => member === name)?.[1] ?? [];
+      if (values.length === 0) continue;
+      const rest = this.#variants.get(type) ?? members.filter(([member]) => member !== name);
+      this.#variants.set(type, rest);
+      return values.map(([value]) => [`${name}=${value}`, rest]);
+    }
+    return members;
+  }
+
+  #isPublic(member: Declared): boolean {
+    if (member.name.includes("#") || member.name === "prototype") return false;
+    // Members of a `Record` have no declaration.
+    if (member.declarations.length === 0) return true;
+    if (!isOurs(member)) return false;
+    const { modifierFlags = 0 } = member.declarations[0]!.resolve() as { modifierFlags?: number };
+    return (modifierFlags & (ModifierFlags.Private | ModifierFlags.Protected)) === 0;
+  }
+}
+
+function isOurs(symbol: Declared | undefined): boolean {
+  return symbol?.declarations.some(({ path }) => !path.endsWith(".d.ts")) === true;
+}
