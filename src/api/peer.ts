@@ -163,7 +163,7 @@ export class Peer implements AsyncDisposable {
 
   /**
    * The one living peer that owns a key; undefined if no peer can own it. All peers with the same directory name the
-   * same owner, without exchanging messages.
+   * same owner, without exchanging messages. Observers own nothing. Until this peer has joined, no key has an owner.
    *
    * **For a moment, two peers may both own a key**: after a death, until all peers know of it; while the network is
    * split; and while a frozen process does not know that it counts as dead. If something must never happen twice, also
@@ -174,7 +174,7 @@ export class Peer implements AsyncDisposable {
    */
   owner(key: string, { where }: { readonly where?: PeersWhere | undefined } = {}): PeerState | undefined {
     this.#mustKnowAll("owner");
-    return ownerOf(key, this.#present().filter(isWanted(where)));
+    return this.#ownerOf(key, where);
   }
 
   /**
@@ -192,12 +192,12 @@ export class Peer implements AsyncDisposable {
     const stop = new AbortController();
     let last: PeerId | undefined | null = null;
     const look = () => {
-      const owner = ownerOf(key, this.#present().filter(isWanted(where)));
+      const owner = this.#ownerOf(key, where);
       if (this.#isClosed || owner?.id === last) return;
       last = owner?.id;
       listener(owner);
     };
-    for (const type of ["join", "update", "alive", "dead", "leave"] as const) {
+    for (const type of ["joined", "join", "update", "alive", "dead", "leave"] as const) {
       this.#inbox.events.on(type, look, { signal: stop.signal });
     }
     this.#followers.add(look);
@@ -342,8 +342,8 @@ export class Peer implements AsyncDisposable {
   }
 
   /**
-   * Waits until enough peers are alive, this one included. There is no time limit, unless you pass one:
-   * `signal: AbortSignal.timeout(10_000)`.
+   * Waits until this peer has joined, and enough peers are alive, this one included. There is no time limit, unless you
+   * pass one: `signal: AbortSignal.timeout(10_000)`.
    *
    * @returns the living peers
    * @throws HearsayError as a rejection: `bad-option`; `aborted`; `closed` if the peer is closed first
@@ -353,8 +353,8 @@ export class Peer implements AsyncDisposable {
       throw new HearsayError("bad-option", `atLeast must be an integer of at least 1, not ${atLeast}`);
     }
     this.#mustBeOpen();
-    const isEnough = () => this.peers({ where: { status: "alive" } }).length >= atLeast;
-    await this.#until(isEnough, ["join", "alive", "link"], signal);
+    const isEnough = () => this.#isDirectoryKnown && this.peers({ where: { status: "alive" } }).length >= atLeast;
+    await this.#until(isEnough, ["joined", "join", "alive", "link"], signal);
     return this.peers({ where: { status: "alive" } });
   }
 
@@ -436,6 +436,15 @@ export class Peer implements AsyncDisposable {
   /** Native peers that are alive or suspect, this one included. */
   #present(): PeerState[] {
     return this.peers({ where: { status: ["alive", "suspect"], dialect: "native" } });
+  }
+
+  #ownerOf(key: string, where: PeersWhere | undefined): PeerState | undefined {
+    const candidates = this.#present().filter(isWanted(where));
+    return this.#isDirectoryKnown ? ownerOf(key, candidates) : undefined;
+  }
+
+  get #isDirectoryKnown(): boolean {
+    return !this.#isClosed && this.#runner.call((core) => core.isDirectoryKnown);
   }
 
   #known(id: PeerId): PeerState {

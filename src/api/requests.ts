@@ -15,6 +15,7 @@ import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
+import { onAbort } from "./on-abort.js";
 import { type Bytes, PayloadCopies, WithPayload } from "./payload.js";
 import { messagesOf, type ReceivedMessage } from "./received-message.js";
 import { Responders } from "./responders.js";
@@ -51,7 +52,8 @@ export interface MissingAnswer {
    * - `dead`, `left`: the peer has died or left.
    * - `timeout`: it is alive, but did not answer in time.
    * - `no-handler`: it does not answer questions on this topic.
-   * - `failed`: its responder threw an error, too many messages already waited for it, or this peer was closed.
+   * - `failed`: its responder threw an error, its answer could not be delivered, too many messages already waited for
+   *   it, or this peer was closed.
    */
   readonly reason: "dead" | "left" | "timeout" | "no-handler" | "failed";
   /** For people: what went wrong. */
@@ -125,7 +127,7 @@ export class Requests {
       const missing: MissingAnswer[] = [];
       const settle = () => {
         if (answers.length + missing.length < peers.length) return;
-        signal?.removeEventListener("abort", abort);
+        stopListening?.();
         resolve({ answers, missing });
       };
       const tokens = peers.map((peer) => {
@@ -149,7 +151,7 @@ export class Requests {
         }
         reject(abortError(signal!));
       };
-      signal?.addEventListener("abort", abort, { once: true });
+      const stopListening = signal && onAbort(signal, abort);
       settle();
       for (const [index, { id }] of peers.entries()) {
         const request = {
@@ -219,12 +221,12 @@ export class Requests {
   #reply(question: ReceivedMessage, kind: DirectKind, payload: Uint8Array | string): void {
     // The asker learns that this peer has left or died.
     if (this.#isEnded) return;
-    const { origin, seq, topic } = question;
+    const { origin, epoch, address, seq, topic } = question;
     const bytes = this.#copies.copy(kind === "failure" ? payload.slice(0, this.#maxPayloadBytes) : payload);
     const token = ++this.#lastToken;
     // Only `close` waits for the outcome. If the answer can't be delivered, the core tells the asker.
     this.#sending.set(token, { resolve() {}, reject() {} });
-    this.#send({ token, to: origin, kind, about: seq }, topic, bytes);
+    this.#send({ token, to: origin, kind, about: seq, asker: { id: origin, epoch, address } }, topic, bytes);
   }
 }
 

@@ -11,6 +11,7 @@ export type PeerRequests = Pick<
   | "forget"
   | "isAlone"
   | "isCaughtUp"
+  | "isDirectoryKnown"
   | "isStateKnown"
   | "leave"
   | "neighbors"

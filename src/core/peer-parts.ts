@@ -10,7 +10,8 @@ import type { ClassicMessage, ClassicSide, ClassicSideClass, ClassicSideEvent } 
 import type { PeerConfig } from "./config.js";
 import { type DirectEvent, DirectMessages } from "./direct/direct.js";
 import { Directory, type DirectoryEvent } from "./directory/directory.js";
-import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./directory/page.js";
+import { FirstCopy } from "./directory/first-copy.js";
+import { PeerStates } from "./directory/peer-states.js";
 import type { Effects, LinkId } from "./effects.js";
 import { Checker, type CheckerEvent } from "./failure/checker.js";
 import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
@@ -32,7 +33,6 @@ import { Pace, Stillness } from "./pace.js";
 import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
-import type { PeerRecord, PeerState } from "./record.js";
 import { noSignatures, type Signatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
@@ -97,7 +97,9 @@ export class PeerParts {
   readonly signatures: Signatures;
   readonly config: PeerConfig;
   readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
-  readonly #questions = new PageBudget();
+  readonly states = new PeerStates(this);
+  /** Undefined once the directory is known. */
+  #firstCopy: FirstCopy | undefined;
   /** Round-trip times to the neighbors. `#promptPace` leaves out answers that came late. */
   readonly #pace = new Pace();
   readonly #promptPace = new Pace();
@@ -146,6 +148,7 @@ export class PeerParts {
       neighbors,
       io,
     );
+    if (this.#holdsAll) this.#firstCopy = new FirstCopy(io);
     const members = this.directory.table;
     this.state = new SharedState(self, members, signatures, neighbors, io);
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state };
@@ -160,7 +163,11 @@ export class PeerParts {
     );
     const sources = { members, suspicion: this.suspicion, keepalive: this.keepalive, health, stillness, neighbors };
     this.checker = new Checker(config.directory, helloOf({ contact, epoch, network }), sources, io);
-    this.direct = new DirectMessages(self, { members, signatures, neighbors }, io);
+    this.direct = new DirectMessages(
+      self,
+      { members, signatures, neighbors, maxPayloadBytes: config.maxPayloadBytes },
+      io,
+    );
     this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);
     const { own, broadcast, keepalive } = this;
     const isAlone = () => this.overlay.isAlone;
@@ -170,7 +177,7 @@ export class PeerParts {
       { ...self, capabilities: peerCapabilities },
       config.overlay,
       {
-        answerTo: (now, message) => this.#answer(now, message),
+        answerTo: (now, message) => this.states.answer(now, message),
         isWaitingForSeeds: () => !this.registration.isSettled,
         usesOf: (now, neighbor) => this.broadcast.usesOf(now, neighbor),
         known: () => this.#known(),
@@ -280,14 +287,15 @@ export class PeerParts {
         break;
       case "renewed":
         this.suspicion.renewed(now, event.record, event.hasRestarted);
+        this.direct.resume(now, event.record);
         break;
       case "changed":
         this.#stir(now);
         this.overlay.stir(now);
-        if (event.change === "dead") this.direct.ended(now, event.record.id, "dead");
-        else if (event.change === "leave") this.direct.ended(now, event.record.id, "left");
+        if (event.change === "dead") this.direct.ended(now, event.record, "dead");
+        else if (event.change === "leave") this.direct.ended(now, event.record, "left");
         if (event.record.id !== this.self.contact.id) {
-          this.effects.notify({ type: event.change, peer: this.stateOf(event.record) });
+          this.effects.notify({ type: event.change, peer: this.states.stateOf(event.record) });
         }
         break;
       case "differs":
@@ -364,9 +372,10 @@ export class PeerParts {
         this.effects.notify({ ...event, message: `there is no other peer${this.#whyAlone}` });
         this.publisher.alone(now);
         this.state.alone(now);
+        if (this.#firstCopy !== undefined) this.#joined(true);
         break;
       case "joined":
-        this.effects.notify({ type: "joined", alone: event.alone && !this.classic.knowsPeers });
+        if (!this.#holdsAll) this.#joined(event.alone);
         break;
       case "classic-message":
         this.#crossed(now, event.batch);
@@ -376,6 +385,21 @@ export class PeerParts {
         if (this.registration.answering === 0) this.overlay.meet(now, [event.address]);
         break;
     }
+  }
+
+  /** Whether this peer has got the directory of the network, or has found no other peer. */
+  get isDirectoryKnown(): boolean {
+    return this.#firstCopy === undefined;
+  }
+
+  /** Ends the join if the directory is here. Any input may end the last dial that it waits for. */
+  checkJoined(): void {
+    if (this.#firstCopy?.isWhole(this.overlay.searchingSince)) this.#joined(false);
+  }
+
+  #joined(isAlone: boolean): void {
+    this.#firstCopy = undefined;
+    this.effects.notify({ type: "joined", alone: isAlone && !this.classic.knowsPeers });
   }
 
   /** The directory has changed, or differs from that of another peer. */
@@ -407,37 +431,6 @@ export class PeerParts {
     this.#unlinkReason = "left";
   }
 
-  /** All peers in the directory, this one included, and the classic neighbors. */
-  peers(): readonly PeerState[] {
-    const classic = new Map(this.classic.neighbors().map((neighbor) => [neighbor.address, neighbor]));
-    const states: PeerState[] = [];
-    for (const record of this.directory.table.records()) {
-      states.push(this.stateOf(record));
-      // A peer may have a record and also, for a while, a classic link. It is listed once.
-      if (classic.size > 0 && this.directory.table.isPresent(record.id)) classic.delete(record.address);
-    }
-    return [...states, ...[...classic.values()].map(stateWithoutRecord)];
-  }
-
-  #answer(now: number, message: Message): Message | undefined {
-    if (message.type === "summary") {
-      return this.directory.table.summary;
-    }
-    if (message.type !== "directory-request") return undefined;
-    const classic = this.classic.neighbors().map(stateWithoutRecord);
-    const known = [...this.directory.table.records(), ...classic];
-    if (!this.#questions.take(now, known.length)) return undefined;
-    return pageAfter(known, message.after, (one) => entryOf(now, "status" in one ? one : this.stateOf(one)));
-  }
-
-  stateOf(record: PeerRecord): PeerState {
-    const neighbor = this.overlay.neighbors.find(({ contact }) => contact.id === record.id);
-    const sighting = this.checker.sightingOf(record.id);
-    if (neighbor === undefined) return this.directory.stateOf(record, sighting?.seenAt, sighting?.rttMs);
-    const { rttMs = sighting?.rttMs } = this.keepalive.stateOf(neighbor);
-    return this.directory.stateOf(record, this.keepalive.heardAt(neighbor), rttMs);
-  }
-
   #arrived(now: number, batch: Batch, round: number, arrivedAt: number): void {
     if (this.own.has(batch)) this.counters.published += batch.count;
     else this.counters.delivered += batch.count;
@@ -453,6 +446,7 @@ export class PeerParts {
 
   #neighborUp(now: number, neighbor: Neighbor): void {
     this.#addressFailure = "";
+    this.#firstCopy?.neighborUp(neighbor);
     this.keepalive.neighborUp(now, neighbor);
     this.broadcast.neighborUp(neighbor);
     this.serve.neighborUp(neighbor);
@@ -469,6 +463,7 @@ export class PeerParts {
     const reason = this.#unlinkReason;
     const state = this.keepalive.stateOf(neighbor);
     const hasSpoken = how === "closed" || this.keepalive.isUnresponsive(now, neighbor);
+    this.#firstCopy?.neighborDown(neighbor);
     this.keepalive.neighborDown(neighbor);
     this.broadcast.neighborDown(now, neighbor);
     this.serve.neighborDown(neighbor);
@@ -483,6 +478,7 @@ export class PeerParts {
   }
 
   #acked(now: number, { neighbor, rttMs, isInTime, askedAt }: Extract<PartEvent, { type: "acked" }>): void {
+    this.#firstCopy?.acked(now, neighbor);
     this.#pace.measured(rttMs);
     // A late ack says nothing about the path.
     if (isInTime) this.#promptPace.measured(rttMs);

@@ -147,6 +147,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.inventory.isCaughtUp;
   }
 
+  /** Whether this peer has got the directory of the network, or has found no other peer. `joined` tells when. */
+  get isDirectoryKnown(): boolean {
+    return this.#parts.isDirectoryKnown;
+  }
+
   /** Views for dashboards and tests. */
   get inspection(): Inspection {
     return new Inspection(this.#parts);
@@ -161,7 +166,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** All peers in the directory, this one included, and the classic neighbors. */
   peers(): readonly PeerState[] {
-    return this.#parts.peers();
+    return this.#parts.states.all();
   }
 
   /** Number of peers that are alive or suspect, this one included. */
@@ -171,7 +176,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   peer(id: PeerId): PeerState | undefined {
     const record = this.#parts.directory.table.get(id);
-    return record === undefined ? undefined : this.#parts.stateOf(record);
+    return record === undefined ? undefined : this.#parts.states.stateOf(record);
   }
 
   /** Changes this peer's tags. The caller checks them. */
@@ -202,16 +207,19 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   linkEnded(now: number, link: LinkId): void {
     this.#userOf(link).linkEnded(now, link);
+    this.#parts.checkJoined();
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {
     this.#userOf(link).linkDown(now, link, reason);
+    this.#parts.checkJoined();
   }
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
     const neighbor = this.#parts.overlay.neighborOn(link);
     if (neighbor !== undefined) this.#fromNeighbor(now, neighbor, message as Message);
     else this.#userOf(link).receive(now, link, message);
+    this.#parts.checkJoined();
   }
 
   congested(now: number, link: LinkId, isCongested: boolean): void {
@@ -246,6 +254,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { timers, classic } = this.#parts;
     for (const name of timerNames) if (timers.at(name) <= now) this.#timeout(now, name);
     if (classic.nextWake <= now) classic.wake(now);
+    this.#parts.checkJoined();
   }
 
   #timeout(now: number, name: TimerName): void {

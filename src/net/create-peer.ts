@@ -96,7 +96,7 @@ export interface PeerOptions extends SecurityOptions {
   readonly identity?: string;
   /** Changes to the tunables. They override the preset. */
   readonly config?: PeerTuning;
-  /** Longest wait for a first neighbor. Then the peer is returned without one, and keeps trying. Default: 5,000. */
+  /** Longest wait for a neighbor and its directory. Then the peer is returned, and keeps trying. Default: 5,000. */
   readonly joinTimeoutMs?: number;
   /** Aborts the start. */
   readonly signal?: AbortSignal;

@@ -75,7 +75,7 @@ const quietTurns = 64;
 const turnsMax = 100_000;
 
 /**
- * Makes a network, and lets it run until each peer has a neighbor. Listeners that are added before more time passes get
+ * Makes a network, and lets it run until each peer has joined. Listeners that are added before more time passes get
  * all events since the start.
  *
  * @throws RangeError for options out of range; SimulationError `out-of-time` if peers can't find each other
@@ -99,6 +99,10 @@ export class TestNetwork implements AsyncDisposable {
   #activity = 0;
   /** The same number when the code under test last ran. */
   #settledActivity = 0;
+  /** Number of running calls that let time pass. */
+  #runs = 0;
+  /** What closing peers wait for. */
+  readonly #waits = new Set<{ readonly endAt: number; isSettled(): boolean; resolve(): void }>();
 
   private constructor(options: TestNetworkOptions) {
     const { randomSeed = 1, latencyMs = [10, 50], lossRate = 0, config, seeds = 0 } = options;
@@ -123,7 +127,8 @@ export class TestNetwork implements AsyncDisposable {
     const first = [...network.#virtual.values()];
     for (const { events } of first) events.hold();
     const areLinked = () => peers < 2 || network.peers.every((peer) => peer.neighbors().length > 0);
-    await network.until(areLinked, { limitMs: joinLimitMs });
+    const haveJoined = () => first.every(({ process }) => process.core.isDirectoryKnown);
+    await network.until(() => areLinked() && haveJoined(), { limitMs: joinLimitMs });
     network.#held = first;
     return network;
   }
@@ -160,6 +165,7 @@ export class TestNetwork implements AsyncDisposable {
       onActivity: () => {
         this.#activity++;
       },
+      settle: (isSettled, limitMs) => this.#settle(isSettled, limitMs),
     });
     this.#peers.push(virtual.peer);
     this.#virtual.set(virtual.peer, virtual);
@@ -170,8 +176,13 @@ export class TestNetwork implements AsyncDisposable {
   async advance(forMs: number): Promise<void> {
     const end = this.#endOf(forMs);
     this.#activity++;
-    await this.#letRun();
-    while (this.#step(end)) await this.#letRun();
+    this.#runs++;
+    try {
+      await this.#letRun();
+      while (this.#step(end)) await this.#letRun();
+    } finally {
+      this.#runs--;
+    }
   }
 
   /**
@@ -189,11 +200,17 @@ export class TestNetwork implements AsyncDisposable {
     const promise = typeof what === "function" ? undefined : settlementOf(what);
     const isDone = typeof what === "function" ? what : () => promise!.isSettled;
     this.#activity++;
-    await this.#letRun();
-    while (!isDone()) {
-      const isLate = !this.#step(end);
+    this.#runs++;
+    try {
       await this.#letRun();
-      if (isLate && !isDone()) throw this.#outOfTime(typeof what === "function" ? "a condition" : "a promise", limitMs);
+      while (!isDone()) {
+        const isLate = !this.#step(end);
+        await this.#letRun();
+        if (isLate && !isDone())
+          throw this.#outOfTime(typeof what === "function" ? "a condition" : "a promise", limitMs);
+      }
+    } finally {
+      this.#runs--;
     }
     return promise?.result();
   }
@@ -249,7 +266,29 @@ export class TestNetwork implements AsyncDisposable {
   /** Runs the next millisecond that has events. Returns false if that is after the end. */
   #step(end: number): boolean {
     let asked = 0;
-    return this.#network.runUntil(() => asked++ > 0, end - this.now);
+    let stop = end;
+    for (const { endAt } of this.#waits) stop = Math.min(stop, endAt);
+    return this.#network.runUntil(() => asked++ > 0, stop - this.now) || stop < end;
+  }
+
+  /** Lets a closing peer wait, if time passes. Otherwise a plain `await peer.close()` would never end. */
+  async #settle(isSettled: () => boolean, limitMs: number): Promise<number> {
+    const start = this.now;
+    // In `until(peer.close())`, the peer is called first.
+    await undefined;
+    if (this.#runs > 0 && limitMs > 0) {
+      await new Promise<void>((resolve) => this.#waits.add({ endAt: start + Math.ceil(limitMs), isSettled, resolve }));
+    }
+    return this.now - start;
+  }
+
+  #endWaits(): void {
+    for (const wait of this.#waits) {
+      if (wait.endAt > this.now && !wait.isSettled()) continue;
+      this.#waits.delete(wait);
+      this.#activity++;
+      wait.resolve();
+    }
   }
 
   /** Lets the code under test run until it seems to wait. */
@@ -264,6 +303,7 @@ export class TestNetwork implements AsyncDisposable {
       for (let turn = 0; turn < count; turn++) await undefined;
       this.#settledActivity = seen;
       turns += count;
+      this.#endWaits();
     } while (this.#activity !== seen && turns < turnsMax);
   }
 

@@ -23,6 +23,8 @@ export interface VirtualPeerOptions {
   readonly beginning: Beginning;
   /** Called for each event or message for the application, and for each call from it. */
   readonly onActivity: () => void;
+  /** Waits in virtual time. */
+  readonly settle: PeerRunner["settle"];
 }
 
 /** A virtual peer, and functions that disturb it. */
@@ -51,7 +53,7 @@ export class VirtualPeer {
       directory: directory.directory,
       isObserver: isObserver({ tags: self.tags ?? {} }),
     };
-    this.peer = new Peer(traits, runnerOf(this.process, network.files, onActivity), this.#inbox);
+    this.peer = new Peer(traits, runnerOf(this.process, network.files, options), this.#inbox);
     this.process.call((core, now) => core.start(now, beginning));
   }
 
@@ -88,7 +90,7 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
 function runnerOf(
   process: VirtualProcess<PeerCore>,
   files: VirtualNetwork<AnyMessage>["files"],
-  onActivity: () => void,
+  { onActivity, settle }: VirtualPeerOptions,
 ): PeerRunner {
   return {
     address: process.address,
@@ -100,10 +102,7 @@ function runnerOf(
       onActivity();
       void Promise.resolve().then(callback);
     },
-    async settle() {
-      // Time passes only when the test says so.
-      return 0;
-    },
+    settle,
     isolated: (code) => code(),
     snapshot: (path) => ({
       read: async () => files.get(path) ?? [],

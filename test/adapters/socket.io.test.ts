@@ -157,8 +157,7 @@ describe("sockets of all servers", () => {
     expect((await io(0).local.fetchSockets()).map(({ id }) => id)).toEqual([visitors[0]!.client.id]);
   });
 
-  // On a busy machine, the news of others may come too late for it.
-  test("are found by a server that has just started", { retry: 5 }, async () => {
+  test("are found by a server that has just started", async () => {
     await scene.visitAll();
     const peer = await createPeer({ peers: [scene.places[0]!.peer.address] });
     const late = new Server(createServer(), { adapter: createAdapter(peer) });

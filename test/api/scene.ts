@@ -31,6 +31,7 @@ export class CoreStandIn implements PeerRequests {
   isAlone = false;
   isStateKnown = true;
   isCaughtUp = true;
+  isDirectoryKnown = true;
   counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
 
   publish(_now: number, request: PublishRequest): void {

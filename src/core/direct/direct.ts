@@ -2,9 +2,13 @@
  * Direct messages: from one peer to one other, such as questions and answers.
  *
  * They travel on separate links, which open when needed and close when idle. Messages are numbered from one process of
- * the sender to one receiver. The receiver takes them in order, each once, and confirms the last number.
+ * the sender to one of the receiver. The receiver takes them in order, each once, and confirms the last number.
  * After a broken link, unconfirmed messages are sent again. If two peers can't reach each other, a common neighbor
  * forwards them.
+ *
+ * A reply goes to the process that has asked, whatever the directory says of it: the asker may be too new to be in
+ * there, or may be taken for dead and still wait. An answer that can't be delivered is replaced by a short failure,
+ * which is kept until the asker is back.
  */
 import { type Content, lastOfBatch, NewBatch } from "../batch.js";
 import type { DownReason, LinkId } from "../effects.js";
@@ -15,8 +19,10 @@ import { type Direct, type DirectKind, epochKey, type Message, type Receipt } fr
 import type { PartIo } from "../part.js";
 import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.js";
 import { sample } from "../random.js";
-import type { PeerRecord } from "../record.js";
 import type { Signatures } from "../signatures.js";
+import { lateMs } from "../timers.js";
+import { bytesOf, keyOf, Outbox, type PeerProcess, type Pending, windowBytes } from "./outbox.js";
+import { Questions } from "./questions.js";
 
 /** A request to send messages to one peer. */
 export interface DirectRequest {
@@ -26,6 +32,8 @@ export interface DirectRequest {
   readonly kind: DirectKind;
   /** The number of the question that this answers; otherwise 0. */
   readonly about: number;
+  /** For a reply: the process that has asked. Other messages go to the process that the directory names. */
+  readonly asker?: PeerProcess;
   /** At least one message. The caller must not change them afterwards. */
   readonly contents: readonly Content[];
   /** The time of the machine's clock, in milliseconds since 1970. */
@@ -49,18 +57,12 @@ export type DirectEvent =
 export interface DirectSources {
   readonly members: Pick<Members, "get" | "isPresent">;
   readonly signatures: Signatures;
+  readonly maxPayloadBytes: number;
   neighbors(): readonly Neighbor[];
 }
 
 interface DirectLink extends Conversation {
-  readonly contact: Contact;
-}
-
-interface Question {
-  readonly to: PeerId;
-  /** The question's number; 0 before it has one. */
-  seq: number;
-  readonly deadline: number;
+  readonly contact: PeerProcess;
 }
 
 /** What was received from one process of a peer. */
@@ -74,26 +76,6 @@ interface Heard {
   link: LinkId;
 }
 
-interface Open {
-  readonly token: number;
-  readonly message: Direct;
-  readonly deadline: number;
-}
-
-/** What this peer sends to one process of another peer. */
-interface Outgoing {
-  readonly to: PeerRecord;
-  /** The number of the last message. */
-  seq: number;
-  /** Unconfirmed messages, in order. */
-  open: Open[];
-  bytes: number;
-  /** The link on which all open messages were sent. */
-  link: LinkId | undefined;
-  retryAt: number;
-  retries: number;
-}
-
 /** Time limit for a dial and its hello. */
 const dialTimeoutMs = 3_000;
 /** An unused link is closed after this time. */
@@ -105,12 +87,20 @@ const retryMs = 1_000;
 const retryMaxMs = 8_000;
 /** A link without confirmations is replaced after this many retries: three seconds at first. */
 const stuckRetries = 2;
-/** A message that is still unconfirmed after this time has failed, even if its receiver counts as alive. */
+/** A large message gets the time that it needs at this speed, before its link counts as stuck. */
+const slowBytesPerMs = 250;
+/** Messages have failed if their receiver confirms nothing for this long, even if it counts as alive. */
 const sendTimeoutMs = 30_000;
-/** Limit for the payload that waits for one peer. A single message may be larger. */
+/** Limit for the payload of messages and questions that wait for one peer. A single message may be larger. */
 const openMaxBytes = 16_777_216;
-/** Limit for the batches that wait for one peer. */
+/** Limit for their batches. */
 const openMax = 10_000;
+/** Limit for the payload of all waiting answers. Beyond it, each asker still has room for one window. */
+const repliesMaxBytes = 268_435_456;
+/** No questions are taken from a peer for which this many replies wait. It sends them again. */
+const repliesMax = 100_000;
+/** Limit for the failures that are kept for absent askers. Those of the longest absent one are dropped first. */
+const parkedMax = 100_000;
 /** A receipt for a question waits this long, because the answer confirms the question too. */
 const receiptDelayMs = 50;
 /** Processes of peers whose last number is remembered. */
@@ -120,10 +110,17 @@ const heardMax = 100_000;
 export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   readonly #self: PeerSelf;
   readonly #sources: DirectSources;
-  readonly #outgoing = new Map<PeerId, Outgoing>();
-  /** Those with unconfirmed messages. */
-  readonly #waiting = new Set<Outgoing>();
-  readonly #questions = new Map<number, Question>();
+  /** By process. None of them is empty. */
+  readonly #outboxes = new Map<string, Outbox>();
+  /** Outboxes of absent askers, by process. They hold only failures, and cause no dials. */
+  readonly #parked = new Map<string, Outbox>();
+  #parkedReplies = 0;
+  /** The last number sent to each process without an outbox. That process would drop a repeated number. */
+  readonly #lastSeqs = new Map<string, number>();
+  /** The highest number that `#lastSeqs` had no more room for. */
+  #forgottenSeq = 0;
+  #ownSeq = 0;
+  readonly #questions = new Questions();
   /** By process: see {@link epochKey}. A restarted peer counts from 1 again. */
   readonly #heard = new Map<string, Heard>();
   /** Those that need a receipt. */
@@ -137,37 +134,15 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   }
 
   /** Sends messages, or one question, as one batch. The outcome is an event, perhaps emitted before this returns. */
-  send(now: number, { token, to, kind, about, contents, publishedAt, answerWithinMs }: DirectRequest): void {
+  send(now: number, request: DirectRequest): void {
+    const { token, to, asker, answerWithinMs } = request;
     const { members } = this.#sources;
-    const record = members.get(to);
-    if (answerWithinMs !== undefined) this.#questions.set(token, { to, seq: 0, deadline: now + answerWithinMs });
-    if (this.#hasLeft || record === undefined || !members.isPresent(to)) {
-      this.#fail(now, token, this.#hasLeft ? "left" : "gone");
-      return;
-    }
-    const outgoing = this.#outgoingTo(now, record);
-    const seq = outgoing.seq + 1;
-    const { contact, epoch } = this.#self;
-    const batch = new NewBatch({ origin: contact.id, epoch, seq, publishedAt, address: contact.address }, contents);
-    const isFull = outgoing.bytes + batch.payloadBytes > openMaxBytes || outgoing.open.length >= openMax;
-    if (isFull && outgoing.open.length > 0) {
-      this.#fail(now, token, "busy");
-      return;
-    }
-    const question = this.#questions.get(token);
-    if (question !== undefined) question.seq = seq;
-    const message: Direct = { type: "direct", to, toEpoch: record.epoch, kind, about, first: seq, heard: 0, batch };
-    outgoing.seq = lastOfBatch(batch);
-    if (to === contact.id) {
-      this.io.emit(now, { type: "sent", token });
-      this.#arrived(now, message);
-      return;
-    }
-    const open = { token, message, deadline: now + sendTimeoutMs };
-    outgoing.open.push(open);
-    outgoing.bytes += batch.payloadBytes;
-    this.#sendOpen(now, outgoing, [open]);
-    if (outgoing.open.length === 1) this.#retryLater(now, outgoing);
+    const receiver = asker ?? (members.isPresent(to) ? members.get(to) : undefined);
+    if (answerWithinMs !== undefined) this.#questions.add(token, to, now + answerWithinMs);
+    if (this.#hasLeft) this.#fail(now, token, "left");
+    else if (receiver === undefined || this.#isOver(receiver)) this.#fail(now, token, "gone");
+    else if (to === this.#self.contact.id) this.#sendToSelf(now, request);
+    else this.#queue(now, this.#outboxTo(now, receiver), request);
     this.setTimer();
   }
 
@@ -177,23 +152,34 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   }
 
   /** A peer has died, left or restarted. */
-  ended(now: number, id: PeerId, reason: "dead" | "left"): void {
-    for (const [token, { to }] of this.#questions) if (to === id) this.#unanswered(now, token, reason);
-    const outgoing = this.#outgoing.get(id);
-    if (outgoing !== undefined) this.#giveUp(now, outgoing, "gone");
-    for (const one of this.all.filter(({ contact }) => contact.id === id)) this.close(one);
+  ended(now: number, ended: PeerProcess, reason: "dead" | "left"): void {
+    const { id } = ended;
+    for (const { token, to } of this.#questions.all()) if (to === id) this.#unanswered(now, token, reason);
+    for (const one of this.#linksTo(ended)) this.close(one);
+    for (const outbox of this.#outboxes.values()) {
+      if (outbox.to.id === id) this.#giveUp(now, outbox, "gone");
+    }
+    this.setTimer();
+  }
+
+  /** A process has shown that it runs. It gets the replies that were kept for it. */
+  resume(now: number, running: Pick<PeerProcess, "id" | "epoch">): void {
+    const parked = this.#parked.size === 0 ? undefined : this.#parked.get(keyOf(running));
+    if (parked === undefined || this.#hasLeft) return;
+    this.#transmit(now, this.#outboxTo(now, parked.to));
+    this.setTimer();
   }
 
   /** Fails everything that is open, and closes all links. */
   leave(now: number): void {
     this.#hasLeft = true;
-    for (const token of this.#questions.keys()) this.#unanswered(now, token, "closed");
-    for (const outgoing of this.#outgoing.values()) this.#giveUp(now, outgoing, "left");
+    for (const { token } of this.#questions.all()) this.#unanswered(now, token, "closed");
+    for (const outbox of this.#outboxes.values()) this.#giveUp(now, outbox, "left");
     for (const one of [...this.all]) this.close(one);
   }
 
   /** Another peer has dialed, and has sent a direct message right after its hello: the link carries direct messages. */
-  accept(now: number, link: LinkId, contact: Contact, message: Direct | Receipt): void {
+  accept(now: number, link: LinkId, contact: PeerProcess, message: Direct | Receipt): void {
     this.begin({ contact, links: [link], state: "greeted", deadline: now + idleMs });
     this.receive(now, link, message);
   }
@@ -202,11 +188,17 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     const one = this.on(link);
     if (one === undefined) return;
     if (one.state === "greeting") {
-      if (message.type === "hello" && message.self.id === one.contact.id && message.network === this.#self.network) {
+      const { id, epoch } = one.contact;
+      if (
+        message.type === "hello" &&
+        message.self.id === id &&
+        message.epoch === epoch &&
+        message.network === this.#self.network
+      ) {
         one.state = "greeted";
         this.#touch(now, one);
-        const outgoing = this.#outgoing.get(one.contact.id);
-        if (outgoing !== undefined) this.#sendOpen(now, outgoing, []);
+        const outbox = this.#outboxes.get(keyOf(one.contact));
+        if (outbox !== undefined) this.#transmit(now, outbox);
       } else this.close(one);
     } else if (message.type === "direct" || message.type === "receipt") {
       this.#touch(now, one);
@@ -223,62 +215,140 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   /** Sends unconfirmed messages again, if necessary another way. */
   override timeout(now: number): void {
+    const latenessMs = now - this.io.timers.at("direct");
     super.timeout(now);
-    for (const outgoing of this.#waiting) {
-      if (outgoing.retryAt > now) continue;
-      if (outgoing.open[0]!.deadline <= now) this.#giveUp(now, outgoing, "timeout");
-      else this.#retry(now, outgoing);
+    for (const outbox of this.#outboxes.values()) {
+      // The time in which this process was stopped does not count against the receiver.
+      if (latenessMs > lateMs) outbox.deadline = Math.min(outbox.deadline + latenessMs, now + sendTimeoutMs);
+      if (outbox.retryAt > now) continue;
+      if (outbox.deadline <= now) this.#expire(now, outbox);
+      else this.#retry(now, outbox);
     }
-    for (const [token, { deadline }] of this.#questions) if (deadline <= now) this.#unanswered(now, token, "timeout");
+    for (let due = this.#questions.first; due !== undefined && due.deadline <= now; due = this.#questions.first) {
+      this.#unanswered(now, due.token, "timeout");
+    }
     this.#confirm(now);
   }
 
   protected override get nextAt(): number {
-    let next = super.nextAt;
-    for (const { retryAt } of this.#waiting) next = Math.min(next, retryAt);
-    for (const { deadline } of this.#questions.values()) next = Math.min(next, deadline);
+    let next = Math.min(super.nextAt, this.#questions.first?.deadline ?? Number.POSITIVE_INFINITY);
+    for (const { retryAt } of this.#outboxes.values()) next = Math.min(next, retryAt);
     for (const { receiptAt } of this.#unconfirmed) next = Math.min(next, receiptAt);
     return next;
   }
 
   /** A link was idle, broke, or could not be made. Open messages are soon sent another way. */
   protected failed(now: number, { contact, state }: DirectLink, reason: DownReason): void {
-    const outgoing = this.#outgoing.get(contact.id);
-    if (outgoing === undefined || outgoing.open.length === 0) return;
+    const outbox = this.#outboxes.get(keyOf(contact));
+    if (outbox === undefined || !this.#isPresent(contact)) return;
     if (state === "dialing") this.io.emit(now, { type: "dial-failed", contact, reason });
-    outgoing.retryAt = Math.min(outgoing.retryAt, now + retryMs / 10);
+    outbox.retryAt = Math.min(outbox.retryAt, now + retryMs / 10);
     this.setTimer();
   }
 
-  /**
-   * Messages to one process of a peer. Their numbers continue when the epoch changes: the directory may return to an
-   * epoch that it had before, and that process would drop repeated numbers.
-   */
-  #outgoingTo(now: number, to: PeerRecord): Outgoing {
-    const known = this.#outgoing.get(to.id);
-    if (known?.to.epoch === to.epoch) return known;
-    if (known !== undefined) this.#giveUp(now, known, "gone");
-    const outgoing: Outgoing = {
-      to,
-      seq: known?.seq ?? 0,
-      open: [],
-      bytes: 0,
-      link: undefined,
-      retryAt: 0,
-      retries: 0,
-    };
-    this.#outgoing.set(to.id, outgoing);
-    return outgoing;
+  #isPresent({ id, epoch }: PeerProcess): boolean {
+    const { members } = this.#sources;
+    return members.isPresent(id) && members.get(id)!.epoch === epoch;
   }
 
-  /** The link to a peer, if it is up. Otherwise the peer is dialed, and open messages are sent once the link is up. */
-  #linkTo(now: number, { id, address }: PeerRecord): LinkId | undefined {
-    const links = this.all.filter(({ contact }) => contact.id === id);
+  /** Whether a process has left, or has a successor. Unlike a death, that is certain. */
+  #isOver(to: PeerProcess): boolean {
+    const record = this.#sources.members.get(to.id);
+    if (record === undefined || record.epoch < to.epoch) return false;
+    // After a clock was set back, the process with the lower epoch is the one that runs.
+    return record.epoch === to.epoch ? record.hasLeft : this.#linksTo(to).length === 0;
+  }
+
+  #sendToSelf(now: number, { token, to, kind, about, contents, publishedAt }: DirectRequest): void {
+    const { contact, epoch } = this.#self;
+    const seq = this.#ownSeq + 1;
+    const batch = new NewBatch({ origin: to, epoch, seq, publishedAt, address: contact.address }, contents);
+    this.#ownSeq = lastOfBatch(batch);
+    this.#questions.numbered(token, epochKey(batch), seq);
+    this.io.emit(now, { type: "sent", token });
+    this.#arrived(now, { type: "direct", to, toEpoch: epoch, kind, about, first: seq, heard: 0, batch });
+  }
+
+  #queue(now: number, outbox: Outbox, request: DirectRequest): void {
+    const { to, requests } = outbox;
+    if (request.about === 0) {
+      const isFull = requests.bytes + bytesOf(request) > openMaxBytes || requests.count >= openMax;
+      if (isFull && requests.count > 0) this.#fail(now, request.token, "busy");
+      else outbox.add(request);
+    } else {
+      const hasRoom = outbox.replies.bytes < windowBytes || this.#repliesBytes < repliesMaxBytes;
+      const reply = hasRoom ? request : this.#failureFor(request, "its answer was dropped: too many answers wait");
+      // A peer that closes must not wait for an asker that is most likely dead.
+      const isDead =
+        !this.#isPresent(to) && this.#sources.members.get(to.id)?.epoch === to.epoch && this.#linksTo(to).length === 0;
+      outbox.add(isDead ? { ...reply, token: undefined } : reply);
+      if (isDead) this.#fail(now, request.token, "gone");
+    }
+    this.#transmit(now, outbox);
+  }
+
+  get #repliesBytes(): number {
+    let bytes = 0;
+    for (const { replies } of this.#outboxes.values()) bytes += replies.bytes;
+    return bytes;
+  }
+
+  /** A short failure in place of an answer. `text` is ASCII. */
+  #failureFor(reply: Pending, text: string): Pending {
+    if (reply.kind !== "answer") return reply;
+    const payload = Uint8Array.from(text.slice(0, this.#sources.maxPayloadBytes), (letter) => letter.charCodeAt(0));
+    return { ...reply, kind: "failure", contents: [{ topic: reply.contents[0]!.topic, payload }] };
+  }
+
+  #outboxTo(now: number, to: PeerProcess): Outbox {
+    const key = keyOf(to);
+    const known = this.#outboxes.get(key);
+    if (known !== undefined) return known;
+    const outbox = this.#unpark(key) ?? new Outbox(this.#self, to, this.#lastSeqs.get(key) ?? this.#forgottenSeq);
+    this.#outboxes.set(key, outbox);
+    this.#startWait(now, outbox);
+    return outbox;
+  }
+
+  #remove({ key, seq }: Outbox): void {
+    this.#outboxes.delete(key);
+    this.#lastSeqs.set(key, seq);
+    if (this.#lastSeqs.size <= heardMax) return;
+    const [oldest, itsSeq] = this.#lastSeqs.entries().next().value!;
+    this.#lastSeqs.delete(oldest);
+    this.#forgottenSeq = Math.max(this.#forgottenSeq, itsSeq);
+  }
+
+  #park(outbox: Outbox): void {
+    this.#remove(outbox);
+    for (const key of this.#parked.keys()) {
+      if (this.#parkedReplies + outbox.replies.count <= parkedMax) break;
+      this.#unpark(key);
+    }
+    this.#parked.set(outbox.key, outbox);
+    this.#parkedReplies += outbox.replies.count;
+  }
+
+  #unpark(key: string): Outbox | undefined {
+    const outbox = this.#parked.get(key);
+    this.#parked.delete(key);
+    this.#parkedReplies -= outbox?.replies.count ?? 0;
+    return outbox;
+  }
+
+  #linksTo({ id, epoch }: PeerProcess): DirectLink[] {
+    return this.all.filter(({ contact }) => contact.epoch === epoch && contact.id === id);
+  }
+
+  /** The link to a process, if it is up. Otherwise it is dialed, and open messages are sent once the link is up. */
+  #linkTo(now: number, to: PeerProcess): LinkId | undefined {
+    const { id, address, epoch } = to;
+    const links = this.#linksTo(to);
     const known = links.find(({ state }) => state === "greeted");
     if (known !== undefined) this.#touch(now, known);
     else if (links.length === 0 && this.all.filter(({ state }) => state !== "greeted").length < dialedMax) {
       const deadline = now + dialTimeoutMs;
-      this.begin({ contact: { id, address }, links: [this.io.dial(address)], state: "dialing", deadline });
+      this.begin({ contact: { id, address, epoch }, links: [this.io.dial(address)], state: "dialing", deadline });
     }
     return known?.links[0];
   }
@@ -287,48 +357,65 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     one.deadline = now + idleMs;
   }
 
-  /** Sends the added messages, or all open ones if the link is new. @returns whether there is a link */
-  #sendOpen(now: number, outgoing: Outgoing, added: readonly Open[]): boolean {
-    const link = this.#linkTo(now, outgoing.to);
-    if (link === undefined) return false;
-    const unsent = link === outgoing.link ? added : outgoing.open;
-    outgoing.link = link;
-    for (const { message } of unsent) this.io.send(link, this.#current(outgoing, message));
-    return true;
-  }
-
-  /** Fills in `first` and `heard`. Messages before `first` were confirmed or given up, so nobody waits for them. */
-  #current({ to, open }: Outgoing, message: Direct): Direct {
-    const heard = this.#heard.get(epochKey({ origin: to.id, epoch: to.epoch }));
+  /** Sends what has room in the window, or the whole window if the link is new. */
+  #transmit(now: number, outbox: Outbox): void {
+    const { to, key, window } = outbox;
+    const added = outbox.fill();
+    for (const { pending, batch } of added) {
+      if (pending.kind === "question") this.#questions.numbered(pending.token!, key, batch.seq);
+    }
+    if (added.length === window.length) this.#retryLater(now, outbox);
+    const own = this.#linkTo(now, to);
+    const link = own ?? this.#sources.neighbors().find((neighbor) => neighbor === outbox.through)?.link;
+    const unsent = link === outbox.link ? added : window;
+    outbox.link = link;
+    if (link === undefined || unsent.length === 0) return;
+    const heard = this.#heard.get(key);
     if (heard !== undefined) this.#unconfirmed.delete(heard);
-    return { ...message, first: open[0]!.message.batch.seq, heard: heard?.seq ?? 0 };
+    // Messages before the first were confirmed or given up, so nobody waits for them.
+    const first = window[0]!.batch.seq;
+    for (const { pending, batch } of unsent) {
+      const { kind, about } = pending;
+      const message: Direct = {
+        type: "direct",
+        to: to.id,
+        toEpoch: to.epoch,
+        kind,
+        about,
+        first,
+        heard: heard?.seq ?? 0,
+        batch,
+      };
+      // The signature keeps a neighbor from forging messages in this peer's name.
+      this.io.send(link, link === own ? message : this.#sources.signatures.sign(message));
+    }
   }
 
-  #retryLater(now: number, outgoing: Outgoing): void {
-    if (outgoing.open.length === 0) this.#waiting.delete(outgoing);
-    else this.#waiting.add(outgoing);
-    outgoing.retryAt = now + Math.min(retryMs * 2 ** outgoing.retries, retryMaxMs);
-    this.setTimer();
+  #startWait(now: number, outbox: Outbox): void {
+    outbox.retries = 0;
+    outbox.deadline = now + sendTimeoutMs;
+    this.#retryLater(now, outbox);
+  }
+
+  #retryLater(now: number, outbox: Outbox): void {
+    const transferMs = Math.floor((outbox.window[0]?.batch.payloadBytes ?? 0) / slowBytesPerMs);
+    outbox.retryAt = now + Math.min(retryMs * 2 ** outbox.retries + transferMs, retryMaxMs);
   }
 
   /**
    * A link that is up gets more time, unless it is stuck: after a network split, TCP may wait as long again. Without a
    * link, a neighbor forwards the messages.
    */
-  #retry(now: number, outgoing: Outgoing): void {
-    const { to, open } = outgoing;
-    outgoing.retries++;
-    const used = outgoing.link === undefined ? undefined : this.on(outgoing.link);
-    if (used !== undefined && outgoing.retries % stuckRetries === 0) this.close(used);
-    this.#retryLater(now, outgoing);
-    if (this.#sendOpen(now, outgoing, [])) return;
+  #retry(now: number, outbox: Outbox): void {
+    const { to } = outbox;
+    outbox.retries++;
+    const used = outbox.link === undefined ? undefined : this.on(outbox.link);
+    if (used === undefined) outbox.link = undefined;
+    else if (outbox.retries % stuckRetries === 0) this.close(used);
     const others = this.#sources.neighbors().filter(({ contact }) => contact.id !== to.id);
-    const [through] = sample(this.io.random, others, 1);
-    if (through === undefined) return;
-    for (const { message } of open) {
-      // The signature keeps the neighbor from forging messages in this peer's name.
-      this.io.send(through.link, this.#sources.signatures.sign(this.#current(outgoing, message)));
-    }
+    outbox.through = this.#isPresent(to) ? sample(this.io.random, others, 1)[0] : undefined;
+    this.#retryLater(now, outbox);
+    this.#transmit(now, outbox);
   }
 
   /** Forwards a message to a peer that its sender can't reach. Nothing is stored, because the sender tries again. */
@@ -351,13 +438,15 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     this.#heard.set(key, heard);
     if (this.#heard.size > heardMax) this.#heard.delete(this.#heard.keys().next().value!);
     heard.seq = Math.max(heard.seq, first - 1);
-    const isNext = seq === heard.seq + 1;
+    const hasRoom = kind !== "question" || (this.#outboxes.get(key)?.replies.count ?? 0) < repliesMax;
+    const isNext = hasRoom && seq === heard.seq + 1;
     if (isNext) heard.seq = lastOfBatch(batch);
     heard.link = link;
     const receiptAt = kind === "question" ? now + receiptDelayMs : now;
     heard.receiptAt = this.#unconfirmed.has(heard) ? Math.min(heard.receiptAt, receiptAt) : receiptAt;
     this.#unconfirmed.add(heard);
     this.#confirmed(now, { by: origin, byEpoch: epoch, toEpoch: message.toEpoch, seq: message.heard });
+    this.resume(now, { id: origin, epoch });
     if (isNext) this.#arrived(now, message);
     this.#confirm(now);
   }
@@ -376,10 +465,11 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   #arrived(now: number, message: Direct): void {
     if (message.about === 0) this.io.emit(now, { type: "direct", message });
-    for (const [token, { to, seq }] of this.#questions) {
-      if (to !== message.batch.origin || seq !== message.about) continue;
-      this.#questions.delete(token);
-      this.io.emit(now, { type: "answered", token, message });
+    else {
+      const question = this.#questions.find(epochKey(message.batch), message.about);
+      if (question === undefined) return;
+      this.#questions.delete(question.token);
+      this.io.emit(now, { type: "answered", token: question.token, message });
     }
   }
 
@@ -390,24 +480,37 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   /** A peer has confirmed all messages up to this number. */
   #confirmed(now: number, { toEpoch, by, byEpoch, seq }: Omit<Receipt, "type" | "to">): void {
-    const outgoing = this.#outgoing.get(by);
-    if (outgoing === undefined || toEpoch !== this.#self.epoch || outgoing.to.epoch !== byEpoch) return;
-    const before = outgoing.open.length;
-    while (outgoing.open.length > 0 && lastOfBatch(outgoing.open[0]!.message.batch) <= seq) {
-      const { token, message } = outgoing.open.shift()!;
-      outgoing.bytes -= message.batch.payloadBytes;
-      this.io.emit(now, { type: "sent", token });
+    const outbox = this.#outboxes.get(keyOf({ id: by, epoch: byEpoch }));
+    if (outbox === undefined || toEpoch !== this.#self.epoch) return;
+    const confirmed = outbox.confirm(seq);
+    if (confirmed.length === 0) return;
+    for (const { token } of confirmed) if (token !== undefined) this.io.emit(now, { type: "sent", token });
+    if (outbox.isEmpty) this.#remove(outbox);
+    else {
+      this.#startWait(now, outbox);
+      this.#transmit(now, outbox);
     }
-    if (outgoing.open.length === before) return;
-    outgoing.retries = 0;
-    this.#retryLater(now, outgoing);
+    this.setTimer();
   }
 
-  #giveUp(now: number, outgoing: Outgoing, code: DirectFailure): void {
-    this.#waiting.delete(outgoing);
-    outgoing.bytes = 0;
-    outgoing.retries = 0;
-    for (const { token } of outgoing.open.splice(0)) this.#fail(now, token, code);
+  /** The receiver has confirmed nothing for too long. */
+  #expire(now: number, outbox: Outbox): void {
+    this.#giveUp(now, outbox, "timeout");
+    if (outbox.isEmpty) return;
+    if (this.#isPresent(outbox.to)) this.#startWait(now, outbox);
+    else this.#park(outbox);
+  }
+
+  /** Fails all messages. Replies stay while their asker may run. They get new numbers, and a second copy is ignored. */
+  #giveUp(now: number, outbox: Outbox, code: DirectFailure): void {
+    const keepsReplies = code !== "left" && !this.#isOver(outbox.to);
+    for (const pending of outbox.clear()) {
+      if (pending.token !== undefined) this.#fail(now, pending.token, code);
+      if (pending.about === 0 || !keepsReplies) continue;
+      const reply = { ...pending, token: undefined };
+      outbox.add(code === "timeout" ? this.#failureFor(reply, "its answer could not be delivered") : reply);
+    }
+    if (outbox.isEmpty) this.#remove(outbox);
   }
 
   #fail(now: number, token: number, code: DirectFailure): void {

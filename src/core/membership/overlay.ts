@@ -72,7 +72,7 @@ export type OverlayEvent =
   | {
       readonly type: "corresponds";
       readonly link: LinkId;
-      readonly contact: Contact;
+      readonly contact: Contact & { readonly epoch: number };
       readonly message: Direct | Receipt;
     }
   /** A peer that is not a neighbor sent an unexpected message. Its link is closed. */
@@ -129,8 +129,9 @@ export class Overlay {
     return this.#isAlone;
   }
 
-  get #isSearching(): boolean {
-    return this.#handshakes.searches().some(({ purpose }) => purpose === "search");
+  /** When the oldest open dial for a neighbor began; `Infinity` if there is none. */
+  get searchingSince(): number {
+    return this.#handshakes.searches().find(({ purpose }) => purpose === "search")?.since ?? Number.POSITIVE_INFINITY;
   }
 
   neighborOn(link: LinkId): Neighbor | undefined {
@@ -174,7 +175,7 @@ export class Overlay {
 
   /** Reports that this peer is alone, once all contacts and seeds were asked. */
   checkAlone(now: number): void {
-    const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || this.#isSearching;
+    const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
     if (this.#isAlone || hasProspects || this.#ask.isWaitingForSeeds()) return;
     this.#isAlone = true;
     this.#io.emit(now, { type: "alone" });
@@ -236,7 +237,7 @@ export class Overlay {
     const neighbor = this.neighborOn(link);
     if (neighbor === undefined) return false;
     // The neighbor renewed before this one is not replaced yet.
-    if (this.#isSearching) return true;
+    if (Number.isFinite(this.searchingSince)) return true;
     this.#part(now, neighbor);
     this.#searchAnew(now);
     return true;
@@ -328,7 +329,8 @@ export class Overlay {
       this.#learn(now, [...message.contacts, handshake.contact!]);
     } else if (message.type === "direct" || message.type === "receipt") {
       this.#handshakes.remove(handshake);
-      this.#io.emit(now, { type: "corresponds", link: handshake.link, contact: handshake.contact!, message });
+      const contact = { ...handshake.contact!, epoch: handshake.epoch };
+      this.#io.emit(now, { type: "corresponds", link: handshake.link, contact, message });
     } else {
       const answer = this.#ask.answerTo(now, message);
       if (answer === undefined) return false;

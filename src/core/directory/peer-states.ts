@@ -1,0 +1,59 @@
+/** The directory as applications and strangers see it: records, with this peer's own observations. */
+import type { ClassicSide } from "../classic.js";
+import type { Checker } from "../failure/checker.js";
+import type { Keepalive } from "../links/keepalive.js";
+import type { Overlay } from "../membership/overlay.js";
+import type { Message } from "../message.js";
+import type { PeerRecord, PeerState } from "../record.js";
+import type { Directory } from "./directory.js";
+import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
+
+interface Sources {
+  readonly directory: Directory;
+  readonly classic: ClassicSide;
+  readonly overlay: Overlay;
+  readonly checker: Checker;
+  readonly keepalive: Keepalive;
+}
+
+/** Makes the states of peers. */
+export class PeerStates {
+  readonly #sources: Sources;
+  readonly #questions = new PageBudget();
+
+  constructor(sources: Sources) {
+    this.#sources = sources;
+  }
+
+  /** All peers in the directory, this one included, and the classic neighbors. */
+  all(): readonly PeerState[] {
+    const classic = new Map(this.#sources.classic.neighbors().map((neighbor) => [neighbor.address, neighbor]));
+    const states: PeerState[] = [];
+    for (const record of this.#sources.directory.table.records()) {
+      states.push(this.stateOf(record));
+      // A peer may have a record and also, for a while, a classic link. It is listed once.
+      if (classic.size > 0 && this.#sources.directory.table.isPresent(record.id)) classic.delete(record.address);
+    }
+    return [...states, ...[...classic.values()].map(stateWithoutRecord)];
+  }
+
+  /** The answer to a stranger's request; undefined if there is none. */
+  answer(now: number, message: Message): Message | undefined {
+    if (message.type === "summary") {
+      return this.#sources.directory.table.summary;
+    }
+    if (message.type !== "directory-request") return undefined;
+    const classic = this.#sources.classic.neighbors().map(stateWithoutRecord);
+    const known = [...this.#sources.directory.table.records(), ...classic];
+    if (!this.#questions.take(now, known.length)) return undefined;
+    return pageAfter(known, message.after, (one) => entryOf(now, "status" in one ? one : this.stateOf(one)));
+  }
+
+  stateOf(record: PeerRecord): PeerState {
+    const neighbor = this.#sources.overlay.neighbors.find(({ contact }) => contact.id === record.id);
+    const sighting = this.#sources.checker.sightingOf(record.id);
+    if (neighbor === undefined) return this.#sources.directory.stateOf(record, sighting?.seenAt, sighting?.rttMs);
+    const { rttMs = sighting?.rttMs } = this.#sources.keepalive.stateOf(neighbor);
+    return this.#sources.directory.stateOf(record, this.#sources.keepalive.heardAt(neighbor), rttMs);
+  }
+}
