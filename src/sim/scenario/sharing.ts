@@ -4,11 +4,10 @@
  *
  * This part has a random generator of its own, so that it does not change the rest of a run.
  */
-import type { DirectRequest } from "../../core/direct/direct.js";
-import type { Direct } from "../../core/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { isPresent } from "../../core/state/state.js";
+import { Asking, type AskingWorld } from "./asking.js";
 import { entryOf } from "./entry-of.js";
 import type { Life } from "./life.js";
 import type { Violation } from "./promises.js";
@@ -17,25 +16,18 @@ import type { TraceLine } from "./trace-lines.js";
 /** There are few keys, so that several peers write each one. */
 const keys = ["a", "b", "c", "d", "e", "f", "g", "h"] as const;
 const map = "shared";
-const answerWithinMs = 10_000;
-/** Longest delay of the end of a question, because peers check their deadlines only when they wake up. */
-const lateMs = 1_000;
 
 /** The shared maps and questions of a run. */
 export class Sharing {
   readonly #random: Random;
   /** The `presence` keys of each life. */
   readonly #present = new Map<Life, Set<string>>();
-  /** Open questions of each life, by token. */
-  readonly #open = new Map<Life, Map<number, TraceLine>>();
-  /** Questions that wait for an answer. A core can't be called while it reports an event. */
-  #arrived: { readonly life: Life; readonly question: Direct }[] = [];
-  /** The last value or token. Each number occurs once. */
+  readonly #asking: Asking;
+  /** The last value. Each number occurs once. */
   #last = 0;
-  /** The first token of the final questions, which must be answered. */
-  #firstCalm = Number.POSITIVE_INFINITY;
 
-  constructor(randomSeed: number) {
+  constructor(randomSeed: number, world?: AskingWorld) {
+    this.#asking = new Asking(world);
     this.#random = seededRandom(randomSeed + 0x5a4e);
   }
 
@@ -59,39 +51,25 @@ export class Sharing {
 
   /** A peer asks another one. Returns the trace line. */
   ask(at: number, life: Life, other: Life): TraceLine {
-    const token = ++this.#last;
-    const line = { at, peer: life.number, event: "asked", subject: other.id, token };
-    entryOf(this.#open, life, () => new Map<number, TraceLine>()).set(token, line);
-    send(life, { token, to: other.id, kind: "question", about: 0, answerWithinMs });
-    return line;
+    return this.#asking.ask(at, life, other);
   }
 
   /** At the end, all peers that know each other ask each other. Returns the time when all answers must be there. */
   askAll(at: number, honest: readonly Life[]): number {
-    this.#firstCalm = this.#last + 1;
+    const endAt = this.#asking.beginFinal(at);
     for (const life of honest) {
       for (const other of honest) if (isThere(life, other) && isThere(other, life)) this.ask(at, life, other);
     }
-    return at + answerWithinMs + lateMs;
+    return endAt;
   }
 
   /** Answers the questions that have arrived. */
   answer(): void {
-    const arrived = this.#arrived;
-    this.#arrived = [];
-    for (const one of arrived) {
-      const { life, question } = one;
-      if (!life.isUp) continue;
-      if (life.process.frozen) this.#arrived.push(one);
-      else send(life, { token: 0, to: question.batch.origin, kind: "answer", about: question.batch.seq });
-    }
+    this.#asking.answer();
   }
 
   told(life: Life, event: PeerEvent): void {
-    if (event.type === "direct") this.#arrived.push({ life, question: event.message });
-    else if (event.type === "answered" || (event.type === "unanswered" && event.token < this.#firstCalm)) {
-      this.#open.get(life)?.delete(event.token);
-    }
+    this.#asking.told(life, event);
   }
 
   /** The first broken promise. */
@@ -101,7 +79,7 @@ export class Sharing {
       const found =
         difference(at, first!, life) ??
         this.#falsePresence(at, life, honest) ??
-        this.#openQuestion(at, life, calmSince);
+        this.#asking.violation(at, life, calmSince);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -109,18 +87,6 @@ export class Sharing {
 
   #oneOf<Value>(values: readonly Value[]): Value {
     return values[this.#random.below(values.length)]!;
-  }
-
-  /** A narrow uplink may end the calm after the last questions. Then a peer may be taken for dead. */
-  #openQuestion(at: number, life: Life, calmSince: number): Violation | undefined {
-    for (const [token, line] of this.#open.get(life) ?? []) {
-      if (at < line.at + answerWithinMs + lateMs || (token >= this.#firstCalm && calmSince > line.at)) continue;
-      const how =
-        token < this.#firstCalm ? "was never told how its question ended" : "got no answer, though all was calm";
-      const message = `peer ${life.number} ${how}`;
-      return { promise: "questions are answered", message, lines: [line, { ...line, at, event: "unanswered" }] };
-    }
-    return undefined;
   }
 
   /** Compares the `presence` entries that a peer knows with those that the other peers have set. */
@@ -174,9 +140,4 @@ function latestAt({ core }: Life): Map<string, string> {
     if (kind === "latest" && value !== undefined) values.set(key, new TextDecoder().decode(value));
   }
   return values;
-}
-
-function send(life: Life, request: Omit<DirectRequest, "contents" | "publishedAt">): void {
-  const contents = [{ topic: map, payload: new Uint8Array(0) }];
-  life.call((core, now) => core.send(now, { ...request, contents, publishedAt: now }));
 }

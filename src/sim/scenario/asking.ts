@@ -1,0 +1,160 @@
+/** The questions of a run. Each has a payload of its own, and its answer names the question and the asked peer. */
+import type { DirectRequest } from "../../core/direct/direct.js";
+import type { Direct } from "../../core/message.js";
+import type { PeerEvent } from "../../core/peer-events.js";
+import { entryOf } from "./entry-of.js";
+import type { Life } from "./life.js";
+import { calmNeededMs, type JudgeWorld, type Violation } from "./promises.js";
+import type { TraceLine } from "./trace-lines.js";
+
+/** The state of the network, which tells whether a timeout has an excuse. */
+export type AskingWorld = Pick<JudgeWorld, "at" | "now" | "calmSince">;
+
+const answerWithinMs = 10_000;
+/** Longest delay of the end of a question, because peers check their deadlines only when they wake up. */
+const lateMs = 1_000;
+/** The time that every fourth answer takes. So answers overtake each other, and some outlive their asker. */
+const slowMs = 2_000;
+
+interface Open {
+  readonly other: Life;
+  readonly line: TraceLine;
+  /** The error of the asker's clock. A jump of that clock ends the question early. */
+  readonly aheadMs: number;
+}
+
+interface Arrived {
+  readonly life: Life;
+  readonly question: Direct;
+  readonly text: string;
+  /** By the clock of the asked peer. Undefined until that peer has looked at the question. */
+  dueAt?: number;
+}
+
+/** Asks, answers, and checks how each question ends. */
+export class Asking {
+  readonly #world: AskingWorld | undefined;
+  /** Open questions of each life, by token. */
+  readonly #open = new Map<Life, Map<number, Open>>();
+  /** Questions that wait for an answer. A core can't be called while it reports an event. */
+  #arrived: Arrived[] = [];
+  #lastToken = 0;
+  /** The first token of the final questions, which must be answered. */
+  #firstCalm = Number.POSITIVE_INFINITY;
+  /** The first wrong end of a question at each life. */
+  readonly #broken = new Map<Life, Violation>();
+
+  /** @param world - without it, only the final questions must not time out */
+  constructor(world?: AskingWorld) {
+    this.#world = world;
+  }
+
+  /** A peer asks another one. Returns the trace line. */
+  ask(at: number, life: Life, other: Life): TraceLine {
+    const token = ++this.#lastToken;
+    const line = { at, peer: life.number, event: "asked", subject: other.id, token };
+    entryOf(this.#open, life, () => new Map<number, Open>()).set(token, {
+      other,
+      line,
+      aheadMs: life.process.core.aheadMs,
+    });
+    send(life, { token, to: other.id, kind: "question", about: 0, answerWithinMs }, questionOf(token));
+    return line;
+  }
+
+  /** All further questions must be answered. Returns the time when the answers to those of this moment must be there. */
+  beginFinal(at: number): number {
+    this.#firstCalm = this.#lastToken + 1;
+    return at + answerWithinMs + lateMs;
+  }
+
+  /** Answers the questions that are due. */
+  answer(): void {
+    const arrived = this.#arrived;
+    this.#arrived = [];
+    for (const one of arrived) {
+      const { life, question, text } = one;
+      if (!life.isUp) continue;
+      if (life.process.frozen || !this.#isDue(one)) this.#arrived.push(one);
+      else {
+        const { origin: id, epoch, address, seq } = question.batch;
+        send(
+          life,
+          { token: 0, to: id, asker: { id, epoch, address }, kind: "answer", about: seq },
+          answerOf(life, text),
+        );
+      }
+    }
+  }
+
+  told(life: Life, event: PeerEvent): void {
+    if (event.type === "direct") this.#arrived.push({ life, question: event.message, text: textOf(event.message) });
+    if (event.type !== "answered" && event.type !== "unanswered") return;
+    const { token } = event;
+    const open = this.#open.get(life)?.get(token);
+    if (open === undefined) return;
+    const { other, line } = open;
+    let fault: string | undefined;
+    if (event.type === "answered" && event.message.kind === "answer") {
+      if (textOf(event.message) !== answerOf(other, questionOf(token))) fault = "got the answer to another question";
+    } else if (token >= this.#firstCalm) return;
+    else if (event.type === "unanswered" && event.reason === "timeout" && this.#wereHealthy(life, open)) {
+      fault = `got a timeout from peer ${other.number}, though both were healthy`;
+    }
+    this.#open.get(life)!.delete(token);
+    if (fault === undefined || this.#broken.has(life)) return;
+    this.#broken.set(life, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
+  }
+
+  /** A narrow uplink may end the calm after the last questions. Then a peer may be taken for dead. */
+  violation(at: number, life: Life, calmSince: number): Violation | undefined {
+    if (this.#broken.has(life)) return this.#broken.get(life);
+    for (const [token, { line }] of this.#open.get(life) ?? []) {
+      if (at < line.at + answerWithinMs + lateMs || (token >= this.#firstCalm && calmSince > line.at)) continue;
+      const how =
+        token < this.#firstCalm ? "was never told how its question ended" : "got no answer, though all was calm";
+      return violationOf(how, line, at, "unanswered");
+    }
+    return undefined;
+  }
+
+  #isDue(one: Arrived): boolean {
+    const token = Number.parseInt(one.text, 10);
+    if (token % 4 !== 0 || token >= this.#firstCalm) return true;
+    const now = one.life.call((_core, time) => time);
+    one.dueAt ??= now + slowMs;
+    return one.dueAt <= now;
+  }
+
+  /** Whether both peers and the network never had a fault, or none since long before the question. */
+  #wereHealthy(life: Life, { other, line, aheadMs }: Open): boolean {
+    if (this.#world === undefined || life.process.core.aheadMs !== aheadMs) return false;
+    const { at, now, calmSince } = this.#world;
+    const startedAt = now - at;
+    const longBefore = startedAt + line.at - calmNeededMs;
+    const wasHealthy = (one: Life) => one.isHonest && one.calmSince <= Math.max(one.startedAt, longBefore);
+    return calmSince <= Math.max(startedAt, longBefore) && wasHealthy(life) && wasHealthy(other);
+  }
+}
+
+function violationOf(fault: string, line: TraceLine, at: number, event: string): Violation {
+  const message = `peer ${line.peer} ${fault}`;
+  return { promise: "questions are answered", message, lines: [line, { ...line, at, event }] };
+}
+
+function questionOf(token: number): string {
+  return `${token}?`.repeat(1 + (token % 16));
+}
+
+function answerOf({ id }: Life, question: string): string {
+  return `${id} answers ${question}`;
+}
+
+function textOf({ batch }: Direct): string {
+  return new TextDecoder().decode(batch.messages[0]!.payload);
+}
+
+function send(life: Life, request: Omit<DirectRequest, "contents" | "publishedAt">, text: string): void {
+  const contents = [{ topic: "shared", payload: new TextEncoder().encode(text) }];
+  life.call((core, now) => core.send(now, { ...request, contents, publishedAt: now }));
+}
