@@ -1,5 +1,9 @@
 /** Receives messages for the adapters: each message on a topic becomes a function call. */
+import { AsyncResource } from "node:async_hooks";
 import type { Peer, ReceivedMessage, Subscription } from "../index.js";
+
+/** An async context of no request. The request that happens to subscribe first must not be seen by all listeners. */
+const outside = new AsyncResource("hearsay");
 
 /**
  * Subscribes to a topic. `read` turns each message into a function, which is called but not awaited. Its errors are the
@@ -19,7 +23,7 @@ export function deliver(
   // would end the subscription.
   const unlimited = { bufferMax: Number.POSITIVE_INFINITY, bufferMaxBytes: Number.POSITIVE_INFINITY };
   const messages = peer.subscribe(topic, { ...unlimited, history });
-  void readAll(messages, isWanted, read);
+  void outside.runInAsyncScope(() => readAll(messages, isWanted, read));
   return messages;
 }
 
@@ -40,6 +44,6 @@ async function readAll(
       );
       continue;
     }
-    void (async () => call())();
+    void new AsyncResource("hearsay").runInAsyncScope(async () => call());
   }
 }

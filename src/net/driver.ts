@@ -15,6 +15,7 @@ import { type Address, isLoopback, joinAddress, splitAddress } from "../core/add
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
 import { lateMs } from "../core/timers.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
+import { isolated } from "./async-context.js";
 import { ClassicConnection, type ClassicOwner } from "./classic-connection.js";
 import { now } from "./clock.js";
 import type { AnyMessage, Connection, Turned } from "./connection.js";
@@ -293,7 +294,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   #dial(address: Address, dialect: Dialect): LinkId {
     const link = this.#nextLink++;
-    this.#connect(link, address, dialect, dialect === "native" ? this.#options.security : undefined);
+    isolated(() => this.#connect(link, address, dialect, dialect === "native" ? this.#options.security : undefined));
     this.#schedule();
     return link;
   }
@@ -556,7 +557,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#timerSetAt = now();
     // Timers can't hold longer delays. Waking too early does no harm.
     const delay = Math.min(Math.max(0, next - now()), 2_000_000_000);
-    this.#timer = setTimeout(() => this.#wake(), delay).unref();
+    this.#timer = isolated(() => setTimeout(() => this.#wake(), delay).unref());
   }
 
   #nextWake(): number {

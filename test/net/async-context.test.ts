@@ -1,0 +1,29 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { expect, onTestFinished, test } from "vitest";
+import { deliver } from "../../src/adapters/deliver.js";
+import { createPeer } from "../../src/index.js";
+
+test("responders and listeners see the context of no request, and not that of each other", async () => {
+  const storage = new AsyncLocalStorage<string>();
+  const seen = new Set<string>();
+  const note = (who: string) => (): undefined => {
+    seen.add(`${who}: ${storage.getStore()}`);
+    storage.enterWith(who);
+  };
+  const peer = await storage.run("start", () => createPeer());
+  onTestFinished(() => peer.close());
+  peer.answer("stock", note("responder"));
+  for (const type of ["link", "join", "leave"] as const) peer.on(type, note("listener"));
+  peer.follow("job", (owner) => owner && note("follower")(), { where: { tags: { role: "worker" } } });
+  const other = await createPeer({ peers: [peer.address] });
+  onTestFinished(() => other.close());
+  await peer.ready();
+  await storage.run("request", async () => {
+    deliver(peer, "news", () => note("adapter"));
+    peer.setTags({ role: "worker" });
+    await peer.ask("stock", "", { to: [other.id, peer.id] });
+  });
+  for (let i = 0; i < 2; i++) await Promise.all([other.send(peer.id, "news", ""), other.ask("stock")]);
+  await Promise.all([peer.once("leave"), other.close()]);
+  expect([...seen].sort()).toEqual(["adapter", "follower", "listener", "responder"].map((who) => `${who}: undefined`));
+});
