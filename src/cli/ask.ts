@@ -14,7 +14,7 @@ import { Visit, type VisitOptions } from "./visit.js";
 /** The options of `hearsay ask`. */
 export interface AskCommandOptions extends OutputOptions, ContactOptions, VisitOptions {}
 
-/** Time after the first link in which the directory arrives: a question goes to the peers that it lists. */
+/** Time in which all peers hear of this one. A peer of release 0.2 does not answer before that. */
 const settleMs = 500;
 
 /** Asks a question. Resolves with the exit code when all peers have answered, died or left. */

@@ -106,7 +106,11 @@ export class Overview {
   }
 
   async #ask({ who, directory }: PeerPages): Promise<OverviewAnswer> {
-    const entries = directory().filter(({ id }) => id !== null);
+    const all = directory().filter(({ id }) => id !== null);
+    const entries = all.filter(({ isObserver, isSelf }) => isSelf || !isObserver);
+    // Peers of release 0.2 report on observers as on any peer.
+    const visitors = new Set(all.filter(({ isObserver }) => isObserver).map(({ id }) => shortId(id as PeerId)));
+    const isOfMember = ({ peer }: { readonly peer: string }) => !visitors.has(peer);
     const view = await this.#answerOf(who.id as PeerId, { lastMs: 0, viewSum: "" });
     const notAlive = new Map(view?.notAlive);
     const there = entries.filter(({ status }) => status === "alive" || status === "suspect");
@@ -129,8 +133,8 @@ export class Overview {
         const report = answering.get(shortId(id as PeerId))?.report ?? null;
         return { id: id!, name, address, status, since, tags, port: ports.get(id!) ?? null, report };
       }),
-      disagreements: disagreementsOf(answering),
-      changes: mergeChanges([...this.#witnesses.values()].flatMap(changesOf)),
+      disagreements: disagreementsOf(answering).filter(isOfMember),
+      changes: mergeChanges([...this.#witnesses.values()].flatMap(changesOf).filter(isOfMember)),
     };
   }
 

@@ -3,6 +3,7 @@ import { HearsayError } from "../api/errors.js";
 import type { PeerEventMap } from "../api/inbox.js";
 import type { Peer } from "../api/peer.js";
 import { now } from "../net/clock.js";
+import { isOfVisit } from "../net/visits.js";
 import { previewOf } from "./message-preview.js";
 import { entryOf, type NameOf, someone } from "./peer-pages.js";
 import type { Someone, StreamEvent } from "./schemas.js";
@@ -43,6 +44,7 @@ const messagesMax = 1_000;
 export function peerEvents(peer: Peer, options: PeerStreamOptions, tell: (event: StreamEvent) => void): () => void {
   const stops = types.map((type) => {
     const listener = (event: Told) => {
+      if (isOfVisit(event, peer)) return;
       const streamed = streamedOf(event, options);
       if (streamed !== undefined) tell(streamed);
     };
@@ -99,7 +101,11 @@ export function streamedOf(event: Told, { who, nameOf }: PeerStreamOptions): Str
     case "alive":
     case "dead":
     case "leave":
-      return { type: event.type, ...observed, peer: entryOf(event.peer, nameOf) };
+      return {
+        type: event.type === "dead" && event.peer.isObserver ? "leave" : event.type,
+        ...observed,
+        peer: entryOf(event.peer, nameOf),
+      };
     case "link": {
       const { dialect } = event.neighbor;
       return { type: "link", ...observed, neighbor: someone(event.neighbor, nameOf), dialect };

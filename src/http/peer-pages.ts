@@ -1,4 +1,5 @@
 /** A running native peer, for the admin endpoint. */
+
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/address.js";
 import type { Contact, PeerId } from "../core/identity.js";
@@ -7,6 +8,7 @@ import type { NeighborState } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
 import { now } from "../net/clock.js";
 import type { PeerWatch } from "../net/peer-watch.js";
+import { shownStatusOf } from "../net/visits.js";
 import { mapPagesOf } from "./map-pages.js";
 import type { DirectoryEntryAnswer, MarkAnswer, NeighborAnswer, Someone, StatusCounts, TreeAnswer } from "./schemas.js";
 import type { PeerPages } from "./subject.js";
@@ -87,9 +89,10 @@ function securityOf({ id, dialect }: NeighborState, watch: PeerWatch): Pick<Neig
 
 /** One entry of a directory. */
 export function entryOf(state: PeerState, nameOf: NameOf): DirectoryEntryAnswer {
-  const { dialect, status, epoch, incarnation, tags, since, seenAt, rttMs, isSelf } = state;
+  const { dialect, epoch, incarnation, tags, since, seenAt, rttMs, isSelf, isObserver } = state;
+  const status = shownStatusOf(state);
   const known = { seenAt: seenAt ?? null, rttMs: rttMs ?? null };
-  return { ...someone(state, nameOf), dialect, status, epoch, incarnation, tags, since, ...known, isSelf };
+  return { ...someone(state, nameOf), dialect, status, epoch, incarnation, tags, since, ...known, isSelf, isObserver };
 }
 
 /** Number of peers with each status. */

@@ -1,10 +1,12 @@
 /** A native peer behind an admin endpoint. */
+
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/identity.js";
 import { now } from "../net/clock.js";
 import type { StartedPeer } from "../net/create-peer.js";
 import { type ReportQuestion, reportTopic } from "../net/peer-report.js";
+import { shownStatusOf } from "../net/visits.js";
 import { fieldsOf } from "./map-pages.js";
 import { type PeerStreamOptions, peerEvents, peerMessages } from "./peer-events.js";
 import { countsOf, type NameOf, pagesOf, someone } from "./peer-pages.js";
@@ -55,7 +57,7 @@ export function peerSubject({ peer, watch }: StartedPeer, { isJoined }: PeerSubj
         ...peer.counters(),
         neighbors: peer.neighbors().length,
         connections: watch.connections,
-        directory: countsOf(peer.peers()),
+        directory: countsOf(peer.peers().map((state) => ({ status: shownStatusOf(state) }))),
         historyMessages: messages,
         historyBytes: bytes,
       };

@@ -6,6 +6,7 @@ import type { Tags } from "../core/record.js";
 import { Journal } from "./journal.js";
 import type { JournalOptions } from "./journal-options.js";
 import { printable } from "./log-lines.js";
+import { isOfVisit } from "./visits.js";
 
 /** All events of a peer, except messages. */
 export type ToldEvent = PeerEventMap[keyof PeerEventMap];
@@ -42,7 +43,7 @@ export function journalOf(peer: Peer, options: JournalOptions<ToldEvent>): Journ
   const words = new PeerWords();
   const journal = new Journal<ToldEvent>(options, {
     linesOf: (event) => words.linesOf(event),
-    warningOf: (event) => words.warningOf(event),
+    warningOf: (event) => (isOfVisit(event, peer) ? undefined : words.warningOf(event)),
   });
   for (const type of types) peer.on(type, (event) => journal.event(event));
   return journal;
@@ -56,6 +57,8 @@ class PeerWords {
   #isJoined = false;
 
   linesOf(event: ToldEvent): string[] {
+    if ("peer" in event && event.peer.isObserver)
+      return event.type === "join" ? [`Observer -- ${event.peer.address}`] : [];
     switch (event.type) {
       case "registered":
         // Renewals happen all the time.

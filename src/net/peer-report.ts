@@ -103,6 +103,7 @@ export class PeerReporter {
   readonly #delay = new LoopDelay();
 
   heard(event: PeerEvent, inspection: Inspection): void {
+    if ("peer" in event && event.peer.isObserver) return;
     switch (event.type) {
       case "join":
         if (now() - event.peer.epoch < youngMs) this.#add(event.type, event.peer.id);

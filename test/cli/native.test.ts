@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { environment } from "../../src/net/environment.js";
+import { journalOf } from "../../src/net/peer-journal.js";
 import { type Running, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
@@ -221,4 +222,18 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(await subscriber.exit()).toBe(0);
     expect(subscriber.stdout()).toBe("here\n");
   });
+});
+
+test("visiting commands are observers, and a single peer does not warn when they are gone", async () => {
+  await using peer = await createPeer();
+  const warnings: string[] = [];
+  journalOf(peer, { onWarning: (line) => warnings.push(line) });
+  for (const words of [["get", "settings"], ["subscribe"], ["peer", "--observer"]]) {
+    const [joined, alone] = [peer.once("join"), peer.once("link").then(() => peer.once("alone"))];
+    const tool = workshop.run([...words, "--peer", peer.address]);
+    expect((await joined).peer.isObserver, words[0]).toBe(true);
+    tool.child.kill("SIGTERM");
+    await Promise.all([tool.exit(), alone]);
+  }
+  expect(warnings).toEqual([]);
 });

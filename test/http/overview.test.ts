@@ -1,7 +1,8 @@
 /** The whole network, as one peer has asked it together. */
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { type OverviewAnswer, overviewSchema } from "../../src/http/schemas.js";
 import { type StartedPeer, startPeer } from "../../src/net/create-peer.js";
+import { journalOf } from "../../src/net/peer-journal.js";
 import { json, type PeerScene, peerScene } from "./scene.js";
 
 let scene: PeerScene | undefined;
@@ -39,4 +40,26 @@ test("any peer tells what all peers see, and a killed one is one change that all
     report: null,
   });
   expect(after.disagreements).toEqual([]);
+});
+
+test("a killed observer is no incident in the overview, the directory or the log", async () => {
+  const own = await peerScene();
+  onTestFinished(() => own.close());
+  const { peer } = own.first;
+  await peer.ready();
+  const lines: string[] = [];
+  journalOf(peer, { onLine: (line) => lines.push(line), onWarning: (line) => lines.push(line) });
+  const joined = peer.once("join");
+  const tool = await startPeer({ observer: true, peers: [peer.address] });
+  more.push(tool);
+  await Promise.all([tool.join(), joined]);
+  tool.crash();
+  await peer.once("dead");
+  const overview = overviewSchema.parse(await json(await own.get("/api/v1/overview")));
+  expect(overview.peers).toHaveLength(2);
+  expect([...overview.changes, ...overview.disagreements].filter((one) => tool.peer.id.startsWith(one.peer))).toEqual(
+    [],
+  );
+  expect(await json(await own.get("/api/v1/directory?status=left"))).toMatchObject({ peers: [{ isObserver: true }] });
+  expect(lines.filter((line) => !/linked/i.test(line))).toEqual([`Observer -- ${tool.peer.address}`]);
 });

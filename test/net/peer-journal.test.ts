@@ -28,7 +28,7 @@ async function written(events: readonly PeerEvent[]): Promise<{ lines: string[];
   const snapshot = () => ({ read: async () => [], save() {} });
   const runner = {
     address,
-    call: () => undefined as never,
+    call: () => [] as never,
     soon() {},
     settle: async () => 0,
     isolated: (code: () => void) => code(),

@@ -133,6 +133,7 @@ function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
           {titleOf(entry)}
         </button>
         {entry.isSelf ? <span class="self">this one</span> : null}
+        {entry.isObserver ? <span class="self">observer</span> : null}
         {entry.name === null ? null : <span class="address wide">{entry.address}</span>}
       </td>
       <td>

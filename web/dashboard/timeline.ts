@@ -89,6 +89,7 @@ export class Timeline {
 }
 
 function toldBy(event: StreamEvent): Told | undefined {
+  if ("peer" in event && "isObserver" in event.peer && event.peer.isObserver) return undefined;
   switch (event.type) {
     case "join":
       // A new peer also reports all peers that were there before it. These have not joined now.

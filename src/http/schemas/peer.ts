@@ -64,6 +64,10 @@ export const directoryEntrySchema = z
     seenAt: time.nullable().describe("last contact of the observer itself; null if there was none"),
     rttMs: milliseconds.nullable().describe("the last round trip from the observer"),
     isSelf: z.boolean(),
+    isObserver: z
+      .boolean()
+      .optional()
+      .describe("a tool that owns no keys, and is `alive` or has `left`; missing in release 0.2"),
   })
   .meta({ id: "DirectoryEntry" });
 

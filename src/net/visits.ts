@@ -1,0 +1,26 @@
+/** Logs and pages show no incident for an observer: people stop and kill tools all the time. */
+import type { PeerEventMap } from "../api/inbox.js";
+import type { Peer } from "../api/peer.js";
+import type { PeerState, PeerStatus } from "../core/record.js";
+
+/** The status that operators see. An observer is there, or has left. */
+export function shownStatusOf({ status, isObserver }: PeerState): PeerStatus {
+  if (!isObserver) return status;
+  return status === "alive" || status === "suspect" ? "alive" : "left";
+}
+
+/** Whether an event would report trouble, and its only cause is an observer. */
+export function isOfVisit(event: PeerEventMap[keyof PeerEventMap], peer: Peer): boolean {
+  switch (event.type) {
+    case "suspect":
+      return event.peer.isObserver;
+    case "slow":
+      return peer.peers().some(({ id, isObserver }) => isObserver && id === event.neighbor.id);
+    case "alone": {
+      const others = peer.peers({ where: { isSelf: false } });
+      return others.length > 0 && others.every(({ isObserver }) => isObserver);
+    }
+    default:
+      return false;
+  }
+}
