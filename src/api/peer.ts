@@ -128,7 +128,7 @@ export class Peer implements AsyncDisposable {
    * @param to - id of the peer, as in `peers()`
    * @returns a promise that resolves when that peer has the message
    * @throws HearsayError as a rejection: `gone` if that peer has died or left, or is unknown; `busy` if too many
-   *   messages wait for it; `timeout` if it confirms nothing for 30 seconds (the message may still have arrived);
+   *   messages wait for it; `timeout` if it confirms nothing for 30 seconds (the message may still arrive);
    *   `bad-topic`, `bad-payload`, `too-large`, `closed`
    */
   async send(to: PeerId, topic: string, payload: Uint8Array | string): Promise<void> {

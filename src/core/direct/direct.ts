@@ -274,14 +274,14 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     if (request.about === 0) {
       const isFull = requests.bytes + bytesOf(request) > openMaxBytes || requests.count >= openMax;
       if (isFull && requests.count > 0) this.#fail(now, request.token, "busy");
-      else outbox.add(request);
+      else outbox.add({ ...request });
     } else {
       const hasRoom = outbox.replies.bytes < windowBytes || this.#repliesBytes < repliesMaxBytes;
       const reply = hasRoom ? request : this.#failureFor(request, "its answer was dropped: too many answers wait");
       // A peer that closes must not wait for an asker that is most likely dead.
       const isDead =
         !this.#isPresent(to) && this.#sources.members.get(to.id)?.epoch === to.epoch && this.#linksTo(to).length === 0;
-      outbox.add(isDead ? { ...reply, token: undefined } : reply);
+      outbox.add({ ...reply, token: isDead ? undefined : request.token });
       if (isDead) this.#fail(now, request.token, "gone");
     }
     this.#transmit(now, outbox);
@@ -495,7 +495,16 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   /** The receiver has confirmed nothing for too long. */
   #expire(now: number, outbox: Outbox): void {
-    this.#giveUp(now, outbox, "timeout");
+    const all = outbox.all();
+    const isAwaited = ({ kind, token }: Pending) => kind === "question" && this.#questions.get(token!) !== undefined;
+    if (this.#isPresent(outbox.to) && all.some(isAwaited)) {
+      // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
+      for (const pending of all) {
+        if (pending.kind === "question" || pending.token === undefined) continue;
+        this.#fail(now, pending.token, "timeout");
+        pending.token = undefined;
+      }
+    } else this.#giveUp(now, outbox, "timeout");
     if (outbox.isEmpty) return;
     if (this.#isPresent(outbox.to)) this.#startWait(now, outbox);
     else this.#park(outbox);

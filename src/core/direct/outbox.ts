@@ -16,7 +16,7 @@ export interface PeerProcess extends Contact {
 /** Messages that go out as one batch. */
 export interface Pending {
   /** Undefined if the caller already knows the outcome. */
-  readonly token: number | undefined;
+  token: number | undefined;
   readonly kind: DirectKind;
   /** The number of the question that this replies to; otherwise 0. */
   readonly about: number;
@@ -81,6 +81,11 @@ export class Outbox {
 
   get isEmpty(): boolean {
     return this.requests.count + this.replies.count === 0;
+  }
+
+  /** All messages, in no order. */
+  all(): Pending[] {
+    return [...this.window.map(({ pending }) => pending), ...this.#older, ...this.#newer];
   }
 
   add(pending: Pending): void {
