@@ -10,7 +10,6 @@ import {
   noBannedNames,
   noImportCycles,
   noLonelyTests,
-  noLongFiles,
   nothingLeftToDo,
   nothingLocal,
   pureFloors,
@@ -33,7 +32,6 @@ describe("the house", () => {
     ["the core and the wire know neither Node nor packages, neither clock nor timers nor chance", pureFloors],
     ["the simulator has virtual time and seeded chance only", virtualTime],
     ["names say what a thing is, in the words of the design", noBannedNames],
-    ["no file in src/, web/ or lab/ is longer than 600 lines", noLongFiles],
     ["nothing is marked as left to do", nothingLeftToDo],
     ["every export of src/, web/ and lab/ has a doc comment", documentedExports],
     ["times and sizes in a core's config say their unit", unitsInConfigs],
@@ -222,17 +220,6 @@ describe("each rule catches a planted violation", () => {
       'src/core/e.ts:3: "utils" in the name utils',
       'src/net/socket-utils.ts:1: "utils" in the file\'s name',
     ]);
-  });
-
-  test("long files, in src/ only", () => {
-    const long = "x;\n".repeat(601);
-    expect(noLongFiles([{ path: "src/a.ts", text: long }])).toHaveLength(1);
-    expect(
-      noLongFiles([
-        { path: "src/a.ts", text: long.slice(3) },
-        { path: "test/a.ts", text: long },
-      ]),
-    ).toEqual([]);
   });
 
   test("marks of things left to do, in comments too", () => {

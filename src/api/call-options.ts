@@ -44,7 +44,10 @@ export interface ReadyOptions {
 
 /** Options of `Peer.close`. */
 export interface CloseOptions {
-  /** Longest wait for running responders and for acknowledgements, together, in milliseconds. Default: 500. */
+  /**
+   * Longest wait for running responders and for other peers, together, in milliseconds. Default: 500 for responders,
+   * and for the last messages and writes as long as other peers keep confirming them.
+   */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -65,7 +68,6 @@ type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
 
 /** The default of {@link AskOptions.timeoutMs}. */
 export const askTimeoutMs = 30_000;
-const closeTimeoutMs = 500;
 
 /**
  * Twice `reorderMax`: when a missing message arrives or is given up, that many waiting ones can become free at once.
@@ -92,12 +94,12 @@ function limit(name: string, value: number): number {
   throw new HearsayError("bad-option", `${name} must be an integer of at least 1, not ${value}`);
 }
 
-/** The time limit of `close`, in milliseconds. @throws HearsayError `bad-option` */
-export function closeLimitOf(options: CloseOptions): number {
+/** The time limit of `close`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */
+export function closeLimitOf(options: CloseOptions): number | undefined {
   // Programs pass `close` as a listener, and it then gets a signal's name, an exit code or an event.
-  if (options?.constructor !== Object) return closeTimeoutMs;
+  if (options?.constructor !== Object) return undefined;
   checkNames(options, { timeoutMs: true } satisfies Known<CloseOptions>);
-  const { timeoutMs = closeTimeoutMs } = options;
-  if (typeof timeoutMs === "number" && timeoutMs >= 0) return timeoutMs;
+  const { timeoutMs } = options;
+  if (timeoutMs === undefined || (typeof timeoutMs === "number" && timeoutMs >= 0)) return timeoutMs;
   throw new HearsayError("bad-option", `timeoutMs must be a number of 0 or more, not ${timeoutMs}`);
 }

@@ -94,6 +94,11 @@ export class Emitter<Events extends object> {
     });
   }
 
+  /** Whether an event has a listener. */
+  has(type: keyof Events): boolean {
+    return (this.#registrations.get(type)?.length ?? 0) > 0;
+  }
+
   emit<Type extends keyof Events>(type: Type, event: Events[Type]): void {
     if (this.#isEnded) return;
     if (this.#isHeld && this.#queue.length >= heldMax) this.#queue.shift();

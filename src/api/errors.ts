@@ -20,6 +20,8 @@ export type HearsayErrorCode =
   | "gone"
   /** The subscriber was too slow, and its buffer was full. */
   | "overflow"
+  /** The file of a shared map can't be read or written, or must not be replaced. */
+  | "storage"
   /** No peer has confirmed the message in time. It may still arrive. */
   | "timeout"
   /** The payload has more bytes than allowed. */

@@ -13,7 +13,7 @@ import { closedError, HearsayError } from "./errors.js";
 import { Publications } from "./publications.js";
 import { type RequestEvent, Requests } from "./requests.js";
 import { Routes } from "./routes.js";
-import { SharedMaps } from "./shared-maps.js";
+import { SharedMaps, type StorageEvent } from "./shared-maps.js";
 import { LiveSubscription, type SubscriptionOwner, type SubscriptionRequest } from "./subscription.js";
 
 /** A subscription lost messages because its buffer was full. One event for each turn of the event loop. */
@@ -25,13 +25,7 @@ export interface OverflowEvent {
   readonly dropped: number;
 }
 
-/** The file of a shared map can't be read or written, or can be written again. */
-export interface StorageEvent {
-  readonly type: "storage";
-  readonly path: string;
-  /** For people: what is wrong. */
-  readonly message: string;
-}
+export type { StorageEvent };
 
 type ToldEvent =
   | Exclude<PeerEvent, RequestEvent | { readonly type: "published" | "publish-failed" | "entry" | "state-known" }>
@@ -79,7 +73,9 @@ export class PeerInbox {
   readonly publications = new Publications();
   /** Direct messages: questions, answers, and promises of `send`. */
   readonly requests = new Requests();
-  readonly maps = new SharedMaps();
+  readonly maps = new SharedMaps((event) => this.#tellStorage(event));
+  /** Prints a warning, where the runtime has a place for it. */
+  warn: (message: string) => void = () => {};
   readonly #inOrder = new Routes();
   readonly #inAnyOrder = new Routes();
   readonly #owner: SubscriptionOwner = {
@@ -120,13 +116,7 @@ export class PeerInbox {
     else if (event.type === "direct" && event.message.kind === "message") this.#direct(event.message.batch);
     else if (isOfRequests(event)) this.requests.notify(event);
     else if (event.type === "entry") this.maps.changed(event.entry);
-    else if (event.type === "state-known") this.maps.known();
-    else {
-      if (event.type === "join" || event.type === "alive" || event.type === "dead" || event.type === "leave") {
-        this.maps.moved(event.peer);
-      }
-      this.#tell(event);
-    }
+    else if (event.type !== "state-known") this.#tell(event);
   }
 
   /**
@@ -161,6 +151,12 @@ export class PeerInbox {
 
   #tell<Event extends ToldEvent>(event: Event): void {
     this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]]);
+  }
+
+  /** A program that listens to nothing must still learn that it has lost data. */
+  #tellStorage(event: StorageEvent): void {
+    if (event.lost !== undefined && !this.events.has("storage")) this.warn(event.message);
+    this.#tell(event);
   }
 
   #routesOf(order: "origin" | "any"): Routes {

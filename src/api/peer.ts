@@ -21,6 +21,7 @@ import {
 import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
+import { LastWork } from "./last-work.js";
 import { checkNames, choice } from "./option-names.js";
 import { ownerOf } from "./ownership.js";
 import { PayloadCopies } from "./payload.js";
@@ -404,7 +405,7 @@ export class Peer implements AsyncDisposable {
    * Leaves the network. Before that, it waits until running responders have finished, and until answers and messages are
    * acknowledged. The peer stays usable while responders run, but starts none for other peers: these get `left`.
    * Subscriptions end after the messages in their buffers, and open promises of `publish` reject with `closed`. Further
-   * calls return the same promise.
+   * calls return the same promise. Shared maps are flushed, and the event `storage` names the writes that are lost.
    *
    * @throws HearsayError `bad-option` as a rejection. The peer then stays open
    */
@@ -468,21 +469,18 @@ export class Peer implements AsyncDisposable {
     throw new HearsayError("bad-option", `${method} needs to know all peers: start them with directory: "full"`);
   }
 
-  async #close(limitMs: number): Promise<void> {
-    const { publications, requests } = this.#inbox;
-    let leftMs = limitMs;
-    const settle = async (isDone: () => boolean) => {
-      leftMs -= await this.#runner.settle(() => isDone() || this.#inbox.isEnded, leftMs);
-    };
+  async #close(limitMs: number | undefined): Promise<void> {
+    const { publications, requests, maps } = this.#inbox;
+    const last = new LastWork(this.#runner, this.#inbox, limitMs);
     try {
       requests.responders.drain(this.id);
-      if (requests.responders.running > 0) await settle(() => requests.responders.running === 0);
+      if (requests.responders.running > 0) await last.finishResponders();
       this.#refusesCalls = true;
       // A process that was killed can't say goodbye.
       if (!this.#inbox.isEnded) {
         publications.flush(this.#runner);
-        const isDone = () => publications.size + requests.unconfirmed === 0;
-        if (!isDone()) await settle(isDone);
+        if (maps.isUsed) await last.flushMaps();
+        if (last.unconfirmed > 0) await last.flushMessages();
       }
       if (!this.#inbox.isEnded) this.#runner.call((core, now) => core.leave(now));
     } finally {

@@ -7,30 +7,47 @@ import type { PeerCore } from "../core/peer.js";
 export type PeerRequests = Pick<
   PeerCore,
   | "counters"
-  | "entries"
   | "forget"
   | "isAlone"
   | "isCaughtUp"
   | "isDirectoryKnown"
-  | "isStateKnown"
   | "leave"
   | "neighbors"
   | "peer"
   | "peers"
   | "publish"
-  | "restore"
   | "retained"
   | "send"
-  | "set"
   | "setTags"
+  | "state"
 >;
+
+/** A shared map, as its file sees it. Deleted keys have entries too. */
+export interface SavedMap {
+  readonly name: string;
+  get(key: string): Entry | undefined;
+  /** The map may change during the iteration. */
+  all(): Iterable<Entry>;
+  /** Adds entries of the file, unless the map has newer ones. */
+  restore(entries: readonly Entry[]): void;
+  /** Tells the application that the file can't be used, or can be used again. */
+  report(message: string): void;
+}
 
 /** A file that keeps the entries of a shared map while no peer runs. */
 export interface Snapshot {
-  /** The entries in the file. Empty if there is no file, or if it can't be used. An event then says why. */
-  read(): Promise<readonly Entry[]>;
-  /** Saves the entries soon. `entries` is called when the file is written. */
-  save(entries: () => Iterable<Entry>): void;
+  /** The same for all paths that lead to this file. */
+  readonly place: string;
+  /** Restores the file's entries, or reports why it can't. Never rejects. */
+  open(): Promise<void>;
+  /** Saves the entry of this key soon. */
+  changed(key: string): void;
+  /** After a {@link flush}: whether the file lacks the last change of this key. */
+  isUnsaved(key: string): boolean;
+  /** Resolves when all changes so far are on disk. @throws HearsayError `storage` as a rejection */
+  flush(): Promise<void>;
+  /** Begins no further write. */
+  stop(): void;
 }
 
 /** A running core. */
@@ -52,7 +69,10 @@ export interface PeerRunner {
   settle(isSettled: () => boolean, limitMs: number): Promise<number>;
   /** Runs a listener or responder outside of the `AsyncLocalStorage` context of whoever has called the peer. */
   readonly isolated: (code: () => void) => void;
-  snapshot(path: string): Snapshot;
+  /** Resolves when other work of the process has had its turn. */
+  nextTurn(): Promise<void>;
+  /** The file of a map. Nothing is read or written before its `open`. */
+  snapshot(path: string, map: SavedMap): Snapshot;
   /** Lets the process end while the core runs. */
   unref(): void;
   /** Ends the process of the core, after the core has left. Data that was already sent still goes out. */

@@ -1,451 +1,313 @@
-/**
- * Maps that all peers share. A peer that joins later gets the current values.
- *
- * ```ts
- * const config = peer.latest("config");
- * await config.ready();
- * config.set("color", "green");
- * peer.presence("room:42").track("ann");
- * ```
- */
+/** Connects the shared maps of an application with its core and its files. */
 import { type Entry, valueMaxBytes } from "../core/message.js";
 import type { PeerState } from "../core/record.js";
-import { isPresent } from "../core/state/state.js";
+import type { Held } from "../core/state/entry.js";
+import { type FlushOutcome, flushTimeoutMs } from "../core/state/flushes.js";
+import type { EntryRequest } from "../core/state/replica.js";
+import type { SharedState, StateWatcher } from "../core/state/state.js";
+import { keysMax, valuesMaxBytes } from "../core/state/store.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
-import { type Bytes, copyOf, PayloadCopies, WithPayload } from "./payload.js";
-import type { PeerRunner, Snapshot } from "./runner.js";
+import type { Changes } from "./maps/changes.js";
+import { OpenMaps } from "./maps/open-maps.js";
+import { type SharedValue, sharedValueOf } from "./maps/values.js";
+import { Latest, type MapSource, Presence } from "./maps/views.js";
+import { PayloadCopies } from "./payload.js";
+import type { PeerRunner, SavedMap, Snapshot } from "./runner.js";
 import { checkTopic, isBroad, isWantedTopic } from "./topic.js";
 
-/** One value of a shared map. */
-export class SharedValue extends WithPayload {
-  /** Name of the map. */
-  readonly map: string;
-  readonly key: string;
-  /** A copy for this application. Writing into it does not change what other peers get. */
-  readonly payload: Bytes;
-  /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
-  readonly writtenAt: number;
+export type { Change } from "./maps/changes.js";
+export type { Present, SharedValue } from "./maps/values.js";
+export type { Latest, Presence } from "./maps/views.js";
 
-  constructor({ map, key, value, time }: Entry) {
-    super();
-    this.map = map;
-    this.key = key;
-    this.payload = copyOf(value!);
-    this.writtenAt = time;
-  }
-}
-
-/** An entry of a presence map: something that is present at one peer. */
-export class Present extends SharedValue {
-  /** The peer where it is present. */
-  readonly peer: PeerState;
-
-  constructor(entry: Entry, peer: PeerState) {
-    super(entry);
-    this.peer = peer;
-  }
-}
+type Kind = Entry["kind"];
 
 /** Options of `peer.latest`. */
 export interface LatestOptions {
   /**
-   * Path of a file that keeps the map while no peer runs. Each peer needs its own. It is read at the start, and written
-   * at most once a second. If it can't be used, the event `storage` says why, and the map works without it.
+   * Path of a file that keeps the map while no peer runs. Each map of each peer needs its own. It is read at the start.
+   * Changes are saved within a second, and by `flush` and `close`. If the file can't be used, the event `storage` says
+   * why, and the map works without it.
    */
   readonly file?: string | undefined;
 }
 
-/** A change of one key. */
-export interface Change<Value> {
-  /** Name of the map. */
-  readonly map: string;
-  readonly key: string;
-  /** The new value; undefined if the key was deleted or is gone. */
-  readonly value: Value | undefined;
-  /** The value before; undefined if there was none. */
-  readonly before: Value | undefined;
-}
-
-/** Changes as an async iterator. A slow reader gets only the latest change of each key, which limits their number. */
-class Changes<Value> implements AsyncIterableIterator<Change<Value>, undefined, void> {
-  readonly #pending = new Map<string, Change<Value>>();
-  readonly #end: () => void;
-  /** Calls of `next` that wait. */
-  #waiting: (() => void)[] = [];
-  #isEnded = false;
-
-  constructor(end: () => void) {
-    this.#end = end;
-  }
-
-  /** Adds a change. `name`: identifies the entry, because presence may have one key at several peers. */
-  add(name: string, change: Change<Value>): void {
-    const earlier = this.#pending.get(name);
-    this.#pending.set(name, earlier === undefined ? change : { ...change, before: earlier.before });
-    this.#wake();
-  }
-
-  /** Ends the iterator after the waiting changes. */
-  end(): void {
-    this.#isEnded = true;
-    this.#wake();
-  }
-
-  async next(): Promise<IteratorResult<Change<Value>, undefined>> {
-    while (this.#pending.size === 0 && !this.#isEnded) {
-      await new Promise<void>((resolve) => {
-        this.#waiting.push(resolve);
-      });
-    }
-    const [first] = this.#pending;
-    if (first === undefined) return { done: true, value: undefined };
-    this.#pending.delete(first[0]);
-    return { done: false, value: first[1] };
-  }
-
-  #wake(): void {
-    for (const resolve of this.#waiting.splice(0)) resolve();
-  }
-
-  async return(): Promise<IteratorResult<Change<Value>, undefined>> {
-    this.#pending.clear();
-    this.#end();
-    this.end();
-    return { done: true, value: undefined };
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this;
-  }
-}
-
-/** The common part of `latest` and `presence`: a view of the core's entries, which follows their changes. */
-abstract class SharedMap<Value extends SharedValue> {
-  /** Name of the map. */
-  readonly name: string;
-  protected readonly maps: SharedMaps;
-  protected readonly values = new Map<string, Value>();
-  readonly #kind: Entry["kind"];
-  readonly #changes = new Set<Changes<Value>>();
-
-  protected constructor(maps: SharedMaps, kind: Entry["kind"], name: string) {
-    checkTopic(name);
-    if (name.includes("\0")) throw new HearsayError("bad-topic", "the name of a map can't hold a U+0000");
-    this.maps = maps;
-    this.name = name;
-    this.#kind = kind;
-    for (const entry of maps.entries()) this.changed(entry);
-  }
-
-  /**
-   * Resolves when all values from before this peer's start are here. Without other peers, there is nothing to wait for.
-   *
-   * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
-   */
-  ready(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
-    return this.maps.ready(this.name, options.signal);
-  }
-
-  /** All changes from now on. A slow reader gets only the latest change of each key. `break` ends the iteration. */
-  changes(): AsyncIterableIterator<Change<Value>, undefined, void> {
-    const changes: Changes<Value> = new Changes(() => this.#changes.delete(changes));
-    this.#changes.add(changes);
-    return changes;
-  }
-
-  /** Called by the peer when an entry has changed. */
-  changed(entry: Entry): void {
-    if (entry.kind !== this.#kind || !isWantedTopic(this.name, entry.map)) return;
-    const name = this.nameOf(entry);
-    const before = this.values.get(name);
-    const value = entry.value === undefined ? undefined : this.view(entry);
-    if (value === undefined) this.values.delete(name);
-    else this.values.set(name, value);
-    if (value === undefined && before === undefined) return;
-    for (const changes of this.#changes) changes.add(name, { map: entry.map, key: entry.key, value, before });
-  }
-
-  /** Called by the peer when it is closed. */
-  end(): void {
-    for (const changes of this.#changes) changes.end();
-  }
-
-  protected write(key: string, payload: Uint8Array | string | undefined): void {
-    this.maps.write(this.#kind, this.name, key, payload);
-  }
-
-  /** Identifies an entry in this map: `presence` may have one key at several peers. */
-  protected abstract nameOf(entry: Entry): string;
-  /** The entry as applications see it; undefined if it does not count. */
-  protected abstract view(entry: Entry): Value | undefined;
-}
-
-/** A map with one value for each key. The last write wins at all peers. */
-export class Latest extends SharedMap<SharedValue> {
-  /** See {@link Peer.latest}. */
-  constructor(maps: SharedMaps, name: string) {
-    super(maps, "latest", name);
-  }
-
-  /** The value of a key; undefined if it has none. */
-  get(key: string): SharedValue | undefined {
-    return this.values.get(key);
-  }
-
-  /** All values, in no particular order. */
-  entries(): SharedValue[] {
-    return [...this.values.values()];
-  }
-
-  /**
-   * Writes a value for all peers.
-   *
-   * @param key - 1 to 255 bytes of UTF-8
-   * @param payload - bytes, which are copied, or text. For other values, use `json`. At most 16 KiB
-   * @throws HearsayError `bad-topic`, `bad-payload`, `too-large`, `closed`; `busy` if there are a million keys
-   */
-  set(key: string, payload: Uint8Array | string): void {
-    this.write(key, payload);
-  }
-
-  /**
-   * Writes a value for all peers, unless the key has one. A value that was {@link set} always wins, even if this peer
-   * does not know it yet: a process that restarts may be alone for a moment. Throws the same errors as {@link set}.
-   */
-  setDefault(key: string, payload: Uint8Array | string): void {
-    this.maps.write("latest", this.name, key, payload, true);
-  }
-
-  /** Deletes a key for all peers. Throws the same errors as {@link set}. */
-  delete(key: string): void {
-    if (this.values.has(key)) this.write(key, undefined);
-  }
-
-  protected nameOf({ key }: Entry): string {
-    return key;
-  }
-
-  protected view(entry: Entry): SharedValue {
-    return new SharedValue(entry);
-  }
-}
-
-/** A list of things that are present, and at which peer. The entries of a peer disappear when it leaves or dies. */
-export class Presence extends SharedMap<Present> {
-  /** See {@link Peer.presence}. */
-  constructor(maps: SharedMaps, name: string) {
-    super(maps, "presence", name);
-  }
-
-  /** All entries, in no particular order. Several peers may have one with the same key. Empty when the peer is closed. */
-  list(): Present[] {
-    return [...this.values.values()];
-  }
-
-  /** Adds an entry of this peer, or replaces its payload. Throws the same errors as {@link Latest.set}. */
-  track(key: string, payload: Uint8Array | string = ""): void {
-    this.write(key, payload);
-  }
-
-  /** Removes an entry of this peer. */
-  untrack(key: string): void {
-    this.write(key, undefined);
-  }
-
-  /** A closed peer does not know who is present. */
-  override end(): void {
-    super.end();
-    this.values.clear();
-  }
-
-  protected nameOf({ map, key, origin }: Entry): string {
-    return `${origin}/${map}\0${key}`;
-  }
-
-  protected view(entry: Entry): Present | undefined {
-    const peer = this.maps.peer(entry);
-    return peer === undefined ? undefined : new Present(entry, peer);
-  }
+/** The file of a shared map can't be used, or can be used again; or a closing peer has lost writes. */
+export interface StorageEvent {
+  readonly type: "storage";
+  /** Empty for a map without a file. */
+  readonly path: string;
+  /** For people: what is wrong. */
+  readonly message: string;
+  /** Only from `close`: the keys whose last write is neither at another peer nor on disk. */
+  readonly lost?: { readonly map: string; readonly keys: readonly string[] };
 }
 
 /** A map that is kept on disk. */
 interface KeptMap {
   readonly file: string;
   readonly snapshot: Snapshot;
-  /** Resolves when the file has been read. */
-  readonly restored: Promise<void>;
+  isRead: boolean;
 }
 
-/** All shared maps of one peer. Connects them with its core. */
-export class SharedMaps {
+/** A promise of `ready` or `flush`. */
+interface Wait {
+  resolve(): void;
+  reject(error: unknown): void;
+  /** The condition of `ready`. */
+  isOver?: () => boolean;
+}
+
+const refusals = {
+  keys: `the shared maps have ${keysMax} keys, which is the limit: delete some`,
+  bytes: `the values of the shared maps would exceed the limit of ${valuesMaxBytes / 2 ** 20} MiB: delete some`,
+};
+/** A closing peer goes on giving others' entries to a neighbor for this long at most. They may never stop coming. */
+const feedingMaxMs = 10_000;
+const noBytes = new Uint8Array(0);
+
+/** All shared maps of one peer. */
+export class SharedMaps implements MapSource, StateWatcher {
   readonly #copies = new PayloadCopies(valueMaxBytes);
-  readonly #maps = new Map<string, Latest | Presence>();
-  /** Maps that show several names, such as `room:*`. */
-  readonly #broad = new Set<Presence>();
-  readonly #waiting = new Set<{ resolve(): void; reject(error: unknown): void }>();
+  readonly #open = {
+    latest: new OpenMaps((name) => new Latest(this, name)),
+    presence: new OpenMaps((name) => new Presence(this, name)),
+  };
   /** By name of the map. */
-  readonly #snapshots = new Map<string, KeptMap>();
-  /** Changed entries that the maps don't have yet. */
-  readonly #news: Entry[] = [];
-  #runner: PeerRunner | undefined;
+  readonly #kept = new Map<string, KeptMap>();
+  readonly #waits = new Set<Wait>();
+  readonly #report: (event: StorageEvent) => void;
+  #runner!: PeerRunner;
+  /** For reading. Changes go through {@link PeerRunner.call}. */
+  #state!: SharedState;
+  #isWriting = false;
+  #refusesWrites = false;
   #isEnded = false;
+
+  constructor(report: (event: StorageEvent) => void) {
+    this.#report = report;
+  }
 
   /** Sets the core that holds the entries. */
   start(runner: PeerRunner): void {
     this.#runner = runner;
+    this.#state = runner.call((core) => core.state);
+    this.#state.watcher = this;
   }
 
-  /** The map of this name: always the same object. */
   latest(name: string, { file }: LatestOptions): Latest {
     if (isBroad(name)) throw new HearsayError("bad-topic", "the name of a map of latest values can't end with *");
-    const map = this.#mapOf(`latest ${name}`, () => new Latest(this, name));
-    const kept = this.#snapshots.get(name);
-    if (file !== undefined && kept !== undefined && kept.file !== file) {
-      throw new HearsayError("bad-option", `this peer already keeps the map "${name}" in ${kept.file}`);
-    }
-    if (file !== undefined && kept === undefined) {
-      const snapshot = this.#runner!.snapshot(file);
-      const restored = this.#restore(name, snapshot);
-      // `ready` passes the rejection on.
-      restored.catch(() => {});
-      this.#snapshots.set(name, { file, snapshot, restored });
-    }
+    const map = this.#open.latest.open(name);
+    if (file !== undefined && this.#kept.get(name)?.file !== file) this.#keep(name, file);
     return map;
   }
 
-  async #restore(name: string, snapshot: Snapshot): Promise<void> {
-    const entries = await snapshot.read();
-    await this.#heard(undefined);
-    this.#runner!.call((core, now) =>
-      core.restore(
-        now,
-        entries.filter(({ map }) => map === name),
-      ),
-    );
-    this.#save(name, snapshot);
-  }
-
-  #save(name: string, snapshot: Snapshot): void {
-    snapshot.save(() => this.entries().filter(({ kind, map }) => kind === "latest" && map === name));
-  }
-
-  /** Like {@link latest}, for presence. */
   presence(name: string): Presence {
-    const map = this.#mapOf(`presence ${name}`, () => new Presence(this, name));
-    if (isBroad(name)) this.#broad.add(map);
-    return map;
+    return this.#open.presence.open(name);
+  }
+
+  get(map: string, key: string): SharedValue | undefined {
+    const held = this.#state.replica.store.latest(map, key);
+    return held === undefined ? undefined : viewOf(held, undefined);
+  }
+
+  values(kind: Kind, name: string): SharedValue[] {
+    // A closed peer does not know who is present.
+    if (kind === "presence" && this.#isEnded) return [];
+    const { store, owners } = this.#state.replica;
+    const values: SharedValue[] = [];
+    for (const map of isBroad(name) ? store.names(kind) : [name]) {
+      if (!isWantedTopic(name, map)) continue;
+      for (const held of store.of(kind, map)) {
+        const owner = kind === "presence" ? owners.of(held.entry) : undefined;
+        const value = owner?.isPresent === false ? undefined : viewOf(held, owner?.peer);
+        if (value !== undefined) values.push(value);
+      }
+    }
+    return values;
   }
 
   /** Writes a value. Undefined deletes the key. */
-  write(
-    kind: Entry["kind"],
-    map: string,
-    key: string,
-    payload: Uint8Array | string | undefined,
-    isDefault = false,
-  ): void {
+  write({ kind, map, key, isDefault }: Omit<EntryRequest, "value">, payload: Uint8Array | string | undefined): void {
     if (isBroad(map))
       throw new HearsayError("bad-topic", `${map} stands for many names: to change entries, use a name without *`);
-    if (this.#isEnded) throw closedError();
+    // Presence ends with the peer anyway, and connections often close together with it.
+    if (this.#isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
     checkTopic(key);
-    const value = payload === undefined ? undefined : this.#copies.copy(payload);
-    const hasRoom = this.#runner!.call((core, now) => core.set(now, { kind, map, key, value, isDefault }));
-    if (!hasRoom) throw new HearsayError("busy", "there are a million keys already: delete some");
-    // The writer can read the value at once.
-    this.#tellNews();
+    // A value may stay for years, so it must not keep a shared block of memory alive.
+    const value = payload === undefined ? undefined : payload === "" ? noBytes : this.#copies.copy(payload).slice();
+    this.#isWriting = true;
+    const limit = this.#runner.call(({ state }, now) => state.set(now, { kind, map, key, value, isDefault }));
+    this.#isWriting = false;
+    if (limit !== undefined) throw new HearsayError("busy", refusals[limit]);
   }
 
-  /** All entries of all maps. */
-  entries(): Entry[] {
-    return this.#runner!.call((core) => [...core.entries()]);
+  changes(kind: Kind, name: string): Changes<SharedValue> {
+    const reader = this.#open[kind].addReader(name, () => this.#runner.nextTurn());
+    if (this.#isEnded) reader.end();
+    return reader;
   }
 
-  /** The peer of an entry, if it is still present and has not restarted. */
-  peer(entry: Entry): PeerState | undefined {
-    const peer = this.#runner!.call((core) => core.peer(entry.origin));
-    return isPresent(entry, peer) ? peer : undefined;
-  }
-
-  /** Resolves when all entries from before the peer's start are here, and the map's file has been read. */
-  async ready(name: string, signal: AbortSignal | undefined): Promise<void> {
-    await this.#heard(signal);
-    await this.#snapshots.get(name)?.restored;
-  }
-
-  #heard(signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      if (signal?.aborted) return reject(abortError(signal));
-      if (this.#isEnded) return reject(closedError());
-      if (this.#runner!.call((core) => core.isStateKnown)) return resolve();
-      const abort = () => {
-        this.#waiting.delete(waiting);
-        reject(abortError(signal!));
+  ready(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
+    return this.#wait(signal, (wait) => {
+      wait.isOver = () => {
+        const isHere = isBroad(name) ? this.#state.isKnown : this.#state.isReady(kind, name);
+        return isHere && (kind === "presence" || this.#kept.get(name)?.isRead !== false);
       };
-      const settled = () => signal?.removeEventListener("abort", abort);
-      const waiting = {
-        resolve() {
-          settled();
-          resolve();
-        },
-        reject(error: unknown) {
-          settled();
-          reject(error);
-        },
-      };
-      this.#waiting.add(waiting);
-      signal?.addEventListener("abort", abort, { once: true });
+      if (wait.isOver()) wait.resolve();
     });
+  }
+
+  flush(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
+    return this.#wait(signal, ({ resolve, reject }) => {
+      const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
+      const sent = new Promise<FlushOutcome>((end) => this.#runner.call(({ state }, now) => state.flush(now, end)));
+      Promise.all([sent, saved]).then(([outcome]) => {
+        if (outcome !== "timeout") resolve();
+        else reject(new HearsayError("timeout", `no other peer has confirmed the writes within ${flushTimeoutMs} ms`));
+      }, reject);
+    });
+  }
+
+  /** See {@link StateWatcher}. */
+  showing(held: Held, next: Entry | undefined, peer: PeerState | undefined): void {
+    const { kind, map, key } = held.entry;
+    const readers = this.#open[kind].readersOf(map);
+    const before = readers.length > 0 ? viewOf(held, peer) : undefined;
+    // Entries arrive in slices. Without this, the first `list()` would make all their objects in one turn.
+    const isNeeded = readers.length > 0 || (!this.#isWriting && this.#open[kind].shows(map));
+    const value = next !== undefined && isNeeded ? sharedValueOf(next, peer) : undefined;
+    held.view = value;
+    for (const reader of readers) reader.add(held, { map, key, value, before });
+  }
+
+  /** See {@link StateWatcher}. */
+  progressed(): void {
+    for (const { isOver, resolve } of this.#waits) if (isOver?.()) resolve();
   }
 
   /** The core has a new or changed entry. */
-  changed(entry: Entry): void {
-    // The core is busy now, and the maps ask it for the entry's peer.
-    if (this.#news.push(entry) === 1) void Promise.resolve().then(() => this.#tellNews());
-    const kept = entry.kind === "latest" ? this.#snapshots.get(entry.map) : undefined;
-    // Not before the file has been read: saving replaces it.
-    kept?.restored.then(
-      () => this.#save(entry.map, kept.snapshot),
-      () => {},
-    );
+  changed({ kind, map, key }: Entry): void {
+    if (kind === "latest") this.#kept.get(map)?.snapshot.changed(key);
   }
 
-  /** A peer has joined, died or left, so its presence entries appear or disappear. */
-  moved({ id }: PeerState): void {
-    if (![...this.#maps.values()].some((map) => map instanceof Presence)) return;
-    void Promise.resolve().then(() => {
-      if (this.#isEnded) return;
-      for (const entry of this.entries()) {
-        if (entry.kind === "presence" && entry.origin === id) this.#tell(entry);
-      }
-    });
+  /**
+   * Hands the last writes over and saves the files, before the peer leaves. Reports what is lost.
+   *
+   * @param settle - waits until its condition is true. Its result says whether the time was too short for that
+   */
+  async close(settle: (isDone: () => boolean) => Promise<boolean>): Promise<void> {
+    this.#refusesWrites = true;
+    let outcome: FlushOutcome | undefined;
+    const end = (how: FlushOutcome): void => {
+      outcome = how;
+    };
+    if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
+    else this.#runner.call(({ state }, now) => state.flush(now, end));
+    // The files come first too, because a process that closes slowly is often killed. `close` reports their failures.
+    const firstSaves = Promise.allSettled(Array.from(this.#kept.values(), ({ snapshot }) => snapshot.flush()));
+    const feedsUntil = this.#runner.call((_core, now) => now + feedingMaxMs);
+    const isFeeding = (): boolean => this.#runner.call(({ state }, now) => now < feedsUntil && state.isFeeding(now));
+    const isCutOff = this.#runner.call((core) => core.neighbors().length === 0);
+    const isLate = await settle(() => outcome !== undefined && !isFeeding());
+    await firstSaves;
+    const failures = new Map<string, Error>();
+    for (const [map, { snapshot }] of this.#kept) await snapshot.flush().catch((error) => failures.set(map, error));
+    const isUnsent = outcome === "timeout" || (outcome === undefined && (isLate || isCutOff));
+    if (!isUnsent && failures.size === 0) return;
+    for (const [map, keys] of this.#unconfirmedKeys()) {
+      const kept = this.#kept.get(map);
+      const lost = kept === undefined ? keys : keys.filter((key) => kept.snapshot.isUnsaved(key));
+      if (lost.length === 0 || (kept === undefined && !isUnsent)) continue;
+      const why = failures.get(map)?.message ?? "no other peer has confirmed them";
+      const message = `the last writes to ${lost.length} of the keys of the map ${JSON.stringify(map)} are lost: ${why}`;
+      this.#report({ type: "storage", path: kept?.file ?? "", message, lost: { map, keys: lost } });
+    }
   }
 
-  /** The core has all entries from before the peer's start. */
-  known(): void {
-    for (const { resolve } of this.#waiting) resolve();
-    this.#waiting.clear();
+  /** Whether {@link close} has anything to do. */
+  get isUsed(): boolean {
+    return this.#state.size > 0 || this.#kept.size > 0;
   }
 
   /** The core has ended. */
   end(): void {
     this.#isEnded = true;
-    for (const { reject } of this.#waiting) reject(closedError());
-    this.#waiting.clear();
-    for (const map of this.#maps.values()) map.end();
+    for (const { reject } of this.#waits) reject(closedError());
+    for (const { snapshot } of this.#kept.values()) snapshot.stop();
+    for (const maps of Object.values(this.#open)) maps.end();
   }
 
-  #tellNews(): void {
-    for (const entry of this.#news.splice(0)) this.#tell(entry);
+  /** The unconfirmed keys of `latest` maps, by map. It stops at the first key of map number `mapsMax`. */
+  #unconfirmedKeys(mapsMax = Number.POSITIVE_INFINITY): Map<string, string[]> {
+    const found = new Map<string, string[]>();
+    for (const { entry } of this.#state.unconfirmed) {
+      if (entry.kind !== "latest") continue;
+      if (!found.has(entry.map)) found.set(entry.map, []);
+      found.get(entry.map)!.push(entry.key);
+      if (found.size === mapsMax) break;
+    }
+    return found;
   }
 
-  #tell(entry: Entry): void {
-    this.#maps.get(`${entry.kind} ${entry.map}`)?.changed(entry);
-    for (const rooms of this.#broad) rooms.changed(entry);
+  #keep(name: string, file: string): void {
+    if (typeof file !== "string") throw new HearsayError("bad-option", "file must be the path of a file");
+    const snapshot = this.#runner.snapshot(file, this.#savedMap(name, file));
+    for (const [other, kept] of this.#kept) {
+      const isSameFile = kept.snapshot.place === snapshot.place;
+      if (other === name && isSameFile) return;
+      if (other !== name && !isSameFile) continue;
+      const advice = isSameFile ? ": give each map a file of its own" : "";
+      throw new HearsayError("bad-option", `this peer already keeps the map "${other}" in ${kept.file}${advice}`);
+    }
+    const kept = { file, snapshot, isRead: false };
+    this.#kept.set(name, kept);
+    this.#runner.call(({ state }, now) => state.reading(now, true));
+    void snapshot.open().then(() => {
+      kept.isRead = true;
+      if (!this.#isEnded) this.#runner.call(({ state }, now) => state.reading(now, false));
+      this.progressed();
+    });
   }
 
-  #mapOf<Map extends Latest | Presence>(name: string, make: () => Map): Map {
-    const map = (this.#maps.get(name) as Map | undefined) ?? make();
-    this.#maps.set(name, map);
-    return map;
+  #savedMap(name: string, path: string): SavedMap {
+    const { store } = this.#state.replica;
+    return {
+      name,
+      get: (key) => store.latest(name, key)?.entry,
+      *all() {
+        for (const { entry } of store.of("latest", name)) yield entry;
+      },
+      restore: (entries) => {
+        const isOlder = !this.#kept.get(name)!.isRead;
+        if (!this.#isEnded) this.#runner.call(({ state }, now) => state.restore(now, entries, isOlder));
+      },
+      report: (message) => this.#report({ type: "storage", path, message }),
+    };
   }
+
+  /** A promise that `begin` settles, unless the signal fires or the peer ends first. */
+  async #wait(signal: AbortSignal | undefined, begin: (wait: Wait) => void): Promise<void> {
+    if (signal?.aborted) throw abortError(signal);
+    if (this.#isEnded) throw closedError();
+    let wait!: Wait;
+    const abort = (): void => wait.reject(abortError(signal!));
+    try {
+      await new Promise<void>((resolve, reject) => {
+        wait = { resolve, reject };
+        this.#waits.add(wait);
+        signal?.addEventListener("abort", abort);
+        begin(wait);
+      });
+    } finally {
+      this.#waits.delete(wait);
+      signal?.removeEventListener("abort", abort);
+    }
+  }
+}
+
+/** The application's object for what a key shows. It is made once. */
+function viewOf(held: Held, peer: PeerState | undefined): SharedValue | undefined {
+  if (held.shown === undefined) return undefined;
+  held.view ??= sharedValueOf(held.shown, peer);
+  return held.view as SharedValue;
 }

@@ -41,13 +41,14 @@ export function runSet(
     const values = visit.peer.latest(map);
     if (text === undefined) values.delete(key);
     else values.set(key, text);
+    return values.flush();
   });
 }
 
 async function visiting(
   options: LatestCommandOptions,
   map: string,
-  work: (visit: Visit, output: Output) => void,
+  work: (visit: Visit, output: Output) => void | Promise<void>,
 ): Promise<number> {
   const departure = new Departure();
   const output = new Output(options, () => departure.requestOnce());
@@ -56,7 +57,7 @@ async function visiting(
     await visit.join(output);
     const signal = AbortSignal.timeout(options.timeout);
     await withProgress(output, "waiting for the current values", visit.peer.latest(map).ready({ signal }));
-    work(visit, output);
+    await work(visit, output);
     return true;
   };
   try {

@@ -236,6 +236,27 @@ export interface Entries {
   readonly entries: readonly Entry[];
 }
 
+/** Says whether the sender has all entries, and so can give a newcomer a copy. */
+export interface CopyOffer {
+  readonly type: "copy-offer";
+  /** 0 if the sender has all entries. Otherwise the nearest peer that has them is at least this many hops from it. */
+  readonly distance: number;
+  /** Number of entries that the sender has. */
+  readonly count: number;
+}
+
+/** Asks for a copy of the receiver's entries. */
+export interface CopyRequest {
+  readonly type: "copy-request";
+  /** `all`: what a newcomer needs. `own`: what the receiver has written. `known`: what comparisons count. */
+  readonly scope: "all" | "own" | "known";
+}
+
+/** One page of a copy. `isAll` marks the last. */
+export interface Copy extends Omit<Entries, "type"> {
+  readonly type: "copy";
+}
+
 /** Size limit for a value. */
 export const valueMaxBytes = 16_384;
 
@@ -401,6 +422,9 @@ export type Message =
   | Want
   | Repair
   | Entries
+  | CopyOffer
+  | CopyRequest
+  | Copy
   | Direct
   | Receipt
   | Register
@@ -417,5 +441,7 @@ export type Message =
 
 /** The capability bit of a seed. A seed takes registrations, and never is a neighbor. */
 export const seedCapability = 1;
+/** The capability bit of a peer that knows copies and rosters, and whose versions of entries depend on the key. */
+export const copiesCapability = 2;
 /** The capability bits that a peer names to its neighbors. */
-export const peerCapabilities = 0;
+export const peerCapabilities = copiesCapability;

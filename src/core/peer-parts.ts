@@ -11,6 +11,7 @@ import type { PeerConfig } from "./config.js";
 import { type DirectEvent, DirectMessages } from "./direct/direct.js";
 import { Directory, type DirectoryEvent } from "./directory/directory.js";
 import { FirstCopy } from "./directory/first-copy.js";
+import { isObserver } from "./directory/observer.js";
 import { PeerStates } from "./directory/peer-states.js";
 import type { Effects, LinkId } from "./effects.js";
 import { Checker, type CheckerEvent } from "./failure/checker.js";
@@ -22,7 +23,7 @@ import { History } from "./history/history.js";
 import { Inventory, type InventoryEvent } from "./history/inventory.js";
 import { Sequencer } from "./history/sequencer.js";
 import { Serve, type ServeEvent } from "./history/serve.js";
-import type { Contact, Neighbor } from "./identity.js";
+import type { Contact, Neighbor, PeerId } from "./identity.js";
 import { helloOf } from "./links/handshake.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { LocalHealth } from "./local-health.js";
@@ -33,6 +34,7 @@ import { Pace, Stillness } from "./pace.js";
 import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
+import type { PeerState } from "./record.js";
 import { noSignatures, type Signatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
@@ -49,6 +51,10 @@ export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent
   arrived(batch: Batch, round: number, arrivedAt: number): void;
   /** Called for the same batch when all earlier messages of its origin were delivered or given up. */
   ordered(batch: Batch, arrivedAt: number): void;
+  /** Reads the machine's clock, which may be set back. Default: the time of the input. */
+  readonly clockMs?: () => number;
+  /** Asks for the input `state.work` in a later turn of the event loop. Default: the core sets a timer for it. */
+  readonly workLater?: () => void;
 }
 
 type PartEvent =
@@ -150,7 +156,20 @@ export class PeerParts {
     );
     if (this.#holdsAll) this.#firstCopy = new FirstCopy(io);
     const members = this.directory.table;
-    this.state = new SharedState(self, members, signatures, neighbors, io);
+    this.state = new SharedState(
+      self,
+      {
+        members,
+        signatures,
+        peer: (id) => this.peer(id),
+        clockMs: effects.clockMs ?? ((now) => now),
+        workLater: effects.workLater,
+        isSearching: () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled,
+        hasOthers: () =>
+          [...members.records()].some((one) => one.id !== contact.id && members.isPresent(one.id) && !isObserver(one)),
+      },
+      io,
+    );
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
     this.suspicion = new Suspicion(
@@ -287,11 +306,13 @@ export class PeerParts {
         break;
       case "renewed":
         this.suspicion.renewed(now, event.record, event.hasRestarted);
+        this.state.moved(now, event.record.id);
         this.direct.resume(now, event.record);
         break;
       case "changed":
         this.#stir(now);
         this.overlay.stir(now);
+        this.state.moved(now, event.record.id);
         if (event.change === "dead") this.direct.ended(now, event.record, "dead");
         else if (event.change === "leave") this.direct.ended(now, event.record, "left");
         if (event.record.id !== this.self.contact.id) {
@@ -312,6 +333,9 @@ export class PeerParts {
         this.publisher.served(now, event.neighbor, event.batch);
         break;
       case "state-known":
+        // Files may have brought entries that the neighbors lack.
+        if (this.state.size > 0)
+          for (const neighbor of this.overlay.neighbors) this.comparison.compare(neighbor, ["entries"]);
         this.effects.notify(event);
         // The neighbor that sent the last entries had sent its list of messages before.
         this.inventory.known(now);
@@ -324,6 +348,9 @@ export class PeerParts {
       case "sent":
       case "send-failed":
         this.effects.notify(event);
+        break;
+      case "forged-entry":
+        this.drop(now, event.neighbor, "misbehaved");
         break;
       case "corresponds":
         this.direct.accept(now, event.link, event.contact, event.message);
@@ -431,6 +458,11 @@ export class PeerParts {
     this.#unlinkReason = "left";
   }
 
+  peer(id: PeerId): PeerState | undefined {
+    const record = this.directory.table.get(id);
+    return record === undefined ? undefined : this.states.stateOf(record);
+  }
+
   #arrived(now: number, batch: Batch, round: number, arrivedAt: number): void {
     if (this.own.has(batch)) this.counters.published += batch.count;
     else this.counters.delivered += batch.count;
@@ -453,7 +485,7 @@ export class PeerParts {
     this.effects.notify({ type: "link", neighbor: this.keepalive.stateOf(neighbor) });
     this.publisher.neighborUp(now);
     this.directory.neighborUp(now, neighbor);
-    this.state.neighborUp(now);
+    this.state.neighborUp(now, neighbor);
     const goesFirst = this.inventory.isNew || !this.state.isKnown || this.self.contact.id < neighbor.contact.id;
     this.comparison.neighborUp(now, neighbor, goesFirst);
     this.classic.becameNative(now, neighbor.contact.address);
@@ -468,6 +500,7 @@ export class PeerParts {
     this.broadcast.neighborDown(now, neighbor);
     this.serve.neighborDown(neighbor);
     this.comparison.neighborDown(neighbor);
+    this.state.neighborDown(now, neighbor);
     this.effects.notify({ type: "unlink", neighbor: state, reason });
     this.publisher.neighborDown(now, neighbor);
     this.flapDamping.neighborDown(neighbor);

@@ -15,12 +15,13 @@ import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
-import type { Entry, Message, NativeGossip, Repair } from "./message.js";
+import type { Message, NativeGossip, Repair } from "./message.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
 import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
 import type { PeerRecord, PeerState, Tags } from "./record.js";
-import type { EntryRequest } from "./state/state.js";
+import { feedNonceMin } from "./state/feed.js";
+import type { SharedState } from "./state/state.js";
 import { type TimerName, timerNames } from "./timers.js";
 
 export type { Beginning, PeerCounters, PeerSelf } from "./peer-events.js";
@@ -90,7 +91,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#hasLeft = true;
     this.#parts.leaving();
     this.#parts.publisher.leave(now);
-    this.#parts.state.timeout(now, "entries");
+    this.#parts.state.leave();
     this.#parts.directory.leave(now);
     this.#parts.checker.leave();
     this.#parts.direct.leave(now);
@@ -122,24 +123,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.direct.forget(token);
   }
 
-  /** Sets a value of the shared state: see {@link Entry}. @returns false if there are too many keys */
-  set(now: number, request: EntryRequest): boolean {
-    return this.#parts.state.set(now, request);
-  }
-
-  /** Adds entries that were saved to a disk, unless newer ones are known. Call it only when {@link isStateKnown}. */
-  restore(now: number, entries: readonly Entry[]): void {
-    this.#parts.state.restore(now, entries);
-  }
-
-  /** All entries of the shared state, recently deleted keys included. */
-  entries(): Iterable<Entry> {
-    return this.#parts.state.all();
-  }
-
-  /** Whether this peer has received all entries that existed when it joined. */
-  get isStateKnown(): boolean {
-    return this.#parts.state.isKnown;
+  /** The shared maps. Its methods that take the time are inputs of this core. */
+  get state(): SharedState {
+    return this.#parts.state;
   }
 
   /** Whether this peer has received all messages that the network kept when it joined. */
@@ -175,8 +161,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   peer(id: PeerId): PeerState | undefined {
-    const record = this.#parts.directory.table.get(id);
-    return record === undefined ? undefined : this.#parts.states.stateOf(record);
+    return this.#parts.peer(id);
   }
 
   /** Changes this peer's tags. The caller checks them. */
@@ -304,6 +289,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         break;
       case "entries":
       case "tidy":
+      case "work-on-entries":
+      case "end-copy-search":
+      case "expire-flushes":
         this.#parts.state.timeout(now, name);
         break;
       case "check":
@@ -377,9 +365,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   #fromNeighbor(now: number, neighbor: Neighbor, message: Message): void {
     const { link } = neighbor;
     this.#parts.keepalive.heard(now, neighbor);
-    // Most messages of an idle neighbor are of these types. Only keepalive needs them.
+    // Most messages of an idle neighbor are of these types.
     if (message.type === "probe" || message.type === "ack") {
-      this.#parts.keepalive.receive(now, neighbor, message);
+      if (message.type === "ack" && message.nonce >= feedNonceMin)
+        this.#parts.state.acked(now, neighbor, message.nonce);
+      else this.#parts.keepalive.receive(now, neighbor, message);
       return;
     }
     const parts = this.#parts;
@@ -409,13 +399,15 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         break;
       case "news":
         if (!parts.directory.receive(now, neighbor, message)) parts.drop(now, neighbor, "misbehaved");
-        parts.state.met(now);
         if (this.#early.size > 0) {
           this.#takeEarly(now, [...message.records, ...message.ended.map(({ record }) => record)]);
         }
         break;
       case "entries":
-        if (!parts.state.receive(now, neighbor, message)) parts.drop(now, neighbor, "misbehaved");
+      case "copy":
+      case "copy-offer":
+      case "copy-request":
+        parts.state.receive(now, neighbor, message);
         break;
       case "direct":
       case "receipt":

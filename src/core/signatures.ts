@@ -19,6 +19,8 @@ export type Verdict = "believed" | "ignored" | "forged";
 
 /** Signs a peer's own statements, and checks those of others. */
 export interface Signatures {
+  /** Whether `sign` and `judge` do anything, and so take time. Default: false. */
+  readonly isSigning?: boolean;
   /** Adds the signature to one of this peer's own statements. */
   sign<Own extends Statement>(statement: Own): Own;
   /** Takes a tenth of a millisecond, so cheaper checks should come first. */

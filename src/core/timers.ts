@@ -7,7 +7,7 @@
 export const timerNames = [
   ...["keepalive", "handshake", "shuffle", "recall", "search", "acks", "publish", "registration"],
   ...["refute", "pulse", "check", "sweep", "suspicion", "compare", "doubt", "forget", "stranger", "news"],
-  ...["direct", "entries", "tidy"],
+  ...["direct", "entries", "tidy", "work-on-entries", "end-copy-search", "expire-flushes"],
   ...["announce", "prune", "fetch", "inquire", "grow", "serve", "gaps", "retention", "past"],
 ] as const;
 

@@ -1,5 +1,5 @@
 /** Starts a peer of the native protocol on a real port. */
-import { setTimeout as pause } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { abortError, HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { PeerInbox } from "../api/inbox.js";
 import { checkNames, choice } from "../api/option-names.js";
@@ -195,6 +195,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const witnesses = { id: identity.id, network, addresses: others, signal, security };
   const epoch = options.identity === undefined ? now() : await nextEpoch(options.identity, witnesses);
   const inbox = new PeerInbox();
+  inbox.warn = (message) => process.emitWarning(message, "HearsayWarning");
   const refusals = new Refusals();
   const reporter = new PeerReporter();
   const joining = new Joining(others, security !== undefined);
@@ -232,6 +233,8 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       const { onArrival } = watching;
       return new PeerCore(self, config, ClassicBridge, systemRandom(options.randomSeed), {
         ...effects,
+        clockMs: () => Math.floor(Date.now()),
+        workLater: () => driver.callLater((core, at) => core.state.work(at)),
         arrived:
           onArrival === undefined
             ? (batch, _round, arrivedAt) => inbox.arrived(batch, arrivedAt)
@@ -248,7 +251,6 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     security.onTrouble = (event) => inbox.notify(event);
   }
   const { id, address } = driver.core.self.contact;
-  const snapshots: SnapshotFile[] = [];
   const runner: PeerRunner = {
     address,
     call: (input) => driver.call((core, at) => input(core, at, Date.now())),
@@ -259,16 +261,12 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       return performance.now() - start;
     },
     isolated,
-    snapshot(path) {
-      const file = new SnapshotFile(path, (message) => inbox.notify({ type: "storage", path, message }));
-      snapshots.push(file);
-      return file;
-    },
+    nextTurn,
+    snapshot: (path, map) => new SnapshotFile(path, map),
     unref: () => driver.unref(),
     async close() {
       // The peer is telling its seeds, and dials take a moment.
       await runner.settle(() => !driver.core.isParting, partingMaxMs);
-      await Promise.all(snapshots.map((file) => file.close()));
       await driver.close();
     },
   };

@@ -180,6 +180,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
     return result;
   }
 
+  /** Like {@link call}, after the sockets and timers of the process have had their turn. Effects may call it. */
+  callLater(input: (core: C, now: number) => void): void {
+    setImmediate(() => {
+      if (this.#held !== undefined) this.#held.push(() => this.callLater(input));
+      else if (!this.#isClosed) this.call(input);
+    });
+  }
+
   /** Lets the process end while this driver runs. Its timers never keep the process running, only its sockets do. */
   unref(): void {
     this.#isUnref = true;

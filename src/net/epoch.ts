@@ -9,8 +9,8 @@ import type { PeerId } from "../core/identity.js";
 import { canBeOutdone } from "../core/record.js";
 import { now } from "./clock.js";
 import { queryDirectory } from "./directory-query.js";
-import { writeWhole } from "./identity.js";
 import type { Security } from "./security/security.js";
+import { writeWhole } from "./whole-file.js";
 
 /** Longest time for an answer. */
 const askMs = 1_000;

@@ -3,9 +3,10 @@
  * private key, nobody can pretend to be this peer.
  */
 import { createHash, createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
-import { link, open, readFile, stat, unlink } from "node:fs/promises";
+import { link, readFile, stat } from "node:fs/promises";
 import { type PeerId, parsePeerId, peerIdBytes } from "../core/identity.js";
 import { IdentityError } from "./errors.js";
+import { writeWhole } from "./whole-file.js";
 
 /** A peer's key, and its id. */
 export interface Identity {
@@ -94,32 +95,6 @@ async function save(path: string, { privateKey }: Identity): Promise<boolean> {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "EEXIST") return false;
     throw new IdentityError("unwritable", `the identity file ${path} cannot be created: ${message}`, error);
-  }
-}
-
-/**
- * Writes a file that only its owner can read. It is never half written, not even after a power loss.
- *
- * @param place - moves the finished draft, which lies in the same folder, to the path
- * @throws the errors of Node.js
- */
-export async function writeWhole(
-  path: string,
-  content: string | Uint8Array,
-  place: (draft: string) => Promise<void>,
-): Promise<void> {
-  const draft = `${path}.${randomBytes(6).toString("hex")}`;
-  try {
-    const file = await open(draft, "wx", 0o600);
-    try {
-      await file.writeFile(content);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await place(draft);
-  } finally {
-    await unlink(draft).catch(() => {});
   }
 }
 

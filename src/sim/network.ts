@@ -13,7 +13,6 @@
  */
 import type { Address } from "../core/address.js";
 import type { Core, Effects } from "../core/effects.js";
-import type { Entry } from "../core/message.js";
 import { type Random, seededRandom } from "../core/random.js";
 import { SimulationError } from "./errors.js";
 import { type LatencyDraw, type LatencyRange, Paths } from "./paths.js";
@@ -21,6 +20,7 @@ import { noLink, Process, type VirtualProcess, type World } from "./process.js";
 import { type SimEvent, Tcp } from "./tcp.js";
 import { Trace } from "./trace.js";
 import type { Bandwidth } from "./uplink.js";
+import type { VirtualFiles } from "./virtual-file.js";
 
 export { noLink };
 
@@ -78,7 +78,7 @@ export class VirtualNetwork<Message> {
   readonly #processSeeds: Random;
   #started = 0;
   /** Files of the peers, by path. All peers share one disk, which is never full. */
-  readonly files = new Map<string, readonly Entry[]>();
+  readonly files: VirtualFiles = new Map();
   #events = 0;
 
   /** Throws a RangeError if an option is out of its range. */

@@ -12,6 +12,7 @@ import { type Beginning, PeerCore, type PeerEffects, type PeerSelf } from "../co
 import type { PeerEvent } from "../core/peer-events.js";
 import type { VirtualNetwork } from "./network.js";
 import type { VirtualProcess } from "./process.js";
+import { virtualFile } from "./virtual-file.js";
 
 /** All messages in a network of both dialects. */
 export type AnyMessage = Message | ClassicMessage;
@@ -104,10 +105,8 @@ function runnerOf(
     },
     settle,
     isolated: (code) => code(),
-    snapshot: (path) => ({
-      read: async () => files.get(path) ?? [],
-      save: (entries) => files.set(path, [...entries()]),
-    }),
+    nextTurn: async () => onActivity(),
+    snapshot: (path, map) => virtualFile(files, path, map),
     unref() {
       // A virtual peer never keeps the program running.
     },

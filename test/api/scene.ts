@@ -8,7 +8,6 @@ import { type Batch, type Envelope, NewBatch } from "../../src/core/batch.js";
 import type { PublishRequest } from "../../src/core/broadcast/publisher.js";
 import type { DirectRequest } from "../../src/core/direct/direct.js";
 import type { PeerId } from "../../src/core/identity.js";
-import type { Entry } from "../../src/core/message.js";
 import type { NeighborState, PeerEvent } from "../../src/core/peer-events.js";
 import type { PeerState, Tags } from "../../src/core/record.js";
 
@@ -29,7 +28,7 @@ export class CoreStandIn implements PeerRequests {
   tags: Tags = {};
   hasLeft = false;
   isAlone = false;
-  isStateKnown = true;
+  state = { size: 0 } as PeerRequests["state"];
   isCaughtUp = true;
   isDirectoryKnown = true;
   counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
@@ -44,16 +43,6 @@ export class CoreStandIn implements PeerRequests {
   }
 
   forget(): void {}
-
-  restore(): void {}
-
-  set(): boolean {
-    return true;
-  }
-
-  entries(): Iterable<Entry> {
-    return [];
-  }
 
   retained(order: "origin" | "any"): Batch[] {
     const all = order === "any" ? this.past : this.past.filter((envelope) => !this.early.includes(envelope));
@@ -102,7 +91,8 @@ export function scene() {
       return 0;
     },
     isolated: (code: () => void) => code(),
-    snapshot: () => ({ read: async () => [], save() {} }),
+    async nextTurn() {},
+    snapshot: () => undefined as never,
     unref() {},
     async close() {
       life.closed++;

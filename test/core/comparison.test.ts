@@ -66,10 +66,7 @@ class Pair {
   }
 
   get areEqual(): boolean {
-    const [one, other] = this.tables.map(({ versions }) => versions) as [
-      ComparedSet["versions"],
-      ComparedSet["versions"],
-    ];
+    const [one, other] = [this.tables[0].versions, this.tables[1].versions];
     return one.lower === other.lower && one.upper === other.upper && one.count === other.count;
   }
 }

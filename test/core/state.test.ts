@@ -1,13 +1,12 @@
 import { describe, expect, test } from "vitest";
 import type { Neighbor, PeerId } from "../../src/core/identity.js";
 import type { Entry, Message } from "../../src/core/message.js";
-import type { PeerRecord } from "../../src/core/record.js";
 import { noSignatures } from "../../src/core/signatures.js";
-import { SharedState } from "../../src/core/state/state.js";
+import { SharedState, type StateTimer } from "../../src/core/state/state.js";
 import { partIo } from "./part-io.js";
 
 const self = { contact: { id: "1".repeat(32) as PeerId, address: "10.0.0.1:5000" }, epoch: 1_000, network: "test" };
-const neighbor = { link: 7 } as Neighbor;
+const neighbor = { link: 7, slot: 0, contact: { id: "3".repeat(32) } } as Neighbor;
 const said: Entry = {
   kind: "presence",
   map: "room",
@@ -18,15 +17,17 @@ const said: Entry = {
   value: new Uint8Array(1),
 };
 
-/** The state of a peer that has one neighbor, and knows these epochs. */
+/** The state of a peer that has one neighbor of release 0.2, and knows these epochs. */
 function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
   const { io, sent, run } = partIo();
-  const members = {
-    get: (id: PeerId) => (epochs[id] === undefined ? undefined : ({ epoch: epochs[id] } as PeerRecord)),
-  };
-  const state = new SharedState(self as never, members, noSignatures, () => [neighbor], io);
+  const get = (id: PeerId) =>
+    epochs[id] === undefined ? undefined : ({ epoch: epochs[id], status: "alive" } as never);
+  const sources = { members: { get }, peer: get, signatures: noSignatures, clockMs: (now: number) => now };
+  const state = new SharedState(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
   state.alone(0);
-  return { state, sent, run };
+  state.neighborUp(0, neighbor);
+  const pass = (from: number, until: number) => run(until, (now, name) => state.timeout(now, name as StateTimer), from);
+  return { state, sent, pass };
 }
 
 function entriesOf(sent: readonly (readonly [number, Message])[]): Entry[] {
@@ -34,24 +35,23 @@ function entriesOf(sent: readonly (readonly [number, Message])[]): Entry[] {
 }
 
 describe("presence", () => {
-  test("of a peer that nobody remembers is forgotten after a minute, and not taken again", () => {
-    const { state, run } = stateOf();
-    const told = { type: "entries", isAll: false, entries: [said] } as const;
-    state.receive(2_000, neighbor, told);
+  test("of a peer that nobody remembers is in no copy, and is forgotten after a minute", () => {
+    const { state, sent, pass } = stateOf();
+    state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);
-    run(130_000, (now, name) => state.timeout(now, name as "entries" | "tidy"), 2_000);
-    expect([...state.all()]).toEqual([]);
-    state.receive(130_000, neighbor, told);
-    expect([...state.all()]).toEqual([]);
+    state.tell(2_000, neighbor, state.versions.ids(), false);
+    state.tell(2_000, neighbor, [], true);
+    pass(2_000, 62_000);
+    expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);
   });
 
   test("outdoes what an earlier life of the peer has said by a clock that was ahead", () => {
     for (const epoch of [999, 1_001]) {
-      const { state, sent, run } = stateOf({ [self.contact.id]: self.epoch });
+      const { state, sent, pass } = stateOf({ [self.contact.id]: self.epoch });
       state.set(2_000, { kind: "presence", map: "room", key: "ann", value: new Uint8Array(2) });
       const ghost = { ...said, origin: self.contact.id, epoch, time: 9_000 };
       state.receive(2_100, neighbor, { type: "entries", isAll: false, entries: [ghost] });
-      run(2_200, (now, name) => state.timeout(now, name as "entries" | "tidy"), 2_100);
+      pass(2_100, 2_200);
       expect(entriesOf(sent).at(-1)).toMatchObject({ epoch: self.epoch, time: 9_001, value: new Uint8Array(2) });
     }
   });

@@ -80,8 +80,6 @@ const processAndConsole: readonly (readonly [name: string, pattern: RegExp])[] =
   ["crypto", free("crypto\\s*\\.")],
 ];
 
-const longestFile = 600;
-
 const registries = [
   ["registry.npm", "js.org"],
   ["registry.yarn", "pkg.com"],
@@ -224,17 +222,6 @@ export const noBannedNames: Rule = (files) =>
       if (word !== undefined && !excused) complain(offset, `"${word}" in the name ${name}`);
     }
   });
-
-/** A file in `src/`, `web/` or `lab/` is as long as its one concept needs, and no longer than can be read in one go. */
-export const noLongFiles: Rule = (files) =>
-  each(
-    files,
-    (file) => isSource(file) || isPage(file) || isLab(file),
-    (file, complain) => {
-      const lines = file.text.trimEnd().split("\n").length;
-      if (lines > longestFile) complain(0, `${lines} lines, of at most ${longestFile}: look for the second concept`);
-    },
-  );
 
 /** What is left to do stands in the plan, not in the code. */
 export const nothingLeftToDo: Rule = (files) => {

@@ -25,10 +25,11 @@ const neighbor = {
 async function written(events: readonly PeerEvent[]): Promise<{ lines: string[]; warnings: string[]; told: string[] }> {
   const inbox = new PeerInbox();
   const nothing = async () => {};
-  const snapshot = () => ({ read: async () => [], save() {} });
+  const snapshot = () => undefined as never;
   const runner = {
     address,
     call: () => [] as never,
+    nextTurn: nothing,
     soon() {},
     settle: async () => 0,
     isolated: (code: () => void) => code(),

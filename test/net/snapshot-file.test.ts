@@ -56,12 +56,12 @@ test.each([
   await again.peer.close();
 });
 
-test("a folder that is not there is told once, and the map works without it", async () => {
+test("a folder that is not there is told once, and the map works without it until the peer closes", async () => {
   const { peer, told, config } = await peerWith(join(folder, "missing", "file"));
   config.set("color", "red");
   await until(() => told.length > 0, "it is told");
   config.set("color", "blue");
   expect(config.get("color")!.text()).toBe("blue");
   await peer.close();
-  expect(told).toEqual([expect.stringMatching(/^cannot write .*missing/)]);
+  expect(told).toEqual([expect.stringMatching(/^cannot write .*missing/), expect.stringMatching(/"config" are lost/)]);
 });

@@ -138,6 +138,20 @@ export const directoryEntry = fc.record({
   secrets,
 });
 
+const mapEntries = fc.array(
+  fc.record({
+    kind: fc.constantFrom("latest" as const, "presence" as const),
+    map: text,
+    key: text,
+    origin: peerId,
+    epoch: number,
+    time: number,
+    value: fc.option(fc.uint8Array({ maxLength: 40 }), { nil: undefined }),
+    proof,
+  }),
+  { maxLength: 8 },
+);
+
 /** One of each type; a type that is missing here does not compile. */
 const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message, { type: Type }>> } = {
   hello: fc.record({
@@ -172,19 +186,13 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
   entries: fc.record({
     type: fc.constant("entries" as const),
     isAll: fc.boolean(),
-    entries: fc.array(
-      fc.record({
-        kind: fc.constantFrom("latest" as const, "presence" as const),
-        map: text,
-        key: text,
-        origin: peerId,
-        epoch: number,
-        time: number,
-        value: fc.option(fc.uint8Array({ maxLength: 40 }), { nil: undefined }),
-        proof,
-      }),
-      { maxLength: 8 },
-    ),
+    entries: mapEntries,
+  }),
+  copy: fc.record({ type: fc.constant("copy" as const), isAll: fc.boolean(), entries: mapEntries }),
+  "copy-offer": fc.record({ type: fc.constant("copy-offer" as const), distance: number, count: number }),
+  "copy-request": fc.record({
+    type: fc.constant("copy-request" as const),
+    scope: fc.constantFrom("all" as const, "own" as const, "known" as const),
   }),
   receipt: fc.record({
     type: fc.constant("receipt" as const),

@@ -1,92 +1,113 @@
 /**
- * Shared state: values by key that all peers hold. A newcomer receives them all.
+ * Shared state: values by key that all peers hold. This file moves entries between the replica and the neighbors.
  *
- * - **Latest**: one value per key. The last write wins. A new value always gets a later time than the one that its
- *   writer knew, whatever the machines' clocks say.
- * - **Presence**: one value per key and peer. It ends with the process of that peer.
- *
- * Changes travel from neighbor to neighbor, like the news of the directory. Comparisons find what gets lost.
+ * Changes travel from neighbor to neighbor (`feed.ts`). A newcomer gets a copy (`first-copy.ts`). Comparisons find
+ * what gets lost. `replica.ts` decides which entry wins.
  */
-import type { Members } from "../failure/suspicion.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type Entries, type Entry, listMax } from "../message.js";
+import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
-import { canBeOutdone, type PeerState } from "../record.js";
-import type { Signatures } from "../signatures.js";
+import { costs, type Job, Slices } from "../slices.js";
 import type { ComparedSet } from "../sync/comparison.js";
-import { hashOf, idOfText, noVersions, type Version, Versions } from "../sync/versions.js";
+import { type ComparedVersions, noVersions } from "../sync/versions.js";
+import { type Arrival, Arrivals } from "./arrivals.js";
+import { type Held, rosterMap } from "./entry.js";
+import { type CopySource, Feed } from "./feed.js";
+import { FirstCopy } from "./first-copy.js";
+import { Flushes, type FlushOutcome } from "./flushes.js";
+import { unknownMaxMs } from "./owners.js";
+import { type Cause, type EntryRequest, Replica, type ReplicaSources } from "./replica.js";
+import type { StoreLimit } from "./store.js";
 
 /** Events of the shared state. */
 export type StateEvent =
   | { readonly type: "entry"; readonly entry: Entry }
   /** This peer has received all entries that existed when it joined. Emitted once. */
-  | { readonly type: "state-known" };
+  | { readonly type: "state-known" }
+  /** A neighbor that should have checked an entry has passed on a forged one. */
+  | { readonly type: "forged-entry"; readonly neighbor: Neighbor };
 
-/** A value to set for all peers, or `undefined` to delete the key. */
-export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "value"> {
-  /** Every other value of the key wins, at whatever time it was set. */
-  readonly isDefault?: boolean | undefined;
+/** Timers of the shared state. */
+export type StateTimer = "entries" | "tidy" | "work-on-entries" | "end-copy-search" | "expire-flushes";
+
+/** What the shared state needs of the rest of the peer. */
+export interface StateSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
+  /** Whether this peer waits for a seed or a dialed peer. */
+  isSearching(): boolean;
+  /** Whether the directory has another present peer that is no observer. */
+  hasOthers(): boolean;
+  /** Asks for a call of {@link SharedState.work} in a later turn of the event loop. Default: a timer. */
+  readonly workLater?: (() => void) | undefined;
+}
+
+/** The application's side of the maps. It is called within inputs, so it must not give the core another one. */
+export interface StateWatcher extends Pick<ReplicaSources, "showing"> {
+  /** {@link SharedState.isReady} may have become true for some map. */
+  progressed(): void;
 }
 
 /** The shortest time between two sends of changes. Changes are collected meanwhile. */
 const holdMs = 20;
-/** A neighbor that has all entries sends them within this time. After that, a newcomer assumes that there are none. */
-const hearMs = 2_000;
-/** Size limit for a message. The wire allows 65,536 bytes. */
-const messageMaxBytes = 32_768;
-/** Size of an entry without its map, key and value. */
-const overheadBytes = 150;
-/** Deleted keys are remembered for a week. A peer that was away for longer may bring them back. */
-const deletedMaxAgeMs = 604_800_000;
 /** How often outdated entries are removed. */
 const tidyMs = 60_000;
-/** Time of a default value, so that all others are newer. */
-const defaultTime = 1;
-/** Limit for entries. Further keys are refused. */
-const entriesMax = 1_000_000;
-
-interface Held {
-  /** A hash of the entry's name, for comparisons. */
-  readonly id: PeerId;
-  entry: Entry;
-  version: Version;
-  /** Neighbors that have not been sent this entry yet. */
-  untold: readonly Neighbor[];
-}
+/** This many tombstones of presence are replaced by rosters at once, without waiting for `tidy`. */
+const manyTombstones = 10_000;
+/** Release 0.2 needs tombstones. For this long after a link to such a peer, far more of them are kept. */
+const legacyMemoryMs = 3_600_000;
+const legacyTombstonesMax = 100_000;
+/** With more unchecked entries than this, a comparison would mostly find those. */
+const arrivalsBusyMin = 256;
+/** A neighbor that has confirmed a page within this time is reading. */
+const readingMs = 1_000;
+/** Limit for the work on each neighbor's last changes, when this peer leaves. */
+const lastCostMax = 8_000;
 
 /** One peer's copy of the shared state. */
 export class SharedState implements ComparedSet {
-  readonly #self: PeerSelf;
-  readonly #members: Pick<Members, "get">;
-  readonly #signatures: Signatures;
-  readonly #neighbors: () => readonly Neighbor[];
+  readonly replica: Replica;
+  watcher: StateWatcher | undefined;
+  readonly #id: PeerId;
+  readonly #sources: StateSources;
   readonly #io: PartIo<StateEvent>;
-  /** By name: see {@link nameOf}. */
-  readonly #entries = new Map<string, Held>();
-  readonly #byId = new Map<PeerId, Held>();
-  readonly #versions = new Versions();
-  /** Entries that wait to be sent. */
-  readonly #news = new Set<Held>();
+  readonly #slices: Slices;
+  readonly #feeds = new Map<Neighbor, Feed>();
+  readonly #arrivals = new Arrivals();
+  readonly #firstCopy: FirstCopy;
+  readonly #flushes: Flushes;
+  /** Copies that wait until the files are read. */
+  readonly #postponed = new Map<Feed, CopyRequest["scope"]>();
+  #filesUnread = 0;
   #toldAt = Number.NEGATIVE_INFINITY;
+  #legacyAt = Number.NEGATIVE_INFINITY;
   #isKnown = false;
-  /** Whether a neighbor has sent all its entries. */
-  #isTold = false;
-  /** When a newcomer stops waiting for the entries of others. */
-  #knownBy = Number.POSITIVE_INFINITY;
 
-  constructor(
-    self: PeerSelf,
-    members: Pick<Members, "get">,
-    signatures: Signatures,
-    neighbors: () => readonly Neighbor[],
-    io: PartIo<StateEvent>,
-  ) {
-    this.#self = self;
-    this.#members = members;
-    this.#signatures = signatures;
-    this.#neighbors = neighbors;
+  constructor({ contact, epoch }: PeerSelf, sources: StateSources, io: PartIo<StateEvent>) {
+    this.#id = contact.id;
+    this.#sources = sources;
     this.#io = io;
+    this.#slices = new Slices(sources.workLater ?? ((now) => io.timers.set("work-on-entries", now + 1)));
+    this.replica = new Replica({
+      ...sources,
+      origin: contact.id,
+      epoch,
+      slices: this.#slices,
+      stored: (now, held, cause) => this.#stored(now, held, cause),
+      removed: (held) => this.#flushes.unconfirmed.delete(held),
+      showing: (held, next, peer) => this.watcher?.showing(held, next, peer),
+    });
+    const count = (): number => this.size + this.#arrivals.size;
+    this.#firstCopy = new FirstCopy({ count, isSearching: sources.isSearching }, io);
+    const feeds = (): Iterable<Feed> => this.#feeds.values();
+    const keeps = ({ neighbor }: Feed): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
+    const hasKeeper = (): boolean | undefined =>
+      [...feeds()].some(keeps) || sources.hasOthers() || (this.#firstCopy.isDone ? false : undefined);
+    this.#flushes = new Flushes({ timers: io.timers, feeds, keeps, hasKeeper });
+  }
+
+  /** Number of entries, deleted keys included. */
+  get size(): number {
+    return this.replica.store.size;
   }
 
   /** Whether this peer has received all entries that existed when it joined. */
@@ -94,9 +115,151 @@ export class SharedState implements ComparedSet {
     return this.#isKnown;
   }
 
-  /** See {@link ComparedSet}. A newcomer shows nothing, so neighbors send it everything. */
-  get versions(): Versions {
-    return this.#isKnown ? this.#versions : noVersions;
+  /** Like {@link isKnown}, for one map. If its entries still wait for their check, they go first from now on. */
+  isReady(kind: Entry["kind"], map: string): boolean {
+    if (this.#isKnown) return true;
+    if (this.#arrivals.hurry(kind, map) || !this.#firstCopy.isDone) return false;
+    return kind === "latest" || this.replica.owners.isSettled;
+  }
+
+  /** All entries in no order, deleted keys included. */
+  *all(): Iterable<Entry> {
+    for (const { entry } of this.replica.store.all()) if (entry.map !== rosterMap) yield entry;
+  }
+
+  // Inputs of the application
+
+  /** Sets a value for all peers. @returns the limit that refuses it, if one does */
+  set(now: number, request: EntryRequest): StoreLimit | undefined {
+    const limit = this.replica.set(now, request);
+    if (request.kind === "presence" && request.value === undefined) this.#compact(now, manyTombstones);
+    return limit;
+  }
+
+  /** A file is being read (true), or has been read (false). A copy without its entries would not be whole. */
+  reading(now: number, isReading: boolean): void {
+    this.#filesUnread += isReading ? 1 : -1;
+    if (this.#filesUnread > 0) return;
+    for (const [feed, scope] of this.#postponed) this.#copy(now, feed, scope);
+    this.#postponed.clear();
+  }
+
+  /** Adds entries from this peer's file. `isOlder`: the file is older than all writes of this process. */
+  restore(now: number, entries: Iterable<Entry>, isOlder: boolean): void {
+    for (const entry of entries) {
+      if (isOlder) this.replica.outdo(now, entry);
+      this.replica.restore(now, entry);
+    }
+  }
+
+  /** See {@link Flushes.begin}. */
+  flush(now: number, end: (outcome: FlushOutcome) => void): void {
+    this.#flushes.begin(now, end);
+  }
+
+  /** This peer's writes that no other peer has confirmed. */
+  get unconfirmed(): ReadonlySet<Held> {
+    return this.#flushes.unconfirmed;
+  }
+
+  /** Whether a neighbor is in the middle of reading many entries. */
+  isFeeding(now: number): boolean {
+    return [...this.#feeds.values()].some(({ isBusy, confirmedAt }) => isBusy && now - confirmedAt < readingMs);
+  }
+
+  /** Sends the last changes. In virtual time a closing peer can't wait, and no event loop needs care: it sends all. */
+  leave(): void {
+    const costMax = this.#sources.workLater === undefined ? Number.POSITIVE_INFINITY : lastCostMax;
+    for (const feed of this.#feeds.values()) feed.sendLast(costMax);
+  }
+
+  // Inputs of other parts
+
+  /** There is no other peer, so there is nothing to wait for. */
+  alone(now: number): void {
+    this.#firstCopy.alone();
+    this.#flushes.alone();
+    this.#progressed(now);
+  }
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    const feed = new Feed(neighbor, {
+      slices: this.#slices,
+      send: this.#io.send,
+      prove: (held, mustBeValid) => this.replica.prove(held, mustBeValid),
+      unconfirmed: this.unconfirmed,
+    });
+    this.#feeds.set(neighbor, feed);
+    this.#flushes.neighborUp(now, feed);
+    this.#firstCopy.neighborUp(now, neighbor);
+  }
+
+  neighborDown(now: number, neighbor: Neighbor): void {
+    const feed = this.#feeds.get(neighbor);
+    if (feed === undefined) return;
+    if (feed.isLegacy) this.#legacyAt = now;
+    feed.end();
+    this.#feeds.delete(neighbor);
+    this.#postponed.delete(feed);
+    this.#firstCopy.neighborDown(neighbor);
+    this.#progressed(now);
+  }
+
+  /** The record or the status of a peer has changed. */
+  moved(now: number, id: PeerId): void {
+    this.replica.owners.moved(now, id);
+    this.#progressed(now);
+  }
+
+  /** A neighbor has answered the probe of its feed. */
+  acked(now: number, neighbor: Neighbor, nonce: number): void {
+    this.#flushes.acked(now, this.#feeds.get(neighbor)!, nonce);
+  }
+
+  receive(now: number, neighbor: Neighbor, message: Entries | Copy | CopyOffer | CopyRequest): void {
+    const feed = this.#feeds.get(neighbor)!;
+    if (message.type === "copy-offer") this.#firstCopy.offered(neighbor, message);
+    else if (message.type === "copy-request") this.#copy(now, feed, message.scope);
+    else {
+      const isEarly = !this.#firstCopy.isDone;
+      const isNews = !isEarly || message.type === "entries";
+      for (const entry of message.entries) this.#arrived(now, feed, { entry, from: neighbor, isNews, isEarly });
+      if (message.isAll) this.#firstCopy.copied(neighbor);
+    }
+    this.#progressed(now);
+  }
+
+  /** Does one slice of the long work. */
+  work(now: number): void {
+    this.#slices.work(now);
+    this.#progressed(now);
+  }
+
+  timeout(now: number, name: StateTimer): void {
+    if (name === "expire-flushes") this.#flushes.timeout(now);
+    else if (name === "end-copy-search") this.#firstCopy.timeout(now);
+    else {
+      this.#io.timers.clear(name);
+      if (name === "tidy") this.#tidy(now);
+      else if (name === "entries") this.#sendChanges(now);
+      else this.#slices.work(now);
+    }
+    this.#progressed(now);
+  }
+
+  // Comparisons
+
+  /** See {@link ComparedSet}. */
+  get versions(): ComparedVersions {
+    return this.replica.store.index.versions;
+  }
+
+  /** See {@link ComparedSet}. A newcomer shows nothing to release 0.2, which then sends everything. */
+  versionsFor(neighbor: Neighbor): ComparedVersions | undefined {
+    const feed = this.#feeds.get(neighbor)!;
+    if (!this.#firstCopy.isDone) return feed.isLegacy ? noVersions : undefined;
+    if (feed.isBusy || this.#arrivals.early > 0 || this.#arrivals.size > arrivalsBusyMin) return undefined;
+    return feed.isLegacy ? this.replica.store.index.unsalted : this.versions;
   }
 
   /** See {@link ComparedSet}. */
@@ -104,215 +267,126 @@ export class SharedState implements ComparedSet {
     return false;
   }
 
-  /** Number of entries, deleted keys included. */
-  get size(): number {
-    return this.#entries.size;
-  }
-
-  /** All entries in no order, deleted keys included. */
-  *all(): Iterable<Entry> {
-    for (const { entry } of this.#entries.values()) yield entry;
-  }
-
-  /** There is no other peer, so there is nothing to wait for. */
-  alone(now: number): void {
-    this.#known(now);
-  }
-
-  /** A new neighbor sends all entries if it has them. In a new network no peer does, so the wait has a limit. */
-  neighborUp(now: number): void {
-    if (this.#isKnown || this.#knownBy !== Number.POSITIVE_INFINITY) return;
-    this.#knownBy = now + hearMs;
-    this.#io.timers.setBy("entries", this.#knownBy);
-  }
-
-  /** Sets a value for all peers. @returns false if there are too many keys */
-  set(now: number, request: EntryRequest): boolean {
-    const known = this.#entries.get(nameOf({ ...request, origin: this.#self.contact.id }))?.entry;
-    if (request.isDefault) return known !== undefined || this.#say(now, request, defaultTime);
-    return this.#say(now, request, Math.max(now, (known?.time ?? 0) + 1));
-  }
-
-  /**
-   * Adds entries that were saved to a disk, with their old times. Entries older than a week count only if their map is
-   * empty here: others may have forgotten that the key was deleted.
-   */
-  restore(now: number, entries: readonly Entry[]): void {
-    const maps = new Set(Array.from(this.all(), ({ map }) => map));
-    for (const { kind, map, key, time, value } of entries) {
-      if (kind !== "latest" || (maps.has(map) && now - time >= deletedMaxAgeMs)) continue;
-      const { contact, epoch } = this.#self;
-      const entry = { kind, map, key, origin: contact.id, epoch, time, value };
-      // Known entries keep their origin and signature.
-      if ((this.#entries.get(nameOf(entry))?.entry.time ?? 0) >= time || !this.#isNews(now, entry)) continue;
-      this.#take(now, this.#signatures.sign(entry));
+  /** See {@link ComparedSet}. The feed limits the bytes, so none count here. */
+  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
+    const feed = this.#feeds.get(neighbor)!;
+    if (isAll) {
+      if (this.#firstCopy.isDone && (feed.isLegacy || this.size > 0)) this.#copy(now, feed, "known");
+      return 0;
     }
-  }
-
-  /** Reads entries from a neighbor. @returns false if one is forged */
-  receive(now: number, neighbor: Neighbor, { entries, isAll }: Entries): boolean {
-    for (const entry of entries) {
-      const held = this.#entries.get(nameOf(entry));
-      const hasIt = held?.entry.time === entry.time && held.entry.origin === entry.origin;
-      if (hasIt) held.untold = held.untold.filter((other) => other !== neighbor);
-      const own = this.#outdoneBy(now, entry);
-      if (own === undefined && !this.#isNews(now, entry)) continue;
-      const verdict = this.#signatures.judge(entry);
-      if (verdict === "forged") return false;
-      if (verdict !== "believed") continue;
-      if (own === undefined) this.#take(now, entry, neighbor);
-      else this.#say(now, own, Math.max(now, entry.time + 1));
+    for (const id of ids) {
+      const held = this.replica.store.index.get(id);
+      if (held !== undefined && this.#isWithin("known", held.entry)) feed.add(held);
     }
-    if (isAll) this.#isTold = true;
-    this.met(now);
-    return true;
-  }
-
-  /**
-   * The directory may have grown. Presence entries of a peer count only once its record is here, so a newcomer has
-   * received everything only then.
-   */
-  met(now: number): void {
-    if (this.#isKnown || !this.#isTold) return;
-    for (const { kind, origin, epoch } of this.all()) {
-      if (kind === "presence" && (this.#members.get(origin)?.epoch ?? 0) < epoch) return;
-    }
-    this.#known(now);
+    feed.send(now);
+    return 0;
   }
 
   /** See {@link ComparedSet}. */
-  tell(_now: number, { link }: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
-    const entries = Array.from(ids, (id) => this.#byId.get(id)?.entry).filter((entry) => entry !== undefined);
-    for (const message of entriesMessages(entries, isAll && this.#isKnown)) this.#io.send(link, message);
-    return entries.reduce((bytes, entry) => bytes + bytesOf(entry), 0);
+  askForAll(neighbor: Neighbor): boolean {
+    const { isLegacy } = this.#feeds.get(neighbor)!;
+    if (!isLegacy) this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
+    return !isLegacy;
   }
 
-  timeout(now: number, name: "entries" | "tidy"): void {
-    if (name === "tidy") this.#tidy(now);
-    else this.#flush(now);
+  #copy(now: number, feed: Feed, scope: CopyRequest["scope"]): void {
+    if (this.#filesUnread > 0) this.#postponed.set(feed, scope);
+    else feed.copy(now, this.#entriesWithin(scope));
   }
 
-  #known(now: number): void {
-    if (this.#isKnown) return;
-    this.#isKnown = true;
-    this.#knownBy = Number.POSITIVE_INFINITY;
-    this.#io.emit(now, { type: "state-known" });
+  *#entriesWithin(scope: CopyRequest["scope"]): CopySource {
+    // These come first: an entry that leaves them meanwhile is in the store.
+    if (scope === "all") yield* this.#arrivals.all();
+    for (const held of this.replica.store.all()) yield this.#isWithin(scope, held.entry) ? held : undefined;
   }
 
-  #flush(now: number): void {
-    if (this.#knownBy <= now) this.#known(now);
-    this.#io.timers.set("entries", this.#knownBy);
+  /** No scope has the presence of a forgotten peer: it would go round for ever. */
+  #isWithin(scope: CopyRequest["scope"], entry: Entry): boolean {
+    if (scope === "own") return entry.origin === this.#id;
+    if (entry.kind === "latest") return true;
+    const { owners } = this.replica;
+    if (!owners.isKnown(entry)) return scope === "all" && !this.#isKnown;
+    return scope === "known" || owners.of(entry)!.isPresent;
+  }
+
+  #arrived(now: number, feed: Feed, arrival: Arrival): void {
+    const { entry } = arrival;
+    const held = this.replica.store.get(entry);
+    if (!this.replica.matters(now, entry, held)) {
+      const hasIt = held?.entry.time === entry.time && held.entry.origin === entry.origin;
+      if (hasIt && !this.unconfirmed.has(held)) feed.skip(held);
+    } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#judge(now, arrival, held);
+    // The link proves who the neighbor is.
+    else if (entry.origin === feed.neighbor.contact.id) this.replica.take(now, arrival, held, "unchecked");
+    else {
+      this.#arrivals.add(arrival);
+      this.#slices.start(now, this.#arrivals, () => this.#checkArrivals());
+    }
+  }
+
+  *#checkArrivals(): Job {
+    while (this.#arrivals.size > 0) {
+      const { now } = this.#slices;
+      const arrival = this.#arrivals.take();
+      const held = this.replica.store.get(arrival.entry);
+      const matters = this.replica.matters(now, arrival.entry, held);
+      if (matters) this.#judge(now, arrival, held);
+      yield matters ? costs.verify : costs.entry;
+    }
+  }
+
+  #judge(now: number, arrival: Arrival, held: Held | undefined): void {
+    const verdict = this.#sources.signatures.judge(arrival.entry);
+    if (verdict === "believed") this.replica.take(now, arrival, held, "valid");
+    else if (verdict === "forged" && this.#feeds.get(arrival.from)?.isLegacy) {
+      this.#io.emit(now, { type: "forged-entry", neighbor: arrival.from });
+    }
+  }
+
+  #stored(now: number, held: Held, cause: Cause): void {
+    const { entry } = held;
+    const { timers } = this.#io;
+    const arrival = typeof cause === "object" ? cause : undefined;
+    if (cause === "write") this.#flushes.unconfirmed.add(held);
+    else this.#flushes.unconfirmed.delete(held);
+    for (const feed of this.#feeds.values()) {
+      const { neighbor } = feed;
+      const isWriter = neighbor.contact.id === entry.origin && neighbor.epoch === entry.epoch;
+      if (arrival?.isNews === false || neighbor === arrival?.from || isWriter) continue;
+      feed.add(held, cause === "write");
+      // A roster stands in for tombstones that a flush waits for.
+      if (cause === "write" && entry.map === rosterMap) this.#flushes.extend(feed);
+    }
+    if (this.#feeds.size > 0) timers.setBy("entries", Math.max(now, this.#toldAt + holdMs));
+    this.#tidyLater(now);
+    if (entry.map !== rosterMap) this.#io.emit(now, { type: "entry", entry });
+  }
+
+  #sendChanges(now: number): void {
     this.#toldAt = now;
-    const byNeighbor = new Map<Neighbor, PeerId[]>(this.#neighbors().map((neighbor) => [neighbor, []]));
-    for (const { id, untold } of this.#news) for (const neighbor of untold) byNeighbor.get(neighbor)?.push(id);
-    this.#news.clear();
-    for (const [neighbor, ids] of byNeighbor) this.tell(now, neighbor, ids, false);
-  }
-
-  /** Signs and stores a value of this peer. */
-  #say(now: number, { kind, map, key, value }: EntryRequest, time: number): boolean {
-    const { contact, epoch } = this.#self;
-    return this.#take(now, this.#signatures.sign({ kind, map, key, origin: contact.id, epoch, time, value }));
-  }
-
-  /**
-   * This peer's own presence value, if `entry` hides it from others. `entry` dates from an earlier run of this peer,
-   * when its clock was ahead. The value must be set again, with a later time.
-   */
-  #outdoneBy(now: number, entry: Entry): Entry | undefined {
-    const { contact, epoch } = this.#self;
-    if (entry.kind !== "presence" || entry.origin !== contact.id || entry.epoch === epoch) return undefined;
-    const own = this.#entries.get(nameOf(entry))?.entry;
-    return own?.epoch === epoch && isNewer(entry, own) && canBeOutdone(now, entry.time) ? own : undefined;
-  }
-
-  /** Whether an entry is newer than the known one, and not outdated. */
-  #isNews(now: number, entry: Entry): boolean {
-    const { kind, map, origin, epoch, time } = entry;
-    if (map.includes("\0")) return false;
-    const known = this.#entries.get(nameOf(entry))?.entry;
-    if (known !== undefined && !isNewer(entry, known)) return false;
-    if (!canBeOutdone(now, time) || (known === undefined && this.#entries.size >= entriesMax)) return false;
-    // Without this check, entries that others have forgotten would circulate forever. A newcomer skips it, because it
-    // may hear of an entry before it hears of the peer.
-    if (this.#isKnown && this.#isOver(now, entry)) return false;
-    return kind === "latest" || (this.#members.get(origin)?.epoch ?? epoch) <= epoch;
-  }
-
-  #take(now: number, entry: Entry, from?: Neighbor): boolean {
-    const name = nameOf(entry);
-    const version = hashOf(entry.origin, entry.epoch, [entry.time]);
-    const untold = this.#neighbors().filter((neighbor) => neighbor !== from);
-    let held = this.#entries.get(name);
-    if (held === undefined) {
-      if (this.#entries.size >= entriesMax) return false;
-      held = { id: idOfText(name), entry, version, untold };
-      this.#entries.set(name, held);
-      this.#byId.set(held.id, held);
-    } else {
-      this.#versions.remove(held.id, held.version);
-      Object.assign(held, { entry, version, untold });
-    }
-    this.#versions.add(held.id, version);
-    if (untold.length > 0) {
-      this.#news.add(held);
-      this.#io.timers.setBy("entries", Math.max(now, this.#toldAt + holdMs));
-    }
-    this.#io.timers.setBy("tidy", now + tidyMs);
-    this.#io.emit(now, { type: "entry", entry });
-    return true;
-  }
-
-  /** Whether an entry was deleted long ago, or belongs to a peer that was forgotten or has restarted. */
-  #isOver(now: number, { kind, origin, epoch, time, value }: Entry): boolean {
-    if (value === undefined && now - time >= deletedMaxAgeMs) return true;
-    return kind === "presence" && now - time >= tidyMs && this.#members.get(origin)?.epoch !== epoch;
+    for (const feed of this.#feeds.values()) feed.send(now);
   }
 
   #tidy(now: number): void {
-    this.#io.timers.set("tidy", this.#entries.size === 0 ? Number.POSITIVE_INFINITY : now + tidyMs);
-    for (const [name, { id, entry, version }] of this.#entries) {
-      if (!this.#isOver(now, entry)) continue;
-      this.#entries.delete(name);
-      this.#byId.delete(id);
-      this.#versions.remove(id, version);
-    }
+    if (this.size > 0) this.#tidyLater(now);
+    this.replica.tidy(now);
+    this.#compact(now, 1);
   }
-}
 
-/** Whether a `presence` entry counts: its peer is alive or suspect, and has not restarted. */
-export function isPresent({ epoch }: Entry, origin: PeerState | undefined): origin is PeerState {
-  return origin?.epoch === epoch && (origin.status === "alive" || origin.status === "suspect");
-}
-
-/** Packs entries into messages. `isAll`: these are all entries. The last message says so, even if it is empty. */
-export function* entriesMessages(all: Iterable<Entry>, isAll: boolean): Iterable<Entries> {
-  let entries: Entry[] = [];
-  let bytes = 0;
-  for (const entry of all) {
-    const itsBytes = bytesOf(entry);
-    if (bytes + itsBytes > messageMaxBytes || entries.length === listMax) {
-      yield { type: "entries", isAll: false, entries };
-      entries = [];
-      bytes = 0;
-    }
-    entries.push(entry);
-    bytes += itsBytes;
+  /** A newcomer may be waiting for the record of an owner that all others have forgotten. */
+  #tidyLater(now: number): void {
+    this.#io.timers.setBy("tidy", now + (this.#isKnown ? tidyMs : unknownMaxMs));
   }
-  if (isAll || entries.length > 0) yield { type: "entries", isAll, entries };
-}
 
-/** The later value wins. Of two with the same time, the one of the higher peer id wins. */
-function isNewer(entry: Entry, known: Entry): boolean {
-  if (entry.time !== known.time) return entry.time > known.time;
-  return entry.origin === known.origin ? entry.epoch > known.epoch : entry.origin > known.origin;
-}
+  #compact(now: number, tombstonesMin: number): void {
+    for (const { isLegacy } of this.#feeds.values()) if (isLegacy) this.#legacyAt = now;
+    this.replica.compact(now, now - this.#legacyAt < legacyMemoryMs ? legacyTombstonesMax : tombstonesMin);
+  }
 
-/** The unique name of an entry. No map name contains U+0000, so names can't collide. */
-function nameOf({ kind, map, key, origin }: Pick<Entry, "kind" | "map" | "key" | "origin">): string {
-  return `${kind === "latest" ? "" : origin}\0${map}\0${key}`;
-}
-
-function bytesOf({ map, key, value }: Entry): number {
-  return overheadBytes + 3 * (map.length + key.length) + (value?.length ?? 0);
+  #progressed(now: number): void {
+    if (this.#isKnown || !this.#firstCopy.isDone) return;
+    this.#isKnown = this.#arrivals.early === 0 && this.replica.owners.isSettled;
+    this.watcher?.progressed();
+    if (this.#isKnown) this.#io.emit(now, { type: "state-known" });
+  }
 }

@@ -21,11 +21,15 @@ import {
 import { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly } from "../random.js";
-import type { Version, Versions } from "./versions.js";
+import type { ComparedVersions, Version } from "./versions.js";
 
 /** A set that neighbors compare. */
 export interface ComparedSet {
-  readonly versions: Versions;
+  readonly versions: ComparedVersions;
+  /** Takes the place of `versions`, if they depend on the neighbor. Undefined while a comparison is of no use. */
+  versionsFor?(neighbor: Neighbor): ComparedVersions | undefined;
+  /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
+  askForAll?(neighbor: Neighbor): boolean;
   /** Whether an id that only the neighbor has is known here, and has ended: then there is no need to ask for it. */
   isOver(id: PeerId): boolean;
   /**
@@ -69,6 +73,8 @@ const fewShare = 0.25;
 const toldAllMs = 10_000;
 /** Versions are sent for a prefix with at most this many ids. */
 const fewIds = 8;
+/** If this many prefixes differ, sending everything is quicker than finding each difference. */
+const manyPrefixes = 1_024;
 /** The longest prefix on the wire, in digits. */
 const prefixMax = 8;
 
@@ -123,8 +129,8 @@ export class Comparison {
     return false;
   }
 
-  compare(neighbor: Neighbor): void {
-    for (const set of setNames) this.#tellSum(neighbor, set);
+  compare(neighbor: Neighbor, sets: readonly SetName[] = setNames): void {
+    for (const set of sets) this.#tellSum(neighbor, set);
   }
 
   /** Compares with the next neighbor. */
@@ -144,13 +150,14 @@ export class Comparison {
   receive(now: number, neighbor: Neighbor, message: Summary | Sums | VersionsOf | Ask): boolean {
     const side = this.#sides.get(neighbor);
     if (side === undefined || side.answersLeft <= 0) return true;
+    if (this.#versionsOf(message.set, neighbor) === undefined) return true;
     side.answersLeft--;
     switch (message.type) {
       case "summary":
         this.#summary(now, neighbor, side, message);
         return true;
       case "sums":
-        return this.#sums(neighbor, message);
+        return this.#sums(now, neighbor, side, message);
       case "versions":
         return this.#versions(now, neighbor, side, message);
       case "ask":
@@ -163,9 +170,16 @@ export class Comparison {
     return now + nearly(this.#io.random, this.#intervalMs * this.#stillness.factor(now));
   }
 
-  #tellSum({ link }: Neighbor, set: SetName): void {
-    const { lower, upper, count } = this.#sets[set].versions;
-    this.#io.send(link, { type: "summary", set, lower, upper, count });
+  #versionsOf(name: SetName, neighbor: Neighbor): ComparedVersions | undefined {
+    const set = this.#sets[name];
+    return set.versionsFor === undefined ? set.versions : set.versionsFor(neighbor);
+  }
+
+  #tellSum(neighbor: Neighbor, set: SetName): void {
+    const versions = this.#versionsOf(set, neighbor);
+    if (versions === undefined) return;
+    const { lower, upper, count } = versions;
+    this.#io.send(neighbor.link, { type: "summary", set, lower, upper, count });
   }
 
   #tell(now: number, neighbor: Neighbor, side: Side, set: SetName, ids: Iterable<PeerId>, isAll = false): void {
@@ -173,7 +187,7 @@ export class Comparison {
   }
 
   #summary(now: number, neighbor: Neighbor, side: Side, { set, lower, upper, count }: Summary): void {
-    const { versions } = this.#sets[set];
+    const versions = this.#versionsOf(set, neighbor)!;
     if (set === "directory") {
       side.last = { lower, upper };
       side.lastAt = now;
@@ -181,7 +195,7 @@ export class Comparison {
     // A neighbor that has nothing gets an answer even if there is nothing to send: it may wait to know that it has
     // everything.
     if (count === 0 || count < versions.count * fewShare) {
-      if (now - (side.toldAllAt.get(set) ?? Number.NEGATIVE_INFINITY) < toldAllMs) return;
+      if (wasToldAll(now, side, set)) return;
       if (versions.count > 0) side.toldAllAt.set(set, now);
       this.#tell(now, neighbor, side, set, versions.ids(), true);
       return;
@@ -198,14 +212,20 @@ export class Comparison {
     else this.#io.send(neighbor.link, { type: "sums", set, parts: versions.sums([""]) });
   }
 
-  #sums({ link }: Neighbor, { set, parts }: Sums): boolean {
+  #sums(now: number, neighbor: Neighbor, side: Side, { set, parts }: Sums): boolean {
+    const { link } = neighbor;
     const prefixes = parts.map(({ prefix }) => prefix);
     if (!areAlike(prefixes) || prefixes[0]!.length >= prefixMax) return false;
-    const { versions } = this.#sets[set];
+    const versions = this.#versionsOf(set, neighbor)!;
     const own = versions.sums(prefixes);
     const differing = parts.flatMap(({ prefix, sums }, part) =>
       sums.flatMap((sum, digit) => (sum === own[part]!.sums[digit] ? [] : [prefix + digit.toString(16)])),
     );
+    if (differing.length > manyPrefixes && !wasToldAll(now, side, set) && this.#sets[set].askForAll?.(neighbor)) {
+      side.toldAllAt.set(set, now);
+      this.#tell(now, neighbor, side, set, versions.ids(), true);
+      return true;
+    }
     const longer: string[] = [];
     const few: string[] = [];
     let ids: PeerId[] = [];
@@ -215,8 +235,10 @@ export class Comparison {
       this.#io.send(link, { type: "versions", set, prefixes: few.splice(0), versions: told });
       ids = [];
     };
-    for (const [prefix, its] of versions.under(differing)) {
-      if (its.length > fewIds && prefix.length < prefixMax) {
+    const found = versions.under(differing, prefixes[0]!.length + 1 < prefixMax ? fewIds : undefined);
+    for (const prefix of differing) {
+      const its = found.get(prefix);
+      if (its === undefined) {
         longer.push(prefix);
         continue;
       }
@@ -234,7 +256,7 @@ export class Comparison {
   #versions(now: number, neighbor: Neighbor, side: Side, { set, prefixes, versions: told }: VersionsOf): boolean {
     if (!areAlike(prefixes)) return false;
     const theirs = new Map(told.map(({ id, version }) => [id, version]));
-    const { versions } = this.#sets[set];
+    const versions = this.#versionsOf(set, neighbor)!;
     const given: PeerId[] = [];
     const lacking: PeerId[] = [];
     for (const ids of versions.under(prefixes).values()) {
@@ -253,6 +275,10 @@ export class Comparison {
     }
     return true;
   }
+}
+
+function wasToldAll(now: number, { toldAllAt }: Side, set: SetName): boolean {
+  return now - (toldAllAt.get(set) ?? Number.NEGATIVE_INFINITY) < toldAllMs;
 }
 
 /** Whether there are prefixes, all of the same length and without duplicates. */

@@ -24,6 +24,9 @@ interface Entry extends Version {
   parts: number;
 }
 
+/** What a comparison reads of a set. {@link Versions} describes each member. */
+export type ComparedVersions = Pick<Versions, "count" | "lower" | "upper" | "of" | "ids" | "under" | "sums">;
+
 /** The versions of one set. */
 export class Versions {
   readonly #entries = new Map<PeerId, Entry>();
@@ -78,11 +81,12 @@ export class Versions {
     return this.#entries.keys();
   }
 
-  /** The ids that begin with each of these prefixes. All prefixes must have the same length. */
-  under(prefixes: readonly string[]): Map<string, PeerId[]> {
+  /** The ids that begin with each of these prefixes, all of one length. One with more than `most` is left out. */
+  under(prefixes: readonly string[], most = Number.POSITIVE_INFINITY): Map<string, PeerId[]> {
     const found = new Map<string, PeerId[]>(prefixes.map((prefix) => [prefix, []]));
     const digits = prefixes[0]?.length ?? 0;
     for (const id of this.#entries.keys()) found.get(id.slice(0, digits))?.push(id);
+    for (const [prefix, ids] of found) if (ids.length > most) found.delete(prefix);
     return found;
   }
 
@@ -104,30 +108,52 @@ export const noVersions = new Versions();
 
 /** A hash of a peer's id, its epoch and more numbers, each at most 2⁵³ − 1. */
 export function hashOf(id: PeerId, epoch: number, numbers: readonly number[]): Version {
-  return { lower: half(1, lowerFactor, id, epoch, numbers), upper: half(2, upperFactor, id, epoch, numbers) };
+  if (id !== lastHashed.id)
+    lastHashed = { id, lower: halfOfId(1, lowerFactor, id), upper: halfOfId(2, upperFactor, id) };
+  return {
+    lower: half(lastHashed.lower, lowerFactor, epoch, numbers),
+    upper: half(lastHashed.upper, upperFactor, epoch, numbers),
+  };
+}
+
+/** A version that depends on 32 more bits. */
+export function saltedVersion({ lower, upper }: Version, salt: number): Version {
+  return { lower: mix(lower, salt, lowerFactor) >>> 0, upper: mix(upper, salt, upperFactor) >>> 0 };
 }
 
 /** A 128-bit hash of a text, in the form of an id. */
 export function idOfText(text: string): PeerId {
-  let [one, two, three, four] = [1, 2, 3, 4];
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i);
-    one = mix(one, unit, lowerFactor);
-    two = mix(two, unit, upperFactor);
-    three = mix(three, unit, lowerFactor);
-    four = mix(four, unit, upperFactor);
+  let id = "";
+  for (let number = 1; number <= 4; number++) {
+    const word = wordOfText(text, number);
+    for (let shift = 24; shift >= 0; shift -= 8) id += hexOfByte[(word >>> shift) & 0xff];
   }
-  return [one, two, three, four].map((word) => (word >>> 0).toString(16).padStart(8, "0")).join("") as PeerId;
+  return id as PeerId;
 }
 
-const lowerFactor = 0x85ebca6b;
-const upperFactor = 0xcc9e2d51;
+/** Word 1 to 4 of {@link idOfText}, as a signed number. */
+export function wordOfText(text: string, number: number): number {
+  const factor = number % 2 === 1 ? lowerFactor : upperFactor;
+  let word = number;
+  for (let i = 0; i < text.length; i++) word = mix(word, text.charCodeAt(i), factor);
+  return word;
+}
+
+const lowerFactor = 0x85ebca6b | 0;
+const upperFactor = 0xcc9e2d51 | 0;
+const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+/** Entries come in long rows of one writer, and its id is most of the work. */
+let lastHashed = { id: "", lower: 0, upper: 0 };
 
 /** Each half has a start value and a factor of its own, from MurmurHash3 (Appleby, 2011). */
-function half(start: number, factor: number, id: PeerId, epoch: number, numbers: readonly number[]): number {
+function halfOfId(start: number, factor: number, id: PeerId): number {
   let hash = start;
   for (let i = 0; i < 32; i += 8) hash = mix(hash, Number.parseInt(id.slice(i, i + 8), 16), factor);
-  hash = mixNumber(hash, epoch, factor);
+  return hash;
+}
+
+function half(ofId: number, factor: number, epoch: number, numbers: readonly number[]): number {
+  let hash = mixNumber(ofId, epoch, factor);
   for (const number of numbers) hash = mixNumber(hash, number, factor);
   return hash >>> 0;
 }
@@ -140,5 +166,5 @@ function mix(hash: number, word: number, factor: number): number {
   let mixed = Math.imul(hash ^ word, factor);
   mixed ^= mixed >>> 15;
   mixed = Math.imul(mixed, 0xc2b2ae35);
-  return (mixed ^ (mixed >>> 13)) + 0x9e3779b9;
+  return ((mixed ^ (mixed >>> 13)) + 0x9e3779b9) | 0;
 }

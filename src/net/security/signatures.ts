@@ -66,6 +66,7 @@ function knownKey(bytes: Buffer): { readonly id: PeerId; readonly key: KeyObject
  */
 export function signaturesOf(identity: Identity, trustsUnsigned: boolean): Signatures {
   return {
+    isSigning: true,
     sign: (statement) => withProof(statement, (bytes) => proofOf(identity, bytes)),
     judge(statement): Verdict {
       const { signer, bytes, proof } = signedPartOf(statement);

@@ -6,7 +6,7 @@
  */
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
-import { isPresent } from "../../core/state/state.js";
+import { isPresent } from "../../core/state/entry.js";
 import { Asking, type AskingWorld } from "./asking.js";
 import { entryOf } from "./entry-of.js";
 import type { Life } from "./life.js";
@@ -45,7 +45,7 @@ export class Sharing {
       else present.add(key);
     }
     const bytes = value === undefined ? undefined : new TextEncoder().encode(value);
-    life.call((core, now) => core.set(now, { kind, map, key, value: bytes }));
+    life.call((core, now) => core.state.set(now, { kind, map, key, value: bytes }));
     return { at, peer: life.number, event: "set", kind, key, value };
   }
 
@@ -92,7 +92,7 @@ export class Sharing {
   /** Compares the `presence` entries that a peer knows with those that the other peers have set. */
   #falsePresence(at: number, life: Life, honest: readonly Life[]): Violation | undefined {
     const seen = new Map<string, Set<string>>();
-    for (const entry of life.core.entries()) {
+    for (const entry of life.core.state.all()) {
       if (entry.kind !== "presence" || entry.value === undefined) continue;
       if (!isPresent(entry, life.core.peer(entry.origin))) continue;
       entryOf(seen, entry.origin, () => new Set<string>()).add(entry.key);
@@ -136,7 +136,7 @@ function difference(at: number, one: Life, other: Life): Violation | undefined {
 
 function latestAt({ core }: Life): Map<string, string> {
   const values = new Map<string, string>();
-  for (const { kind, key, value } of core.entries()) {
+  for (const { kind, key, value } of core.state.all()) {
     if (kind === "latest" && value !== undefined) values.set(key, new TextDecoder().decode(value));
   }
   return values;

@@ -20,7 +20,8 @@ export const unsigned: Signatures = {
 /** Signs a statement. `proofOf` returns the signature of the given bytes, which has {@link proofBytes}. */
 export function withProof<Own extends Statement>(statement: Own, proofOf: (bytes: Uint8Array) => Uint8Array): Own {
   if ("messages" in statement) return sealedBatch(statement, proofOf) as Batch as Own;
-  return { ...statement, proof: proofOf(bytesOf(statement)) };
+  // The copy keeps a long-lived statement from holding on to a pool of buffers.
+  return { ...statement, proof: new Uint8Array(proofOf(bytesOf(statement))) };
 }
 
 /** The peer that should have signed a statement, the signed bytes, and the signature, if there is one. */

@@ -124,9 +124,9 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "nobody is told of deleted keys",
-    file: "core/state/state.js",
-    from: ".filter((entry) => entry !== undefined);",
-    to: ".filter((entry) => entry?.value !== undefined);",
+    file: "core/state/feed.js",
+    from: "if (entry === undefined || (this.isLegacy",
+    to: "if (entry?.value === undefined || (this.isLegacy",
     promise: "latest is the same",
     foundBy: 2,
   },

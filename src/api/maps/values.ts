@@ -1,0 +1,39 @@
+/** The values of shared maps, as applications see them. */
+import type { Entry } from "../../core/message.js";
+import type { PeerState } from "../../core/record.js";
+import { type Bytes, copyOf, WithPayload } from "../payload.js";
+
+/** One value of a shared map. */
+export class SharedValue extends WithPayload {
+  /** Name of the map. */
+  readonly map: string;
+  readonly key: string;
+  /** A copy for this application. Writing into it does not change what other peers get. */
+  readonly payload: Bytes;
+  /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
+  readonly writtenAt: number;
+
+  constructor({ map, key, value, time }: Entry) {
+    super();
+    this.map = map;
+    this.key = key;
+    this.payload = copyOf(value!);
+    this.writtenAt = time;
+  }
+}
+
+/** An entry of a presence map: something that is present at one peer. */
+export class Present extends SharedValue {
+  /** The peer where it is present. */
+  readonly peer: PeerState;
+
+  constructor(entry: Entry, peer: PeerState) {
+    super(entry);
+    this.peer = peer;
+  }
+}
+
+/** The application's object for an entry with a value. `peer`: the owner of a presence entry. */
+export function sharedValueOf(entry: Entry, peer: PeerState | undefined): SharedValue {
+  return peer === undefined ? new SharedValue(entry) : new Present(entry, peer);
+}

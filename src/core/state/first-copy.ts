@@ -1,0 +1,140 @@
+/**
+ * A newcomer's first copy of the shared maps.
+ *
+ * Neighbors tell each other how many hops they are from a peer that has all entries. A newcomer copies all from a
+ * neighbor at distance 0. From the others it copies only their own writes, whose signatures it need not check.
+ *
+ * In a new network no peer has all entries, so the distances grow to their limit. Then a peer copies what all its
+ * neighbors have. A silent neighbor counts as near: the wait for it ends with its link, not with a timer.
+ */
+import { isCapable, type Neighbor } from "../identity.js";
+import { type CopyOffer, copiesCapability } from "../message.js";
+import type { PartIo } from "../part.js";
+
+/** More hops than any two peers are apart. */
+const distanceMax = 12;
+/** Newcomers may find each other before they find the network. So each looks this long for further neighbors. */
+const searchMinMs = 2_000;
+/** It looks longer while dials are under way, but dead addresses may be dialed for ever. */
+const searchMaxMs = 10_000;
+const searchStepMs = 250;
+/** A neighbor that offers this many times the entries of the copied one is copied too: that one had started alone. */
+const largerFactor = 1.1;
+
+/** What the first copy needs of the rest of the peer. */
+export interface FirstCopySources {
+  /** Number of entries that this peer holds. */
+  count(): number;
+  /** Whether this peer waits for a seed or a dialed peer. */
+  isSearching(): boolean;
+}
+
+interface Source {
+  offer: CopyOffer | undefined;
+  /** The largest copy that was requested, and whether it is still under way. */
+  asked: "nothing" | "own" | "all";
+  isCopying: boolean;
+  /** Whether the neighbor had all entries when it was asked for them. */
+  isWhole: boolean;
+}
+
+/** One peer's way to its first copy. */
+export class FirstCopy {
+  readonly #sources: FirstCopySources;
+  readonly #io: Pick<PartIo<never>, "send" | "timers">;
+  readonly #neighbors = new Map<Neighbor, Source>();
+  #distance = 1;
+  /** The largest offer of a whole copy that has arrived; undefined before the first. */
+  #copiedCount: number | undefined;
+  #linkedAt: number | undefined;
+  #hasSearched = false;
+
+  constructor(sources: FirstCopySources, io: Pick<PartIo<never>, "send" | "timers">) {
+    this.#sources = sources;
+    this.#io = io;
+  }
+
+  /** Whether all entries from before this peer's start have arrived. */
+  get isDone(): boolean {
+    return this.#distance === 0;
+  }
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    this.#offer(neighbor);
+    if (this.isDone) return;
+    this.#neighbors.set(neighbor, { offer: undefined, asked: "nothing", isCopying: false, isWhole: false });
+    if (this.#linkedAt === undefined) this.#io.timers.set("end-copy-search", now + searchMinMs);
+    this.#linkedAt ??= now;
+    this.#proceed();
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    if (this.#neighbors.delete(neighbor)) this.#proceed();
+  }
+
+  offered(neighbor: Neighbor, offer: CopyOffer): void {
+    const source = this.#neighbors.get(neighbor);
+    if (source === undefined) return;
+    source.offer = offer;
+    this.#proceed();
+  }
+
+  /** The last page of a copy has come. Release 0.2 makes no offers, and ends a copy only if it has all entries. */
+  copied(neighbor: Neighbor): void {
+    const source = this.#neighbors.get(neighbor);
+    if (source === undefined) return;
+    source.isCopying = false;
+    if (source.isWhole || !isCapable(neighbor, copiesCapability)) {
+      this.#copiedCount = Math.max(this.#copiedCount ?? 0, source.offer?.count ?? this.#sources.count());
+    }
+    this.#proceed();
+  }
+
+  /** There is no other peer, so there is nothing to wait for. */
+  alone(): void {
+    this.#setDistance(0);
+  }
+
+  timeout(now: number): void {
+    this.#hasSearched = !this.#sources.isSearching() || now - this.#linkedAt! >= searchMaxMs;
+    this.#io.timers.set("end-copy-search", this.#hasSearched ? Number.POSITIVE_INFINITY : now + searchStepMs);
+    this.#proceed();
+  }
+
+  #proceed(): void {
+    const sources = [...this.#neighbors.values()];
+    const nearest = Math.min(...sources.map(({ offer }) => offer?.distance ?? 0));
+    const distance = this.#hasSearched && sources.length > 0 ? Math.min(distanceMax, nearest + 1) : 1;
+    for (const [neighbor, source] of this.#neighbors) {
+      const { offer, asked, isCopying } = source;
+      if (offer === undefined || isCopying) continue;
+      const isLarger = offer.distance === 0 && offer.count > (this.#copiedCount ?? -1) * largerFactor;
+      const isWanted = isLarger && !sources.some((other) => other.isWhole && other.isCopying);
+      if (isWanted || (distance === distanceMax && asked !== "all")) this.#ask(neighbor, source, "all");
+      else if (asked === "nothing" && offer.count > 0) this.#ask(neighbor, source, "own");
+    }
+    const hasAll = this.#copiedCount !== undefined || distance === distanceMax;
+    this.#setDistance(hasAll && !sources.some(({ isCopying }) => isCopying) ? 0 : distance);
+  }
+
+  #ask({ link }: Neighbor, source: Source, scope: "own" | "all"): void {
+    source.asked = scope;
+    source.isCopying = true;
+    source.isWhole = scope === "all" && source.offer?.distance === 0;
+    this.#io.send(link, { type: "copy-request", scope });
+  }
+
+  #setDistance(distance: number): void {
+    if (distance === this.#distance) return;
+    this.#distance = distance;
+    for (const neighbor of this.#neighbors.keys()) this.#offer(neighbor);
+    if (!this.isDone) return;
+    this.#neighbors.clear();
+    this.#io.timers.clear("end-copy-search");
+  }
+
+  #offer(neighbor: Neighbor): void {
+    if (!isCapable(neighbor, copiesCapability)) return;
+    this.#io.send(neighbor.link, { type: "copy-offer", distance: this.#distance, count: this.#sources.count() });
+  }
+}

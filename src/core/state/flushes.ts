@@ -1,0 +1,100 @@
+/** Finds out when this peer's writes are at another peer. */
+import { lateMs, type Timers } from "../timers.js";
+import type { Held } from "./entry.js";
+import type { Feed } from "./feed.js";
+
+/** How a flush ends. `alone`: there was no other peer. `timeout`: there was one, but none has confirmed the writes. */
+export type FlushOutcome = "confirmed" | "alone" | "timeout";
+
+/** A flush fails when no neighbor has confirmed anything for this long. */
+export const flushTimeoutMs = 5_000;
+
+/** What flushes need of the rest of the peer. */
+export interface FlushSources {
+  readonly timers: Timers;
+  feeds(): Iterable<Feed>;
+  /** Whether a neighbor stays, and so keeps what it confirms. An observer may leave at any moment. */
+  keeps(feed: Feed): boolean;
+  /** Whether another peer is there to keep the writes. Undefined while this peer is still looking for one. */
+  hasKeeper(): boolean | undefined;
+}
+
+interface Flush {
+  /** For each feed, the position that completes the flush. */
+  readonly positions: Map<Feed, number>;
+  readonly end: (outcome: FlushOutcome) => void;
+  readonly since: number;
+  readonly hadKeeper: boolean;
+}
+
+/** One peer's unconfirmed writes, and the flushes that wait for them. */
+export class Flushes {
+  readonly unconfirmed = new Set<Held>();
+  readonly #sources: FlushSources;
+  /** The oldest comes first. */
+  readonly #open = new Set<Flush>();
+  #progressAt = Number.NEGATIVE_INFINITY;
+
+  constructor(sources: FlushSources) {
+    this.#sources = sources;
+  }
+
+  /** Calls `end` when all writes so far are confirmed, or will not be. It may be called before this returns. */
+  begin(now: number, end: Flush["end"]): void {
+    const hasKeeper = this.#sources.hasKeeper();
+    if (this.unconfirmed.size === 0) end("confirmed");
+    else if (hasKeeper === false) end("alone");
+    else {
+      const positions = new Map(Array.from(this.#sources.feeds(), (feed) => [feed, feed.writtenPosition]));
+      this.#open.add({ positions, end, since: now, hadKeeper: hasKeeper === true });
+      for (const feed of positions.keys()) feed.send(now);
+      this.#sources.timers.setBy("expire-flushes", now + flushTimeoutMs);
+    }
+  }
+
+  /** A new neighbor gets the unconfirmed writes, and may complete the open flushes. */
+  neighborUp(now: number, feed: Feed): void {
+    for (const held of this.unconfirmed) feed.add(held, true);
+    this.extend(feed);
+    feed.send(now);
+  }
+
+  /** Lets the open flushes wait for all writes that this feed has now. */
+  extend(feed: Feed): void {
+    for (const { positions } of this.#open) positions.set(feed, feed.writtenPosition);
+  }
+
+  acked(now: number, feed: Feed, nonce: number): void {
+    const writes = feed.acked(now, nonce);
+    if (!this.#sources.keeps(feed)) return;
+    this.#progressAt = Math.max(this.#progressAt, feed.confirmedAt);
+    for (const [held, entry] of writes) if (held.entry === entry) this.unconfirmed.delete(held);
+    for (const flush of this.#open) {
+      if (flush.positions.get(feed)! > feed.confirmedPosition) break;
+      this.#end(flush, "confirmed");
+    }
+  }
+
+  /** The search for other peers has found none. */
+  alone(): void {
+    for (const flush of this.#open) if (!flush.hadKeeper) this.#end(flush, "alone");
+  }
+
+  timeout(now: number): void {
+    const { timers } = this.#sources;
+    // This process was stopped or blocked, so it has not sent or read anything.
+    if (now - timers.at("expire-flushes") > lateMs) this.#progressAt = now;
+    timers.clear("expire-flushes");
+    for (const flush of this.#open) {
+      const deadline = Math.max(flush.since, this.#progressAt) + flushTimeoutMs;
+      if (deadline > now) timers.setBy("expire-flushes", deadline);
+      else this.#end(flush, this.unconfirmed.size === 0 ? "confirmed" : "timeout");
+    }
+  }
+
+  #end(flush: Flush, outcome: FlushOutcome): void {
+    this.#open.delete(flush);
+    if (this.#open.size === 0) this.#sources.timers.clear("expire-flushes");
+    flush.end(outcome);
+  }
+}

@@ -1,0 +1,81 @@
+/** Writes files that are never half written, not even after a power loss. */
+import { randomBytes } from "node:crypto";
+import { readlinkSync, realpathSync } from "node:fs";
+import { type FileHandle, open, readdir, unlink } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+
+const draftSuffix = /^\.[0-9a-f]{12}$/;
+/** As many symbolic links as Linux follows. */
+const linksMax = 40;
+/** Windows and some network file systems can't open or sync a folder. */
+const unsupported: readonly (string | undefined)[] = ["EISDIR", "EPERM", "EACCES", "EINVAL", "ENOTSUP"];
+
+/**
+ * Writes a file that only its owner can read.
+ *
+ * @param content - a text, or a function that writes into the draft
+ * @param place - moves the finished draft, which lies in the same folder, to the path
+ * @throws the errors of Node.js
+ */
+export async function writeWhole(
+  path: string,
+  content: string | ((draft: FileHandle) => Promise<void>),
+  place: (draft: string) => Promise<void>,
+): Promise<void> {
+  const draft = `${path}.${randomBytes(6).toString("hex")}`;
+  try {
+    const file = await open(draft, "wx", 0o600);
+    try {
+      await (typeof content === "string" ? file.writeFile(content) : content(file));
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await place(draft);
+  } finally {
+    await removeIfPossible(draft);
+  }
+  await syncFolder(dirname(path));
+}
+
+/** Removes the drafts that killed processes have left beside a file. */
+export async function removeDrafts(path: string): Promise<void> {
+  const [folder, name] = [dirname(path), basename(path)];
+  // If the folder is of no use, the write that follows says so.
+  for (const other of await readdir(folder).catch((): string[] => [])) {
+    if (other.startsWith(name) && draftSuffix.test(other.slice(name.length)))
+      await removeIfPossible(join(folder, other));
+  }
+}
+
+/** The absolute path behind all symbolic links. The file need not exist. */
+export function targetOf(path: string): string {
+  let target = resolve(path);
+  try {
+    for (let links = 0; links < linksMax; links++) {
+      target = join(realpathSync(dirname(target)), basename(target));
+      target = resolve(dirname(target), readlinkSync(target));
+    }
+  } catch {
+    // It is no link, or there is nothing yet.
+  }
+  return target;
+}
+
+async function removeIfPossible(draft: string): Promise<void> {
+  try {
+    await unlink(draft);
+  } catch {
+    // Mostly it was moved. A draft that stays does no harm.
+  }
+}
+
+/** A new name is on the disk only when its folder is. */
+async function syncFolder(path: string): Promise<void> {
+  try {
+    const folder = await open(path, "r");
+    await folder.sync().finally(() => folder.close());
+  } catch (error) {
+    if (!unsupported.includes((error as NodeJS.ErrnoException).code)) throw error;
+  }
+}

@@ -1,0 +1,33 @@
+/** The file of a shared map in a virtual network. Each change is on its disk at once. */
+import { HearsayError } from "../api/errors.js";
+import type { SavedMap, Snapshot } from "../api/runner.js";
+import type { Entry } from "../core/message.js";
+
+/** The files of a virtual network, by path. */
+export type VirtualFiles = Map<string, { readonly map: string; readonly entries: Map<string, Entry> }>;
+
+/** Keeps a map under a path. Like a real file, it is not used if it holds another map. */
+export function virtualFile(files: VirtualFiles, path: string, map: SavedMap): Snapshot {
+  const file = files.get(path) ?? { map: map.name, entries: new Map<string, Entry>() };
+  const isForeign = file.map !== map.name;
+  const trouble = `${path} is not used, and stays as it is: it holds the map ${JSON.stringify(file.map)}`;
+  return {
+    place: path,
+    async open() {
+      if (isForeign) return map.report(trouble);
+      files.set(path, file);
+      map.restore([...file.entries.values()]);
+      for (const entry of map.all()) file.entries.set(entry.key, entry);
+    },
+    changed(key) {
+      if (!isForeign) file.entries.set(key, map.get(key)!);
+    },
+    isUnsaved: () => isForeign,
+    async flush() {
+      if (isForeign) throw new HearsayError("storage", trouble);
+    },
+    stop() {
+      // No write is ever under way.
+    },
+  };
+}
