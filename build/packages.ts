@@ -25,11 +25,26 @@ export function licenses(): Plugin {
 function addLicense(folder: string): void {
   const { name, version, license } = JSON.parse(readFileSync(`${folder}/package.json`, "utf8"));
   const title = `## ${name} ${version} (${license})\n`;
-  if (existsSync(licensesFile) && readFileSync(licensesFile, "utf8").includes(title)) return;
+  const earlier = existsSync(licensesFile) ? readFileSync(licensesFile, "utf8") : "";
+  if (earlier.includes(title)) return;
   const file = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
   if (file === undefined) throw new Error(`${name} has no licence file, and can't be given to others without`);
   mkdirSync(folderOfAll, { recursive: true });
-  appendFileSync(licensesFile, `${title}\n${readFileSync(`${folder}/${file}`, "utf8").trim()}\n\n`);
+  appendFileSync(
+    licensesFile,
+    `${title}\n${withoutRepeats(readFileSync(`${folder}/${file}`, "utf8").trim(), earlier)}\n\n`,
+  );
+}
+
+/** Refers to terms that the file has already, word for word. The copyright notice around them stays. */
+function withoutRepeats(license: string, earlier: string): string {
+  const words = (text: string) => text.replace(/\s+/g, " ");
+  const standardTerms =
+    /Permission (?:is hereby|to use).*?SOFTWARE\.|TERMS AND CONDITIONS.*?END OF TERMS AND CONDITIONS/s;
+  return license.replace(standardTerms, (terms) => {
+    const first = earlier.split(/^## /m).find((section) => words(section).includes(words(terms)));
+    return first === undefined ? terms : `[The same terms as printed above for ${first.split("\n")[0]}.]`;
+  });
 }
 
 /** Minifies chunks that contain only third-party packages. The project's own code stays readable. */
