@@ -5,6 +5,10 @@ import { broadcastTable } from "./broadcast/rows.js";
 import { isRival, missingProgram, type SystemName, systemNames } from "./broadcast/systems.js";
 import { benchBroadcast } from "./broadcast.js";
 import { benchDashboard, dashboardTable } from "./dashboard.js";
+import { loadNames } from "./everyday/loads.js";
+import { everydayTable } from "./everyday/rows.js";
+import { everydaySystems } from "./everyday/systems.js";
+import { benchEveryday, type EverydayOptions } from "./everyday.js";
 import { table } from "./figures.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
@@ -34,6 +38,14 @@ interface BroadcastFlags {
   readonly allPublish?: boolean;
   readonly processes?: boolean;
   readonly onePerTurn?: boolean;
+}
+
+interface EverydayFlags extends Omit<EverydayOptions, "warmUpMs" | "measureMs" | "profileDir" | "progress"> {
+  readonly json?: boolean;
+  readonly profile?: string;
+  readonly rivals: boolean;
+  readonly warmUpSeconds: number;
+  readonly seconds: number;
 }
 
 interface AskFlags {
@@ -110,7 +122,11 @@ program
   .option("--one-per-turn", "publish one message in each turn of the event loop")
   .option("--no-rivals", "leave out gossipsub, NATS and Redis, whose packages would be installed first")
   .option("--secret", "compare only Hearsay with and without a secret")
-  .addOption(new Option("--systems <list>", "what to measure").argParser(systems).default(systemNames, "all"))
+  .addOption(
+    new Option("--systems <list>", "what to measure")
+      .argParser(someOf("Systems", systemNames))
+      .default(systemNames, "all"),
+  )
   .option("--quick", "measure one short round only, for a first impression")
   .option("--json", "print one JSON object for each figure and system")
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
@@ -137,6 +153,38 @@ program
   });
 
 program
+  .command("everyday")
+  .description("single messages between processes with a secret, beside NATS, Redis and a bare mesh with TLS (Linux)")
+  .option("--loads <list>", "kinds of traffic", someOf("Loads", loadNames), loadNames)
+  .option(
+    "--systems <list>",
+    "what to measure; also release, the last one of Hearsay, and plain, Hearsay without a secret",
+    someOf("Systems", everydaySystems),
+    ["hearsay", "nats", "redis", "mesh"],
+  )
+  .option("--peers <list>", "numbers of processes", integers(3, 256), [8])
+  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 5)
+  .option("--warm-up-seconds <n>", "seconds of load before each measurement", integer(0, 3_600), 15)
+  .option("--seconds <n>", "seconds of each measurement", integer(1, 3_600), 5)
+  .option("--bytes <n>", "size of a payload (default: 256; for bystander 8192)", integer(12, 1_048_576))
+  .option("--rate-percent <n>", "scales the rates of the loads", integer(1, 100_000), 100)
+  .option("--window <n>", "most messages of each publisher under way at full speed", integer(1, 65_536), 4_096)
+  .option("--no-rivals", "leave out NATS and Redis, whose packages would be installed first")
+  .option("--json", "print one JSON object for each figure and system, with the value of each round")
+  .option("--profile <dir>", "write a CPU profile of each process to this folder")
+  .action(async ({ json, profile, rivals, warmUpSeconds, seconds, ...plan }: EverydayFlags) => {
+    const measured = await benchEveryday({
+      ...plan,
+      systems: plan.systems.filter((name) => rivals || (name !== "nats" && name !== "redis")),
+      warmUpMs: 1_000 * warmUpSeconds,
+      measureMs: 1_000 * seconds,
+      profileDir: profile,
+      progress,
+    });
+    report(measured, everydayTable, json);
+  });
+
+program
   .command("ask")
   .description("how long a question takes between two processes, beside NATS and a bare socket")
   .option("--rounds <n>", "turns of each system, with 200 questions each", integer(1, 1_000), 20)
@@ -158,7 +206,11 @@ program
     300,
   )
   .option("--idle-seconds <n>", "seconds at rest", integer(1, 86_400), 60)
-  .addOption(new Option("--parts <list>", "what to measure").argParser(parts).default(livenessParts, "all"))
+  .addOption(
+    new Option("--parts <list>", "what to measure")
+      .argParser(someOf("Parts", livenessParts))
+      .default(livenessParts, "all"),
+  )
   .option("--quick", "measure three trials and short disturbances only, for a first impression")
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, quick = false, ...plan }: LivenessFlags) => {
@@ -221,18 +273,13 @@ function progress(line: string): void {
   process.stderr.write(`${(performance.now() / 1000).toFixed(0)} s: ${line}\n`);
 }
 
-function systems(text: string): SystemName[] {
-  const names = text.split(",");
-  const unknown = names.find((name) => !systemNames.some((one) => one === name));
-  if (unknown !== undefined) throw new InvalidArgumentError(`Systems are ${systemNames.join(", ")}.`);
-  return systemNames.filter((name) => names.includes(name));
-}
-
-function parts(text: string): LivenessPart[] {
-  const names = text.split(",");
-  const unknown = names.find((name) => !livenessParts.some((one) => one === name));
-  if (unknown !== undefined) throw new InvalidArgumentError(`Parts are ${livenessParts.join(", ")}.`);
-  return livenessParts.filter((name) => names.includes(name));
+function someOf<Name extends string>(what: string, known: readonly Name[]): (text: string) => Name[] {
+  return (text) => {
+    const names = text.split(",");
+    const unknown = names.find((name) => !known.some((one) => one === name));
+    if (unknown !== undefined) throw new InvalidArgumentError(`${what} are ${known.join(", ")}.`);
+    return known.filter((name) => names.includes(name));
+  };
 }
 
 function integers(min: number, max: number): (text: string) => number[] {

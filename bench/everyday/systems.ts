@@ -1,0 +1,46 @@
+/** The systems that are compared, and what must be there before they run. */
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { buildLastRelease } from "../../build/release.js";
+import { installRivals } from "../broadcast/systems.js";
+
+/** `release` is the last release of Hearsay, `plain` is Hearsay without a secret. */
+export const everydaySystems = ["hearsay", "release", "plain", "nats", "redis", "mesh"] as const;
+export type EverydaySystem = (typeof everydaySystems)[number];
+
+/** How to run a system. */
+export interface Setup {
+  /** The module with its `connect`, as `worker.mjs` imports it. */
+  readonly client: string;
+  readonly options: object;
+  /** The command of its broker. */
+  readonly server?: (port: number) => string[];
+}
+
+/** Builds or installs what a system needs. Its files go into the folder. */
+export async function prepare(name: EverydaySystem, folder: string, progress: (line: string) => void): Promise<Setup> {
+  if (name === "hearsay" || name === "release" || name === "plain") {
+    const library = name === "release" ? await buildLastRelease(join(folder, name)) : "../../lib/index.js";
+    const security = name === "plain" ? {} : { secret: randomBytes(32).toString("base64url") };
+    return { client: "./hearsay.mjs", options: { library, security } };
+  }
+  const [cert, key] = [join(folder, `${name}-cert.pem`), join(folder, `${name}-key.pem`)];
+  const request = "req -x509 -newkey ed25519 -nodes -subj /CN=bench -addext subjectAltName=DNS:localhost,IP:127.0.0.1";
+  execFileSync("openssl", [...request.split(" "), "-out", cert, "-keyout", key], { stdio: "pipe" });
+  const options = { cert, key };
+  if (name === "mesh") return { client: "./mesh.mjs", options };
+  await installRivals(progress);
+  const servers = {
+    nats: (port: number) => [
+      ...["nats-server", "--addr", "127.0.0.1", "--port", `${port}`],
+      ...["--tls", "--tlscert", cert, "--tlskey", key],
+    ],
+    redis: (port: number) => [
+      ...["redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", `${port}`, "--dir", folder],
+      ...["--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no"],
+      ...["--save", "", "--client-output-buffer-limit", "pubsub 0 0 0"],
+    ],
+  };
+  return { client: `../rivals/everyday-${name}.mjs`, options, server: servers[name] };
+}
