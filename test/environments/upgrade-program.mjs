@@ -6,14 +6,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 const { createPeer, createSeed } = await import(process.argv[2]);
 const faults = [];
 
+/** A peer that leaves drops its unfinished dials. That is no refusal: a side that refuses reports its own reason. */
+function turnedAway(message) {
+  if (!message.includes("it hung up during the handshake")) faults.push(message);
+}
+
 async function seed(options) {
-  const seed = await createSeed({ ...options, onWarning: (line) => faults.push(line) });
+  const seed = await createSeed({ ...options, onWarning: turnedAway });
   return { tell: () => ({ faults, peers: seed.peers() }), close: () => seed.close() };
 }
 
 async function peer({ name, file, ...options }) {
   const peer = await createPeer(options);
-  peer.on("turned-away", ({ message }) => faults.push(message));
+  peer.on("turned-away", ({ message }) => turnedAway(message));
   peer.on("storage", ({ message }) => faults.push(message));
   peer.on("dead", ({ peer: { address } }) => faults.push(`${address} is dead`));
   peer.on("gap", ({ count }) => faults.push(`${count} are lost`));
