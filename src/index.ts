@@ -14,7 +14,7 @@ export { HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/inbox.js";
 export type { Overflow } from "./api/message-buffer.js";
 export { json, text } from "./api/payload.js";
-export type { AskOptions, Peer, PublishOptions, ReadyOptions } from "./api/peer.js";
+export type { AskOptions, CloseOptions, Peer, PublishOptions, ReadyOptions } from "./api/peer.js";
 export type { PeersWhere, PeerTraitsWanted } from "./api/peer-choice.js";
 export type { Published } from "./api/publications.js";
 export { printMessageId, type ReceivedMessage } from "./api/received-message.js";
