@@ -5,7 +5,7 @@
  */
 
 import type { Batch, Content } from "../core/batch.js";
-import { messagesOf, type ReceivedMessage } from "./received-message.js";
+import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";
 import { isWantedTopic } from "./topic.js";
 
 /** What happens when the buffer of a subscription is full. */
@@ -93,7 +93,7 @@ export class MessageBuffer {
 
   shift(): ReceivedMessage | undefined {
     if (this.#pastCount > 0) {
-      while (this.#opened.length === 0) this.#opened = this.#wanted(messagesOf(this.#past.pop()!)).reverse();
+      while (this.#opened.length === 0) this.#opened = this.#open(this.#past.pop()!).reverse();
       this.#pastCount--;
       return this.#opened.pop();
     }
@@ -109,6 +109,11 @@ export class MessageBuffer {
 
   get #queued(): number {
     return this.#queue.length - this.#first;
+  }
+
+  #open(batch: Batch): ReceivedMessage[] {
+    const isAllWanted = batch.topics.every((topic) => isWantedTopic(this.#topic, topic));
+    return isAllWanted ? messagesOf(batch) : copiesOf(this.#wanted(batch.messages));
   }
 
   #wanted<Message extends Content>(messages: readonly Message[]): Message[] {

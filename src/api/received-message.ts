@@ -1,5 +1,5 @@
 import type { Address } from "../core/address.js";
-import type { Batch, BatchHead } from "../core/batch.js";
+import type { Batch, BatchHead, Envelope } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
 
@@ -16,6 +16,18 @@ export function messagesOf(batch: Batch, isDirect = false): ReceivedMessage[] {
     (seq, topic, memory, offset, length) =>
       new ReceivedMessage(batch, seq, topic, viewOf(memory, offset, length), isDirect),
   );
+}
+
+/** Some messages of a batch for one subscriber. Their payloads share one new buffer, which holds nothing else. */
+export function copiesOf(messages: readonly Envelope[], isDirect = false): ReceivedMessage[] {
+  const memory = new ArrayBuffer(messages.reduce((sum, { payload }) => sum + payload.length, 0));
+  let offset = 0;
+  return messages.map((message) => {
+    const payload = viewOf(memory, offset, message.payload.length);
+    payload.set(message.payload);
+    offset += payload.length;
+    return new ReceivedMessage(message, message.seq, message.topic, payload, isDirect);
+  });
 }
 
 /** A message as a subscriber gets it. */
