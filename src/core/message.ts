@@ -192,7 +192,7 @@ export interface Direct {
   readonly heard: number;
   /** The sender's signature, if a neighbor forwards the message and the network has a secret. */
   readonly proof?: Uint8Array | undefined;
-  /** The messages. A process numbers them from 1 for each receiver, across restarts of the receiver. */
+  /** The messages. A process numbers them in ascending order for each receiving process. */
   readonly batch: Batch;
 }
 

@@ -1,7 +1,8 @@
 /** Runs a scenario: the real cores on the virtual network. The scenario and its random seed determine the whole run. */
+import { userConfig } from "../../api/tunable-warnings.js";
 import { joinAddress } from "../../core/address.js";
 import type { ClassicMessage } from "../../core/classic.js";
-import { type PeerConfig, peerConfig } from "../../core/config.js";
+import type { PeerConfig } from "../../core/config.js";
 import type { Message } from "../../core/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
@@ -133,7 +134,7 @@ export class ScenarioRun implements JudgeWorld {
     this.#options = options;
     const { randomSeed, network } = scenario;
     this.#random = seededRandom(randomSeed + 0x5eed);
-    this.#config = peerConfig(scenario.config);
+    this.#config = userConfig(scenario.config);
     const { recheck, travelled, departed } = options;
     const told = (hear: typeof travelled) => (travel: Travel<AnyMessage>) =>
       hear?.({ ...travel, sentAt: travel.sentAt - originMs, at: travel.at - originMs });
@@ -146,7 +147,7 @@ export class ScenarioRun implements JudgeWorld {
       ...(travelled === undefined ? {} : { travelled: told(travelled) }),
       ...(departed === undefined ? {} : { departed: told(departed) }),
     });
-    this.sharing = new Sharing(randomSeed);
+    this.sharing = new Sharing(randomSeed, this);
     this.#judge = new Judge(this, this.#config, options.promises);
     this.#steps = scenario.steps;
     this.#endAt = scenario.forMs + scenario.calmMs;
