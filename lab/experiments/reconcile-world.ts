@@ -117,7 +117,7 @@ export class ReconcilePeer {
     this.#comparison.neighborDown(neighbor);
   }
 
-  /** Ends the wait for the shared maps. A real peer does this when it has received them, or after two seconds. */
+  /** Ends the wait for the past. A real peer does this when it has caught up. */
   pastIsKnown(now: number): void {
     this.#inventory.known(now);
   }
@@ -165,7 +165,6 @@ export class ReconcilePeer {
       if (this.timers.at(name) > now) continue;
       if (name === "compare") this.#comparison.timeout(now);
       else if (name === "serve") this.#serve.timeout(now);
-      else if (name === "past") this.#inventory.timeout(now);
       else if (name === "gaps") this.#gaps.timeout(now);
       else if (name === "retention") this.history.wake(now);
       else this.#broadcast.timeout(now, name);

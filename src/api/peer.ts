@@ -266,7 +266,7 @@ export class Peer implements AsyncDisposable {
     this.#mustBeOpen();
     return this.#runner.call((core, now) => {
       if (history === "none") return this.#inbox.subscribe({ ...request, since: now }, []);
-      return this.#inbox.subscribe(request, core.retained(request.order));
+      return this.#inbox.subscribe(request, core.retained(request.order, topic));
     });
   }
 

@@ -151,6 +151,35 @@ export interface InventoryList {
   readonly epochs: readonly EpochInventory[];
 }
 
+/** Says that an epoch had messages up to `last`, and that a history has dropped that one. */
+export interface Watermark {
+  readonly origin: PeerId;
+  readonly epoch: number;
+  /** 0: the process went out of reach, and nobody knows what it published after that. */
+  readonly last: number;
+  /** How long ago that message entered the network, or the process went out of reach. */
+  readonly ageMs: number;
+}
+
+/** The latest watermarks for a new neighbor, and later those that have changed. */
+export interface WatermarkList {
+  readonly type: "watermarks";
+  /** How far back the sender's knowledge reaches, with what it has inherited from earlier peers. */
+  readonly knownForMs: number;
+  readonly isCaughtUp: boolean;
+  readonly marks: readonly Watermark[];
+}
+
+/** The sender is new. It asks for a whole inventory, as soon as the receiver has caught up itself. */
+export interface CatchingUp {
+  readonly type: "catching-up";
+  /** Hops to the nearest peer that waits for a dial, an answer or messages. 0 if the sender does. */
+  readonly distance: number;
+}
+
+/** The capability bit of a peer that understands {@link WatermarkList} and {@link CatchingUp}. */
+export const historyCapability = 8;
+
 /** Asks for the batches that begin with these numbers. Those that are kept come as repairs. Trees do not change. */
 export interface Want {
   readonly type: "want";
@@ -419,6 +448,8 @@ export type Message =
   | Probe
   | Ack
   | InventoryList
+  | WatermarkList
+  | CatchingUp
   | Want
   | Repair
   | Entries
@@ -444,4 +475,4 @@ export const seedCapability = 1;
 /** The capability bit of a peer that knows copies and rosters, and whose versions of entries depend on the key. */
 export const copiesCapability = 2;
 /** The capability bits that a peer names to its neighbors. */
-export const peerCapabilities = copiesCapability;
+export const peerCapabilities = copiesCapability | historyCapability;

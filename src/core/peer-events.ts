@@ -23,7 +23,7 @@ export interface NeighborState {
   readonly isCongested: boolean;
 }
 
-/** Messages that will never arrive. Reported once, in their place. */
+/** Messages that no peer within reach has any more. Reported once, in their place. */
 export interface Gap {
   readonly origin: PeerId;
   /** The origin's epoch: when its process started, in milliseconds since 1970. */
@@ -32,7 +32,7 @@ export interface Gap {
   readonly first: number;
   /** The last missing number. */
   readonly last: number;
-  /** Number of missing messages: `last - first + 1`. */
+  /** Number of missing messages: `last - first + 1`. 0 if messages may be lost, and no peer knows how many. */
   readonly count: number;
 }
 

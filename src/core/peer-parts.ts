@@ -17,12 +17,14 @@ import type { Effects, LinkId } from "./effects.js";
 import { Checker, type CheckerEvent } from "./failure/checker.js";
 import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent, saysUnresponsive } from "./failure/suspicion.js";
+import { CatchUp, type CatchUpEvent } from "./history/catch-up.js";
 import { Fetch } from "./history/fetch.js";
 import { Gaps } from "./history/gaps.js";
 import { History } from "./history/history.js";
 import { Inventory, type InventoryEvent } from "./history/inventory.js";
 import { Sequencer } from "./history/sequencer.js";
 import { Serve, type ServeEvent } from "./history/serve.js";
+import { Watermarks } from "./history/watermarks.js";
 import type { Contact, Neighbor, PeerId } from "./identity.js";
 import { helloOf } from "./links/handshake.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
@@ -72,6 +74,7 @@ type PartEvent =
   | DirectEvent
   | StateEvent
   | InventoryEvent
+  | CatchUpEvent
   | ServeEvent;
 
 /** The parts of one peer. */
@@ -84,6 +87,8 @@ export class PeerParts {
   readonly broadcast: Broadcast;
   readonly comparison: Comparison;
   readonly inventory: Inventory;
+  readonly catchUp: CatchUp;
+  readonly watermarks: Watermarks;
   readonly serve: Serve;
   readonly gaps: Gaps;
   readonly directory: Directory;
@@ -121,12 +126,22 @@ export class PeerParts {
     const dial = (address: Address) => effects.dial(address, "native");
     const send = (link: LinkId, message: Message) => effects.send(link, message);
     const close: PeerEffects["close"] = (link) => effects.close(link);
-    this.history = new History(config.history, this.timers, (now, gap) => this.gaps.tell(now, gap));
+    this.history = new History(
+      config.history,
+      this.timers,
+      (now, gap) => this.gaps.tell(now, gap),
+      (now, retained, isLast) => this.watermarks.dropped(now, retained, isLast),
+    );
     this.own = new OwnEpoch(self, this.signatures, this.history);
-    this.sequencer = new Sequencer(config.history, this.history, {
-      ordered: (batch, arrivedAt) => effects.ordered(batch, arrivedAt),
-      giveUp: (now, publisher, hole) => this.gaps.giveUp(now, publisher, hole),
-    });
+    this.sequencer = new Sequencer(
+      config.history,
+      this.history,
+      {
+        ordered: (batch, arrivedAt) => effects.ordered(batch, arrivedAt),
+        giveUp: (now, publisher, hole) => this.gaps.giveUp(now, publisher, hole),
+      },
+      this.timers,
+    );
     const health = new LocalHealth();
     const io: PartIo<PartEvent> = {
       timers: this.timers,
@@ -143,7 +158,13 @@ export class PeerParts {
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, this.#pace, io);
     this.serve = new Serve(history, io);
     this.gaps = new Gaps(config.reconcile, history, fetch, neighbors, io);
-    this.inventory = new Inventory(config.reconcile, history, fetch, this.gaps, io);
+    const isCaughtUp = () => this.catchUp.isDone;
+    this.inventory = new Inventory(config.reconcile, history, fetch, this.gaps, io, isCaughtUp);
+    const { gaps, inventory, sequencer } = this;
+    const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
+    const past = { history, fetch, gaps, inventory, sequencer, neighbors, isSearching, isCaughtUp };
+    this.catchUp = new CatchUp(config.reconcile, past, io);
+    this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch, network, tags = {}, secrets = [] } = self;
     const { signatures } = this;
     const stillness = this.#stillness;
@@ -164,7 +185,7 @@ export class PeerParts {
         peer: (id) => this.peer(id),
         clockMs: effects.clockMs ?? ((now) => now),
         workLater: effects.workLater,
-        isSearching: () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled,
+        isSearching,
         hasOthers: () =>
           [...members.records()].some((one) => one.id !== contact.id && members.isPresent(one.id) && !isObserver(one)),
       },
@@ -305,6 +326,7 @@ export class PeerParts {
         this.suspicion.weigh(now, event.accusation, event.from);
         break;
       case "renewed":
+        this.watermarks.absence.heardOf(event.record.id, event.record.epoch);
         this.suspicion.renewed(now, event.record, event.hasRestarted);
         this.state.moved(now, event.record.id);
         this.direct.resume(now, event.record);
@@ -337,8 +359,6 @@ export class PeerParts {
         if (this.state.size > 0)
           for (const neighbor of this.overlay.neighbors) this.comparison.compare(neighbor, ["entries"]);
         this.effects.notify(event);
-        // The neighbor that sent the last entries had sent its list of messages before.
-        this.inventory.known(now);
         break;
       case "caught-up":
       case "entry":
@@ -399,6 +419,7 @@ export class PeerParts {
         this.effects.notify({ ...event, message: `there is no other peer${this.#whyAlone}` });
         this.publisher.alone(now);
         this.state.alone(now);
+        this.catchUp.alone(now);
         if (this.#firstCopy !== undefined) this.#joined(true);
         break;
       case "joined":
@@ -468,6 +489,7 @@ export class PeerParts {
     else this.counters.delivered += batch.count;
     this.classic.spread(now, batch, now - arrivedAt);
     this.effects.arrived(batch, round, arrivedAt);
+    this.gaps.arrived(batch);
     this.sequencer.arrived(now, batch, arrivedAt);
   }
 
@@ -482,12 +504,14 @@ export class PeerParts {
     this.keepalive.neighborUp(now, neighbor);
     this.broadcast.neighborUp(neighbor);
     this.serve.neighborUp(neighbor);
+    this.watermarks.neighborUp(now, neighbor);
     this.effects.notify({ type: "link", neighbor: this.keepalive.stateOf(neighbor) });
     this.publisher.neighborUp(now);
     this.directory.neighborUp(now, neighbor);
     this.state.neighborUp(now, neighbor);
     const goesFirst = this.inventory.isNew || !this.state.isKnown || this.self.contact.id < neighbor.contact.id;
     this.comparison.neighborUp(now, neighbor, goesFirst);
+    this.catchUp.neighborUp(now, neighbor);
     this.classic.becameNative(now, neighbor.contact.address);
   }
 
@@ -499,6 +523,7 @@ export class PeerParts {
     this.keepalive.neighborDown(neighbor);
     this.broadcast.neighborDown(now, neighbor);
     this.serve.neighborDown(neighbor);
+    this.watermarks.neighborDown(now, neighbor, reason === "silent");
     this.comparison.neighborDown(neighbor);
     this.state.neighborDown(now, neighbor);
     this.effects.notify({ type: "unlink", neighbor: state, reason });
@@ -515,6 +540,7 @@ export class PeerParts {
     this.#pace.measured(rttMs);
     // A late ack says nothing about the path.
     if (isInTime) this.#promptPace.measured(rttMs);
+    this.watermarks.absence.confirmed(neighbor, askedAt);
     this.serve.confirmed(now, neighbor, askedAt);
     this.flapDamping.acked(now, neighbor, isInTime);
   }

@@ -76,6 +76,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   start(now: number, beginning: Beginning): void {
     this.#parts.directory.start(now);
     this.#parts.checker.start(now);
+    this.#parts.watermarks.start(now);
     this.#parts.classic.start(now, beginning.seeds);
     this.#parts.registration.start(now, beginning.seeds);
     this.#parts.overlay.start(now, beginning.peers);
@@ -130,7 +131,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Whether this peer has received all messages that the network kept when it joined. */
   get isCaughtUp(): boolean {
-    return this.#parts.inventory.isCaughtUp;
+    return this.#parts.catchUp.isDone;
   }
 
   /** Whether this peer has got the directory of the network, or has found no other peer. `joined` tells when. */
@@ -178,9 +179,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
    * The kept batches, in order of arrival.
    *
    * @param order - `origin`: only batches whose turn has come. Those of one process are sorted by number
+   * @param topic - only batches that a subscription to this topic reads. Default: all
    */
-  retained(order: "origin" | "any"): Batch[] {
-    const batches = this.#parts.history.retained();
+  retained(order: "origin" | "any", topic?: string): Batch[] {
+    const batches = this.#parts.history.retained(topic);
     if (order === "any") return batches;
     return inReleaseOrder(batches.filter((batch) => this.#parts.sequencer.hasReleased(batch)));
   }
@@ -276,7 +278,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         this.#parts.serve.timeout(now);
         break;
       case "past":
-        this.#parts.inventory.timeout(now);
+        this.#parts.catchUp.timeout(now);
+        break;
+      case "release-slice":
+        this.#parts.sequencer.timeout(now);
+        break;
+      case "look-at-watermarks":
+        this.#parts.watermarks.timeout(now);
         break;
       case "gaps":
         this.#parts.gaps.timeout(now);
@@ -389,7 +397,14 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.serve.wanted(now, neighbor, message);
         break;
       case "inventory":
-        if (!parts.inventory.told(now, neighbor, message)) parts.drop(now, neighbor, "misbehaved");
+        if (parts.inventory.told(now, neighbor, message)) parts.catchUp.told(now, message);
+        else parts.drop(now, neighbor, "misbehaved");
+        break;
+      case "catching-up":
+        parts.catchUp.receive(now, neighbor, message);
+        break;
+      case "watermarks":
+        parts.watermarks.receive(now, neighbor, message);
         break;
       case "summary":
       case "sums":

@@ -9,6 +9,7 @@ export const timerNames = [
   ...["refute", "pulse", "check", "sweep", "suspicion", "compare", "doubt", "forget", "stranger", "news"],
   ...["direct", "entries", "tidy", "work-on-entries", "end-copy-search", "expire-flushes"],
   ...["announce", "prune", "fetch", "inquire", "grow", "serve", "gaps", "retention", "past"],
+  ...["release-slice", "look-at-watermarks"],
 ] as const;
 
 /** The name of a timer. */

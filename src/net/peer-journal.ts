@@ -112,6 +112,7 @@ class PeerWords {
       case "slow":
         return event.isSlow ? `neighbor ${event.neighbor.address} reads too slowly` : undefined;
       case "gap": {
+        if (event.count === 0) return `messages of ${event.origin} may be lost: no peer knows what it published last`;
         const numbers = event.count === 1 ? `#${event.first}` : `#${event.first} to #${event.last}`;
         return `${counted(event.count, "message")} of ${event.origin} can't be recovered (${numbers})`;
       }

@@ -210,6 +210,13 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     type: fc.constant("beacons" as const),
     beacons: fc.array(fc.record({ root: peerId, epoch: number, distance: growing }), { maxLength: 40 }),
   }),
+  watermarks: fc.record({
+    type: fc.constant("watermarks" as const),
+    knownForMs: growing,
+    isCaughtUp: fc.boolean(),
+    marks: fc.array(fc.record({ origin: peerId, epoch: number, last: number, ageMs: growing }), { maxLength: 40 }),
+  }),
+  "catching-up": fc.record({ type: fc.constant("catching-up" as const), distance: number }),
   graft: fc.record({
     type: fc.constant("graft" as const),
     tree: fc.option(peerId, { nil: undefined }),

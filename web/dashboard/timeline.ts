@@ -119,7 +119,10 @@ function toldBy(event: StreamEvent): Told | undefined {
     case "slow":
       return about("notice", event.neighbor, event.isSlow ? "reads too slowly" : "keeps up again", event.observer);
     case "gap": {
-      const text = `${event.count} ${event.count === 1 ? "message" : "messages"} of ${titleOf(event.origin)} lost for good`;
+      const text =
+        event.count === 0
+          ? `messages of ${titleOf(event.origin)} may be lost`
+          : `${event.count} ${event.count === 1 ? "message" : "messages"} of ${titleOf(event.origin)} lost for good`;
       return { kind: "notice", subject: keyOf(event.observer), text, observer: titleOf(event.observer) };
     }
     case "notice":

@@ -25,6 +25,7 @@ export function streamEventLine(event: StreamEvent): string | undefined {
     case "message":
       return `message of ${called(event.origin)} on ${event.topic}: ${event.preview}`;
     case "gap":
+      if (event.count === 0) return `messages of ${event.origin.id} may be lost`;
       return `${event.count} messages of ${event.origin.id} are lost`;
     case "joined":
       return `${called(event.observer)} ${event.isAlone ? "has started, alone" : "has joined"}`;

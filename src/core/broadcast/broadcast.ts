@@ -176,7 +176,7 @@ export class Broadcast {
       this.#spread(now, this.#trees.use(now, expected.tree), batch, round, neighbor, expected);
     } else {
       const lacking = this.#neighbors.filter((other) => other !== neighbor && !expected?.holders.includes(other));
-      this.#announcements.add(now, lacking, batch, untreed);
+      this.#announce(now, lacking, batch, untreed);
       // Peers behind this one most likely lack the same messages.
       this.#announcements.unrest(now);
     }
@@ -217,8 +217,13 @@ export class Broadcast {
       const message: NativeGossip = { type: "gossip", tree: tree.id, round: round + 1, batch };
       for (const { link } of eager) this.#io.send(link, message);
     }
-    this.#announcements.add(now, lazy, batch, tree.id);
+    this.#announce(now, lazy, batch, tree.id);
     return eager;
+  }
+
+  #announce(now: number, neighbors: readonly Neighbor[], batch: Batch, tree: PeerId): void {
+    if (neighbors.length > 0) this.#history.announced(now, batch);
+    this.#announcements.add(now, neighbors, batch, tree);
   }
 
   /** Sends a neighbor its announcements. `isAsking`: even if there are none, to ask for missing messages. */

@@ -9,14 +9,17 @@
  * - **No room**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
  *   history must forget an epoch, all its holes are given up.
  *
+ * Missing numbers above all that has arrived are only reported: see {@link Gaps.report}.
+ *
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */
 
+import type { MessageId } from "../batch.js";
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type EpochInventory, listMax, type Ranges } from "../message.js";
+import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
-import { holesOf, intersect, noRanges, subtract, union } from "../ranges.js";
+import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../ranges.js";
 import type { Fetch } from "./fetch.js";
 import { type EpochView, type Gap, gapOf, type History, holeLookMs } from "./history.js";
 
@@ -42,7 +45,11 @@ interface Hole {
 /** Answers of neighbors are valid for this long. Then the neighbors are asked again. */
 const toldMs = 5_000;
 /** A hole may last this many times longer if a neighbor claims to have the messages. */
-const patience = 4;
+export const patience = 4;
+/** Limit for epochs with settled numbers. Beyond it, a loss may be reported twice. */
+const settledMax = 20_000;
+
+type Epoch = Pick<EpochView, "origin" | "epoch">;
 
 /** Gives up one peer's missing messages. */
 export class Gaps {
@@ -52,6 +59,10 @@ export class Gaps {
   readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<GapsEvent>;
   readonly #holes = new Map<EpochView, Hole>();
+  /** By epoch: numbers that were not given up, but need no further `gap` event. */
+  readonly #settled = new Map<string, Ranges>();
+  /** Whether this peer wants no past messages, and does not know yet where the past ends. */
+  #isNew: boolean;
 
   constructor(
     config: ReconcileConfig,
@@ -65,6 +76,7 @@ export class Gaps {
     this.#fetch = fetch;
     this.#neighbors = neighbors;
     this.#io = io;
+    this.#isNew = config.history === "none";
   }
 
   /** Asks neighbors about holes, and gives up those that are due. */
@@ -79,11 +91,55 @@ export class Gaps {
       for (const neighbor of this.#look(now, log)) unclear.get(neighbor)!.add(log.origin);
       this.#io.timers.setBy("gaps", now + holeLookMs);
     }
-    for (const [{ link }, ids] of unclear) {
-      const all = [...ids];
-      for (let i = 0; i < all.length; i += listMax) {
-        this.#io.send(link, { type: "ask", set: "messages", ids: all.slice(i, i + listMax) });
-      }
+    for (const [neighbor, ids] of unclear) this.#ask(neighbor, [...ids]);
+  }
+
+  /** Asks all neighbors what they have of these epochs. What they offer is fetched. */
+  askAbout(epochs: readonly Epoch[]): void {
+    const ids = [...new Set(epochs.map(({ origin }) => origin))];
+    for (const neighbor of this.#neighbors()) this.#ask(neighbor, ids);
+  }
+
+  #ask({ link }: Neighbor, ids: readonly PeerId[]): void {
+    for (let i = 0; i < ids.length; i += listMax) {
+      this.#io.send(link, { type: "ask", set: "messages", ids: ids.slice(i, i + listMax) });
+    }
+  }
+
+  /** Numbers of an epoch that were reported or excused. */
+  settled(epoch: Epoch): Ranges {
+    return this.#settled.get(epochKey(epoch)) ?? noRanges;
+  }
+
+  /** Reports a loss that only neighbors vouch for. The messages are still delivered if they arrive after all. */
+  report(now: number, epoch: Epoch, seqs: Ranges): void {
+    this.#emitUnsettled(now, epoch, seqs);
+    this.excuse(epoch, seqs);
+  }
+
+  /** Reports that an epoch may have had more messages, and that nobody knows how many. */
+  reportUncounted(now: number, { origin, epoch }: Epoch): void {
+    const last = lastOf(this.#history.seen(origin, epoch));
+    this.#io.emit(now, { type: "gap", gap: gapOf(origin, epoch, last + 1, last) });
+  }
+
+  /** These numbers need no `gap` event from now on. */
+  excuse(epoch: Epoch, seqs: Ranges): void {
+    this.#settled.set(epochKey(epoch), union(this.settled(epoch), seqs));
+    if (this.#settled.size > settledMax) this.#settled.delete(this.#settled.keys().next().value!);
+  }
+
+  /** A message has arrived. If it counted as lost, that claim was wrong, and must not hide later losses. */
+  arrived(id: MessageId): void {
+    if (this.#settled.size === 0) return;
+    const settled = this.settled(id);
+    if (id.seq <= lastOf(settled)) this.#settled.set(epochKey(id), subtract(settled, [id.seq, lastOf(settled)]));
+  }
+
+  #emitUnsettled(now: number, { origin, epoch }: Epoch, seqs: Ranges): void {
+    const lost = subtract(seqs, this.settled({ origin, epoch }));
+    for (let i = 0; i < lost.length; i += 2) {
+      this.#io.emit(now, { type: "gap", gap: gapOf(origin, epoch, lost[i]!, lost[i + 1]!) });
     }
   }
 
@@ -97,13 +153,14 @@ export class Gaps {
       const { seen, kept } = epochs.find(({ epoch }) => epoch === log.epoch) ?? { seen: noRanges, kept: noRanges };
       hole.gone = union(hole.gone, subtract(seen, kept));
       if (!this.#neighbors().every((one) => hole.told.has(one))) continue;
-      const gone = intersect(hole.gone, holesOf(log.seen.bounds));
+      const gone = intersect(union(hole.gone, this.settled(log)), holesOf(log.seen.bounds));
       this.giveUp(now, log, subtract(gone, this.#fetch.known(log.origin, log.epoch)));
     }
   }
 
   /** Skips all holes without `gap` events, for a peer that wants no past messages. */
   forgive(now: number): void {
+    this.#isNew = false;
     for (const { origin, epoch, seen } of [...this.#history.holed]) {
       this.#history.skip(now, origin, epoch, holesOf(seen.bounds));
       this.#io.emit(now, { type: "skipped", origin, epoch });
@@ -153,9 +210,8 @@ export class Gaps {
 
   /** Emits the events for numbers that were given up. */
   tell(now: number, gap: Gap): void {
-    const { origin, epoch, first } = gap;
-    // A peer that wants no past messages gets no gap for the beginning of an epoch.
-    if (this.#config.history !== "none" || first !== 1) this.#io.emit(now, { type: "gap", gap });
+    const { origin, epoch, first, last } = gap;
+    if (!this.#isNew || first !== 1) this.#emitUnsettled(now, gap, [first, last]);
     this.#io.emit(now, { type: "skipped", origin, epoch });
   }
 }

@@ -14,9 +14,11 @@ import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
 import type { PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
-import { holesOf, lastOf, SequenceRanges } from "../ranges.js";
+import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../ranges.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
 import { Timers } from "../timers.js";
+import { Reserve, reserveMs } from "./reserve.js";
+import { TopicIndex } from "./topic-index.js";
 
 /** A kept batch, and how it arrived. */
 export interface Retained {
@@ -65,6 +67,8 @@ class EpochLog implements EpochView {
   spared: Kept | undefined = undefined;
   heardAt = 0;
   holedAt = 0;
+  /** When a neighbor last got an announcement in place of a batch. */
+  announcedAt = Number.NEGATIVE_INFINITY;
   /** This epoch's part in the version of its origin. Undefined while none of its messages is kept. */
   version: Version | undefined = undefined;
 
@@ -76,7 +80,12 @@ class EpochLog implements EpochView {
 
 interface Kept extends Retained {
   readonly log: EpochLog;
+  /** Counts the batches in order of arrival. */
+  readonly number: number;
 }
+
+/** Called for each batch that is no longer kept. `isLast`: no later batch of its epoch is kept. */
+export type Dropped = (now: number, retained: Retained, isLast: boolean) => void;
 
 /** A hole counts after this time, because messages can overtake each other. */
 export const holeLookMs = 1_000;
@@ -123,6 +132,10 @@ export class History {
   #sparedBytes = 0;
   readonly #lost: (now: number, gap: Gap) => void;
   readonly #gaps: Gap[] = [];
+  readonly #dropped: Dropped;
+  readonly #reserve: Reserve<Retained>;
+  readonly #byTopic = new TopicIndex<Kept>();
+  #added = 0;
 
   /**
    * @param timers - `retention` is set to the next {@link wake}, and `gaps` to when holes need attention
@@ -132,7 +145,10 @@ export class History {
     config: HistoryConfig & Partial<HistoryLimits>,
     timers = new Timers(),
     lost: (now: number, gap: Gap) => void = () => {},
+    dropped: Dropped = () => {},
   ) {
+    this.#dropped = dropped;
+    this.#reserve = new Reserve(config.retainedMaxBytes / 2);
     this.#timers = timers;
     this.#lost = lost;
     this.#config = { holesMax: 250, originsMax: 20_000, ...config };
@@ -166,10 +182,25 @@ export class History {
     return kept?.batch.seq === seq ? kept : undefined;
   }
 
-  /** The first kept batch of an epoch that begins with this number or a higher one. */
+  /** The first kept or reserved batch of an epoch that begins with this number or a higher one. */
   next(origin: PeerId, epoch: number, seq: number): Retained | undefined {
     const log = this.#find(origin, epoch);
-    return log?.batches[placeOf(log.batches, seq)];
+    if (log === undefined) return undefined;
+    const kept = log.batches[placeOf(log.batches, seq)];
+    const reserved = this.#reserve.next(log, seq);
+    return reserved === undefined || (kept !== undefined && kept.batch.seq < reserved.batch.seq) ? kept : reserved;
+  }
+
+  /** The numbers that a neighbor since `linkedAt` can fetch: the kept ones, and those in the {@link Reserve}. */
+  offered(origin: PeerId, epoch: number, linkedAt: number): Ranges {
+    const log = this.#find(origin, epoch);
+    return log === undefined ? [] : union(log.kept.bounds, this.#reserve.seqs(log, linkedAt)).slice(-2 * rangesMax);
+  }
+
+  /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */
+  announced(now: number, { origin, epoch }: Batch): void {
+    const log = this.#find(origin, epoch);
+    if (log !== undefined) log.announcedAt = now;
   }
 
   /** The slot of the neighbor that sent the batch; -1 for own batches, and for those that are not kept. */
@@ -220,7 +251,7 @@ export class History {
     let log = this.#find(origin, epoch);
     if (log === undefined) {
       if (seq <= this.#endOf(origin, epoch)) return false;
-      log = this.#begin(origin, epoch);
+      log = this.#begin(now, origin, epoch);
     }
     const isNext = seq === log.seen.last + 1;
     if (!log.seen.add(seq, lastOfBatch(batch))) return false;
@@ -233,7 +264,7 @@ export class History {
     }
     if (!isNext) this.#noteHoles(now, log);
     this.#changed.add(log);
-    this.#keep(now, { log, batch, round, from, arrivedAt: now - ageMs });
+    this.#keep(now, { log, batch, round, from, arrivedAt: now - ageMs, number: this.#added++ });
     this.#tellLost(now);
     return true;
   }
@@ -243,7 +274,7 @@ export class History {
     if (bounds.length === 0) return;
     const known = this.#find(origin, epoch);
     if (known === undefined && lastOf(bounds) <= this.#endOf(origin, epoch)) return;
-    const log = known ?? this.#begin(origin, epoch);
+    const log = known ?? this.#begin(now, origin, epoch);
     log.seen.addAll(bounds);
     this.#changed.add(log);
     this.#noteHoles(now, log);
@@ -257,19 +288,25 @@ export class History {
 
   /** Drops messages that are too old. */
   wake(now: number): void {
-    let next = Number.POSITIVE_INFINITY;
+    this.#reserve.expire(now);
+    let next = this.#reserve.dueAt;
     for (const kept of this.#kept) {
       const dueAt = this.#dueAt(kept.arrivedAt);
-      if (dueAt <= now) this.#drop(kept);
+      if (dueAt <= now) this.#drop(now, kept);
       else if (dueAt < next) next = dueAt;
     }
     this.#timers.set("retention", next);
   }
 
-  /** The kept batches, in order of arrival. Each gets a hold, so the caller may keep them. */
-  retained(): Batch[] {
-    for (const { batch } of this.#kept) batch.hold?.();
-    return [...this.#kept].map(({ batch }) => batch);
+  /**
+   * The kept batches, in order of arrival. Each gets a hold, so the caller may keep them.
+   *
+   * @param topic - only batches with this topic. `config/*`: with one that begins with `config/`. Default: all
+   */
+  retained(topic?: string): Batch[] {
+    const found = topic === undefined ? [...this.#kept] : this.#byTopic.find(topic).sort((a, b) => a.number - b.number);
+    for (const { batch } of found) batch.hold?.();
+    return found.map(({ batch }) => batch);
   }
 
   /** Versions for comparisons. The version of an origin covers what was seen of its epochs that have kept messages. */
@@ -296,10 +333,10 @@ export class History {
     return this.#ended.size === 0 ? 0 : (this.#ended.get(epochKey({ origin, epoch })) ?? 0);
   }
 
-  #begin(origin: PeerId, epoch: number): EpochLog {
+  #begin(now: number, origin: PeerId, epoch: number): EpochLog {
     const { originsMax } = this.#config;
-    if (this.#epochCount >= meanEpochsMax * originsMax) this.#forgetOrigin();
-    if (!this.#origins.has(origin) && this.#origins.size >= originsMax) this.#forgetOrigin();
+    if (this.#epochCount >= meanEpochsMax * originsMax) this.#forgetOrigin(now);
+    if (!this.#origins.has(origin) && this.#origins.size >= originsMax) this.#forgetOrigin(now);
     const log = new EpochLog(origin, epoch);
     this.#epochCount++;
     const end = this.#endOf(origin, epoch);
@@ -309,7 +346,7 @@ export class History {
     }
     if (epoch === 0) this.#texts.add(origin);
     const logs = this.#origins.get(origin) ?? [];
-    this.#limitEpochs(logs);
+    this.#limitEpochs(now, logs);
     logs.push(log);
     this.#origins.set(origin, logs);
     return log;
@@ -319,29 +356,30 @@ export class History {
    * Makes room when an origin begins another epoch. At the limit, the epoch silent for longest is removed, not the
    * lowest one: clocks can be set back. If more messages of that epoch arrive, it continues at its last number.
    */
-  #limitEpochs(logs: EpochLog[]): void {
-    for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(logs, log);
+  #limitEpochs(now: number, logs: EpochLog[]): void {
+    for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(now, logs, log);
     if (logs.length < epochsMax) return;
     this.#end(
+      now,
       logs,
       logs.reduce((quietest, log) => (log.heardAt < quietest.heardAt ? log : quietest)),
     );
   }
 
   /** Forgets all of an epoch but its last number. */
-  #end(logs: EpochLog[], log: EpochLog): void {
+  #end(now: number, logs: EpochLog[], log: EpochLog): void {
     logs.splice(logs.indexOf(log), 1);
-    this.#letGo(log);
+    this.#letGo(now, log);
     if (this.#ended.size >= endedMax) this.#ended.delete(this.#ended.keys().next().value!);
     this.#ended.set(epochKey(log), log.seen.last);
   }
 
   /** Forgets the origin that was silent for longest. Classic texts go first: anybody can make thousands of them. */
-  #forgetOrigin(): void {
+  #forgetOrigin(now: number): void {
     const [text] = this.#texts;
     const [oldest] = this.#origins.keys();
     const id = text ?? oldest!;
-    for (const log of this.#origins.get(id)!) this.#letGo(log);
+    for (const log of this.#origins.get(id)!) this.#letGo(now, log);
     this.#origins.delete(id);
     this.#texts.delete(id);
     if (this.#latestOrigin === id) this.#latestOrigin = undefined;
@@ -352,9 +390,9 @@ export class History {
     return (Math.floor(arrivedAt / this.#stepMs) + ageSteps + 1) * this.#stepMs;
   }
 
-  #letGo(log: EpochLog): void {
+  #letGo(now: number, log: EpochLog): void {
     this.#epochCount--;
-    for (const kept of [...log.batches]) this.#drop(kept);
+    for (const kept of [...log.batches]) this.#drop(now, kept);
     const holes = holesOf(log.seen.bounds);
     const { origin, epoch } = log;
     for (let i = 0; i < holes.length; i += 2) this.#gaps.push(gapOf(origin, epoch, holes[i]!, holes[i + 1]!));
@@ -379,22 +417,26 @@ export class History {
 
   #keep(now: number, kept: Kept): void {
     const { log, batch, arrivedAt } = kept;
-    if (this.#dueAt(arrivedAt) <= now) return;
+    if (this.#dueAt(arrivedAt) <= now) {
+      this.#dropped(now, kept, log.kept.last < batch.seq);
+      return;
+    }
     const { batches, spared } = log;
-    if (spared !== undefined && spared.batch.seq < batch.seq) this.#drop(spared);
+    if (spared !== undefined && spared.batch.seq < batch.seq) this.#drop(now, spared);
     batches.splice(placeOf(batches, batch.seq), 0, kept);
     log.kept.add(batch.seq, lastOfBatch(batch));
     log.count += batch.count;
     this.#size += batch.count;
     this.#bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
+    this.#byTopic.add(batch.topics, kept);
     this.#timers.setBy("retention", this.#dueAt(arrivedAt));
     const { retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
-    while (log.count > retainedPerOriginMax && batches.length > 1) this.#drop(batches[0]!);
+    while (log.count > retainedPerOriginMax && batches.length > 1) this.#evict(now, batches[0]!);
     if (log.kept.size > keptRangesMax) {
       const last = log.kept.bounds[1]!;
-      while (batches[0]!.batch.seq <= last) this.#drop(batches[0]!);
+      while (batches[0]!.batch.seq <= last) this.#drop(now, batches[0]!);
     }
     while (this.#isOverfull(batch)) {
       let oldest = this.#oldest.next();
@@ -402,7 +444,7 @@ export class History {
         this.#oldest = this.#kept.values();
         oldest = this.#oldest.next();
       }
-      if (oldest.value !== kept && !this.#spare(oldest.value!)) this.#drop(oldest.value!);
+      if (oldest.value !== kept && !this.#spare(oldest.value!)) this.#evict(now, oldest.value!);
     }
   }
 
@@ -430,7 +472,17 @@ export class History {
     return true;
   }
 
-  #drop(kept: Kept): void {
+  /** Drops a batch to make room. A young one that a neighbor may still ask for goes into the reserve. */
+  #evict(now: number, kept: Kept): void {
+    const { log, arrivedAt } = kept;
+    if (now - Math.min(arrivedAt, log.announcedAt) < reserveMs) {
+      this.#reserve.add(now, log, kept);
+      this.#timers.setBy("retention", this.#reserve.dueAt);
+    }
+    this.#drop(now, kept);
+  }
+
+  #drop(now: number, kept: Kept): void {
     const { log, batch } = kept;
     const { batches } = log;
     if (batches[0] === kept) batches.shift();
@@ -440,11 +492,13 @@ export class History {
     this.#size -= batch.count;
     this.#bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
+    this.#byTopic.remove(batch.topics, kept);
     if (log.spared === kept) {
       log.spared = undefined;
       this.#sparedSize -= batch.count;
       this.#sparedBytes -= batch.payloadBytes + overheadBytes;
     }
+    this.#dropped(now, kept, log.kept.last < batch.seq);
     batch.release?.();
     if (log.count === 0) this.#changed.add(log);
   }

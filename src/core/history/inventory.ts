@@ -5,14 +5,14 @@
 
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { type EpochInventory, type InventoryList, listMax, type Ranges } from "../message.js";
+import { type EpochInventory, type InventoryList, listMax } from "../message.js";
 import type { PartIo } from "../part.js";
 import { isRanges, lastOf, noRanges, subtract } from "../ranges.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Versions } from "../sync/versions.js";
 import { type Fetch, untreed } from "./fetch.js";
 import type { Gaps, GapsEvent } from "./gaps.js";
-import type { EpochView, History } from "./history.js";
+import type { History } from "./history.js";
 
 /** A message that a neighbor has may still arrive by itself for this long. Then this peer asks for it. */
 const waitMs = 300;
@@ -20,13 +20,11 @@ const waitMs = 300;
 const youngMs = 3_000;
 /** If an epoch was silent for this long, this peer assumes that none of its messages is under way. */
 const quietMs = 1_000;
-/** How often to check whether all past messages have arrived. */
-const lookMs = 50;
 /** Size limit for a message. The wire allows 65,536 bytes. */
 const messageMaxBytes = 32_768;
 
 /** Events of the inventory. */
-export type InventoryEvent = GapsEvent | { readonly type: "caught-up" };
+export type InventoryEvent = GapsEvent;
 
 /** One peer's messages, as its neighbors see them. */
 export class Inventory implements ComparedSet {
@@ -35,11 +33,20 @@ export class Inventory implements ComparedSet {
   readonly #gaps: Gaps;
   readonly #io: PartIo<InventoryEvent>;
   #isNew: boolean;
-  /** Past messages that this peer has not seen yet. Undefined when it has seen all. */
-  #past: { readonly origin: PeerId; readonly epoch: number; readonly seqs: Ranges }[] | undefined = [];
-  #isPastKnown = false;
+  readonly #isCaughtUp: () => boolean;
+  /** Neighbors that have got a whole list. */
+  readonly #listedTo = new WeakSet<Neighbor>();
 
-  constructor(config: ReconcileConfig, history: History, fetch: Fetch, gaps: Gaps, io: PartIo<InventoryEvent>) {
+  /** @param isCaughtUp - whether this peer has the past */
+  constructor(
+    config: ReconcileConfig,
+    history: History,
+    fetch: Fetch,
+    gaps: Gaps,
+    io: PartIo<InventoryEvent>,
+    isCaughtUp = () => true,
+  ) {
+    this.#isCaughtUp = isCaughtUp;
     this.#history = history;
     this.#fetch = fetch;
     this.#gaps = gaps;
@@ -52,25 +59,16 @@ export class Inventory implements ComparedSet {
     return this.#isNew;
   }
 
-  /** Whether this peer has all messages that the network kept when it joined. */
-  get isCaughtUp(): boolean {
-    return this.#past === undefined;
-  }
-
-  /** A neighbor has told everything, or there is no neighbor. What is missing now is the past. */
+  /** The end of the past is known. With `history: "none"`, missing messages are fetched from now on. */
   known(now: number): void {
-    this.#isPastKnown = true;
-    this.#pastEnds(now);
-    this.timeout(now);
+    if (!this.#isNew) return;
+    this.#isNew = false;
+    this.#gaps.forgive(now);
   }
 
-  timeout(now: number): void {
-    this.#past = this.#past?.filter(
-      ({ origin, epoch, seqs }) => subtract(seqs, this.#history.seen(origin, epoch)).length > 0,
-    );
-    if (this.#past?.length === 0) this.#past = undefined;
-    this.#io.timers.set("past", this.isCaughtUp ? Number.POSITIVE_INFINITY : now + lookMs);
-    if (this.isCaughtUp) this.#io.emit(now, { type: "caught-up" });
+  /** Sends a neighbor the whole list, unless it has got one. */
+  tellAllOnce(now: number, neighbor: Neighbor): void {
+    if (!this.#listedTo.has(neighbor)) this.tell(now, neighbor, [], true);
   }
 
   /** See {@link ComparedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
@@ -84,14 +82,15 @@ export class Inventory implements ComparedSet {
   }
 
   /** See {@link ComparedSet}. */
-  tell(_now: number, { link }: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
+  tell(_now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
+    const { link, since } = neighbor;
     let epochs: EpochInventory[] = [];
     let bytes = 0;
     let told = 0;
     // Includes origins without kept messages. A peer that wants no past learns from them where the past ends.
     const origins = isAll ? new Set(Array.from(this.#history.allEpochs(), ({ origin }) => origin)) : ids;
     for (const id of origins) {
-      const its = inventoryOf(id, this.#history.epochsOf(id));
+      const its = inventoryOf(id, this.#history, since);
       const itsBytes = its.reduce((sum, item) => sum + bytesOf(item), 0);
       if (bytes + itsBytes > messageMaxBytes || epochs.length + its.length > listMax) {
         this.#io.send(link, { type: "inventory", isAll: false, epochs });
@@ -102,8 +101,9 @@ export class Inventory implements ComparedSet {
       bytes += itsBytes;
       told += itsBytes;
     }
-    // A peer that knows nothing of the past can't tell where it ends.
-    const isEnd = isAll && !this.#isNew;
+    // A peer that does not have the past can't tell where it ends.
+    const isEnd = isAll && !this.#isNew && this.#isCaughtUp();
+    if (isEnd) this.#listedTo.add(neighbor);
     if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
     return told;
   }
@@ -121,15 +121,8 @@ export class Inventory implements ComparedSet {
       for (const item of its) this.#learn(now, neighbor, item);
       this.#gaps.told(now, neighbor, origin, its);
     }
-    if (isAll) this.#pastEnds(now);
+    if (isAll) this.known(now);
     return true;
-  }
-
-  /** With `history: "none"`: stops skipping messages. Missing ones are fetched from now on. */
-  #pastEnds(now: number): void {
-    if (!this.#isNew) return;
-    this.#isNew = false;
-    this.#gaps.forgive(now);
   }
 
   #learn(now: number, neighbor: Neighbor, item: EpochInventory): void {
@@ -141,7 +134,6 @@ export class Inventory implements ComparedSet {
     }
     this.#fetch.told(now, neighbor, item, kept);
     const lacking = subtract(kept, this.#history.seen(origin, epoch));
-    if (!this.#isPastKnown && lacking.length > 0) this.#past?.push({ origin, epoch, seqs: lacking });
     const heardAt = this.#history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
     const isOld = now - neighbor.since < youngMs && now - heardAt > quietMs;
     this.#fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : waitMs);
@@ -149,12 +141,12 @@ export class Inventory implements ComparedSet {
 }
 
 /** What to tell of one origin: as much as fits into one message. */
-function inventoryOf(origin: PeerId, epochs: Iterable<EpochView>): EpochInventory[] {
+function inventoryOf(origin: PeerId, history: History, linkedAt: number): EpochInventory[] {
   const items: EpochInventory[] = [];
   let bytes = 0;
-  for (const { epoch, seen, kept } of epochs) {
+  for (const { epoch, seen } of history.epochsOf(origin)) {
     // Copied, because the originals change.
-    const item = { origin, epoch, seen: seen.bounds.slice(), kept: kept.bounds.slice() };
+    const item = { origin, epoch, seen: seen.bounds.slice(), kept: history.offered(origin, epoch, linkedAt) };
     bytes += bytesOf(item);
     if (bytes > messageMaxBytes) break;
     items.push(item);

@@ -3,12 +3,17 @@
  *
  * A message's turn has come when the history has no hole below it. Holes close when a message arrives or is given up.
  * Messages that arrive too early wait here, even after the history has dropped them.
+ *
+ * In a burst, more messages than the limit can arrive before one repair. So a young hole gets more room. The messages
+ * behind it are then released in slices, which fit into the buffers of subscribers.
  */
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { HistoryConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
+import type { Timers } from "../timers.js";
 import type { History } from "./history.js";
+import { reserveMs } from "./reserve.js";
 
 /** Callbacks of a {@link Sequencer}. */
 export interface SequencerOwner {
@@ -28,6 +33,8 @@ interface Waiting {
   readonly epoch: number;
   readonly held: Map<number, Held>;
   lowest: number;
+  /** When the wait began, or a message last arrived in its turn. */
+  movedAt: number;
 }
 
 /** Memory that a waiting batch takes beside its payloads. */
@@ -40,10 +47,17 @@ export class Sequencer {
   readonly #owner: SequencerOwner;
   /** The epoch that has waited for longest comes first. */
   readonly #waiting = new Map<string, Waiting>();
+  readonly #timers: Timers | undefined;
+  /** When the last batch arrived, or the last slice began. */
+  #now = 0;
   #count = 0;
   #bytes = 0;
+  /** How much of a slice was released since the last pause. A whole slice is as large as the limits. */
+  #sliceShare = 0;
 
-  constructor(config: HistoryConfig, history: History, owner: SequencerOwner) {
+  /** @param timers - for {@link timeout}. Without them there are no slices, and young holes get no more room */
+  constructor(config: HistoryConfig, history: History, owner: SequencerOwner, timers?: Timers) {
+    this.#timers = timers;
     this.#config = config;
     this.#history = history;
     this.#owner = owner;
@@ -59,7 +73,10 @@ export class Sequencer {
     const { origin, epoch, seq } = batch;
     const waiting = this.#count === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     const frontier = this.#history.frontier(origin, epoch);
+    this.#now = now;
+    if (waiting !== undefined && seq <= frontier) waiting.movedAt = now;
     if (seq > frontier) this.#hold(now, waiting, { batch, arrivedAt });
+    else if (waiting !== undefined && waiting.lowest < seq) this.#put(waiting, { batch, arrivedAt });
     else {
       this.#owner.ordered(batch, arrivedAt);
       if (waiting !== undefined) this.#release(waiting, frontier);
@@ -77,14 +94,27 @@ export class Sequencer {
 
   /** Whether the batch's turn has come, or a gap took its place. */
   hasReleased(batch: Batch): boolean {
-    return lastOfBatch(batch) <= this.#history.frontier(batch.origin, batch.epoch);
+    return lastOfBatch(batch) <= this.#history.frontier(batch.origin, batch.epoch) && !this.holdsUpTo(batch, batch.seq);
+  }
+
+  /** Whether a message with this number or a lower one still waits. */
+  holdsUpTo(epoch: Pick<MessageId, "origin" | "epoch">, seq: number): boolean {
+    return this.#count > 0 && (this.#waiting.get(epochKey(epoch))?.lowest ?? Number.POSITIVE_INFINITY) <= seq;
+  }
+
+  /** Releases the next slice. */
+  timeout(now: number): void {
+    this.#now = now;
+    this.#timers?.clear("release-slice");
+    this.#sliceShare = 0;
+    for (const { origin, epoch } of [...this.#waiting.values()]) this.skipped(origin, epoch);
   }
 
   #hold(now: number, known: Waiting | undefined, held: Held): void {
     const { origin, epoch } = held.batch;
     let waiting = known;
     if (waiting === undefined) {
-      waiting = { origin, epoch, held: new Map(), lowest: Number.POSITIVE_INFINITY };
+      waiting = { origin, epoch, held: new Map(), lowest: Number.POSITIVE_INFINITY, movedAt: now };
       this.#waiting.set(epochKey({ origin, epoch }), waiting);
     }
     this.#put(waiting, held);
@@ -92,6 +122,10 @@ export class Sequencer {
     while (this.#count > reorderMax || this.#bytes > reorderMaxBytes) {
       // Gives up the lowest hole of the epoch that has waited for longest.
       const [longest] = this.#waiting.values();
+      const isYoung = this.#timers !== undefined && now - longest!.movedAt < reserveMs;
+      if (isYoung && this.#bytes + this.#count <= 2 * reorderMaxBytes) break;
+      // The next slice makes room.
+      if (this.#timers?.isOn("release-slice")) break;
       const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
       if (hole === undefined) break;
       this.#owner.giveUp(now, longest!, hole);
@@ -107,11 +141,22 @@ export class Sequencer {
     this.#bytes += batch.payloadBytes + overheadBytes;
   }
 
+  /** @returns false if the slice is full. The next one follows when subscribers have had a turn */
+  #takeRoomInSlice({ count, payloadBytes }: Batch): boolean {
+    if (this.#timers !== undefined && this.#sliceShare >= 1) {
+      this.#timers.setBy("release-slice", this.#now + 1);
+      return false;
+    }
+    const { reorderMax, reorderMaxBytes } = this.#config;
+    this.#sliceShare += Math.max(count / reorderMax, (payloadBytes + overheadBytes) / reorderMaxBytes);
+    return true;
+  }
+
   #release(waiting: Waiting, frontier: number): void {
     if (waiting.lowest > frontier) return;
     const { held } = waiting;
     const seqs = [...held.keys()].sort((a, b) => a - b);
-    const due = seqs.filter((seq) => seq <= frontier);
+    const due = seqs.filter((seq) => seq <= frontier && this.#takeRoomInSlice(held.get(seq)!.batch));
     waiting.lowest = seqs[due.length] ?? Number.POSITIVE_INFINITY;
     if (due.length === seqs.length) this.#waiting.delete(epochKey(waiting));
     for (const seq of due) {

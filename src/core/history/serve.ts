@@ -113,7 +113,8 @@ export class Serve {
     const { origin, epoch } = want;
     const { wants, sent } = this.#askers.get(neighbor)!;
     const key = epochKey(want);
-    const seqs = subtract(intersect(want.seqs, this.#history.kept(origin, epoch)), sent.get(key) ?? noRanges);
+    const offered = this.#history.offered(origin, epoch, neighbor.since);
+    const seqs = subtract(intersect(want.seqs, offered), sent.get(key) ?? noRanges);
     if (seqs.length === 0) return;
     wants.set(key, { ...want, seqs: union(wants.get(key)?.seqs ?? noRanges, seqs) });
     if (!this.#io.timers.isOn("serve")) this.timeout(now);

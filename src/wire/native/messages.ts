@@ -3,7 +3,7 @@
  * needs an interface in `core/message.ts`, a case in `core/peer.ts`, a line here, and a row and a vector in the docs.
  */
 
-import { listMax, type Message, pageMax, prefixesMax } from "../../core/message.js";
+import { listMax, type Message, pageMax, prefixesMax, type Watermark } from "../../core/message.js";
 import { readBatch } from "./batch.js";
 import type { ByteReader } from "./byte-reader.js";
 import type { ByteWriter } from "./byte-writer.js";
@@ -80,6 +80,12 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   graft: plain("graft", 18, { tree: optional(peerId) }),
   prune: plain("prune", 19, { tree: peerId }),
   inventory: plain("inventory", 25, { isAll: choice(false, true), epochs: list(epochInventory, listMax) }),
+  watermarks: plain("watermarks", 140, {
+    knownForMs: growing,
+    isCaughtUp: choice(false, true),
+    marks: list(record<Watermark>({ origin: peerId, epoch: varint, last: varint, ageMs: growing }), listMax),
+  }),
+  "catching-up": plain("catching-up", 141, { distance: varint }),
   want: plain("want", 26, { origin: peerId, epoch: varint, seqs: bounds }),
   entries: plain("entries", 36, { isAll: choice(false, true), entries: list(entry, listMax) }),
   "copy-offer": plain("copy-offer", 129, { distance: varint, count: varint }),

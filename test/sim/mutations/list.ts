@@ -60,7 +60,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "holes are given up in silence",
     file: "core/history/gaps.js",
-    from: 'if (this.#config.history !== "none" || first !== 1)',
+    from: "if (!this.#isNew || first !== 1)",
     to: "if (now < 0)",
     promise: "all of it, or told",
     foundBy: 11,
@@ -68,8 +68,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: "the last range of a repair is left out",
     file: "core/history/serve.js",
-    from: "intersect(want.seqs, this.#history.kept(origin, epoch))",
-    to: "intersect(want.seqs, this.#history.kept(origin, epoch)).slice(0, -2)",
+    from: "intersect(want.seqs, offered)",
+    to: "intersect(want.seqs, offered).slice(0, -2)",
     promise: "all of it, or told",
     foundBy: 1,
   },

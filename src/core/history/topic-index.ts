@@ -1,0 +1,96 @@
+/** Finds kept batches by topic, so that a subscription does not pay for the history of other topics. */
+
+/** A page of sorted topics is split above this length. */
+const pageMax = 512;
+
+/** Items by topic. An item may have several topics. */
+export class TopicIndex<Item extends object> {
+  /** A topic with one item has no set: there may be a topic for each message. */
+  readonly #items = new Map<string, Item | Set<Item>>();
+  /** All topics in order. Made for the first prefix, because most applications never use one. */
+  #sorted: SortedTexts | undefined;
+
+  add(topics: readonly string[], item: Item): void {
+    for (const topic of topics) {
+      const others = this.#items.get(topic);
+      if (others instanceof Set) others.add(item);
+      else this.#items.set(topic, others === undefined ? item : new Set([others, item]));
+      if (others === undefined) this.#sorted?.add(topic);
+    }
+  }
+
+  remove(topics: readonly string[], item: Item): void {
+    for (const topic of topics) {
+      const items = this.#items.get(topic);
+      const wasLast = items instanceof Set ? items.delete(item) && items.size === 0 : items === item;
+      if (!wasLast) continue;
+      this.#items.delete(topic);
+      this.#sorted?.remove(topic);
+    }
+  }
+
+  /** The items of a topic, or with `config/*` of all topics that begin with `config/`. Each once, in no order. */
+  find(wanted: string): Item[] {
+    const found = new Set<Item>();
+    for (const topic of wanted.endsWith("*") ? this.#topicsWith(wanted.slice(0, -1)) : [wanted]) {
+      const items = this.#items.get(topic);
+      if (items instanceof Set) for (const item of items) found.add(item);
+      else if (items !== undefined) found.add(items);
+    }
+    return [...found];
+  }
+
+  #topicsWith(prefix: string): Iterable<string> {
+    if (this.#sorted === undefined) {
+      this.#sorted = new SortedTexts();
+      for (const topic of this.#items.keys()) this.#sorted.add(topic);
+    }
+    return this.#sorted.withPrefix(prefix);
+  }
+}
+
+/** A sorted set in pages, so that a change moves few elements. Only the sole page can be empty. */
+class SortedTexts {
+  readonly #pages: string[][] = [[]];
+
+  add(text: string): void {
+    const [number, index] = this.#placeOf(text);
+    const page = this.#pages[number]!;
+    page.splice(index, 0, text);
+    if (page.length > pageMax) this.#pages.splice(number + 1, 0, page.splice(pageMax / 2));
+  }
+
+  remove(text: string): void {
+    const [number, index] = this.#placeOf(text);
+    const page = this.#pages[number]!;
+    page.splice(index, 1);
+    if (page.length === 0 && this.#pages.length > 1) this.#pages.splice(number, 1);
+  }
+
+  *withPrefix(prefix: string): Iterable<string> {
+    for (let [number, index] = this.#placeOf(prefix); number < this.#pages.length; number++, index = 0) {
+      for (const page = this.#pages[number]!; index < page.length; index++) {
+        if (!page[index]!.startsWith(prefix)) return;
+        yield page[index]!;
+      }
+    }
+  }
+
+  #placeOf(text: string): [page: number, index: number] {
+    const pages = this.#pages;
+    const number = countWhile(pages.length - 1, (i) => pages[i]!.at(-1)! < text);
+    const page = pages[number]!;
+    return [number, countWhile(page.length, (i) => page[i]! < text)];
+  }
+}
+
+/** The first index below `length` that fails the test, or else `length`: a binary search. */
+function countWhile(length: number, isBefore: (index: number) => boolean): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

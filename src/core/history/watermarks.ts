@@ -1,0 +1,182 @@
+/**
+ * Finds losses that leave no hole: a publisher's last messages, which all others dropped while this peer was away.
+ *
+ * The watermark of an epoch is its highest number that some history has dropped. Watermarks do not expire, and all
+ * peers pass them on, so they outlive both the publisher and those that had its messages. A new neighbor gets the
+ * latest 1,024. A peer that missed an older one has missed these as well, so it gets gaps after any absence.
+ *
+ * Watermarks have no signature. So they only cause reports: their numbers do not count as seen.
+ */
+import { lastOfBatch } from "../batch.js";
+import type { PeerConfig } from "../config.js";
+import { isCapable, type Neighbor } from "../identity.js";
+import { epochKey, historyCapability, listMax, type Watermark, type WatermarkList } from "../message.js";
+import type { PartIo } from "../part.js";
+import type { PeerSelf } from "../peer-events.js";
+import { lastOf } from "../ranges.js";
+import { Absence } from "./absence.js";
+import type { Fetch } from "./fetch.js";
+import { type Gaps, patience } from "./gaps.js";
+import type { History, Retained } from "./history.js";
+
+/** Watermarks remembered. Far more than a neighbor is told, so that a forgotten one does not come back as news. */
+const marksMax = 20_000;
+/** Time between two looks at changed watermarks, and at missing messages. */
+const lookMs = 500;
+/** Neighbors have this many looks to offer missing messages. Looks are counted, because this process may be stopped. */
+const looksMin = 4;
+
+interface Mark extends Omit<Watermark, "ageMs"> {
+  /** When the message `last` entered the network, by this peer's clock. */
+  readonly at: number;
+}
+
+/** The parts that watermarks use. */
+export interface WatermarkParts {
+  readonly history: History;
+  readonly fetch: Fetch;
+  readonly gaps: Gaps;
+  isCaughtUp(): boolean;
+}
+
+/** The watermarks that one peer knows. */
+export class Watermarks {
+  readonly absence: Absence;
+  readonly #ownKey: string;
+  readonly #config: PeerConfig;
+  readonly #parts: WatermarkParts;
+  readonly #io: PartIo<never>;
+  /** The one that changed last is at the end. */
+  readonly #marks = new Map<string, Mark>();
+  /** For each neighbor that understands watermarks: the keys of those that it must still be told. */
+  readonly #untold = new Map<Neighbor, Set<string>>();
+  /** Watermarks above all that has arrived, and how often each was looked at. */
+  readonly #missing = new Map<string, number>();
+  #startedAt = 0;
+  /** The earliest start of all processes whose watermarks have reached this one. */
+  #knownSince = 0;
+
+  constructor(self: PeerSelf, config: PeerConfig, parts: WatermarkParts, io: PartIo<never>) {
+    this.#ownKey = epochKey({ origin: self.contact.id, epoch: self.epoch });
+    this.#config = config;
+    this.#parts = parts;
+    this.#io = io;
+    this.absence = new Absence(config.links);
+  }
+
+  start(now: number): void {
+    this.#startedAt = this.#knownSince = now;
+  }
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    this.absence.neighborUp(neighbor);
+    if (!isCapable(neighbor, historyCapability)) return;
+    this.#untold.set(neighbor, new Set());
+    this.#send(now, neighbor, [...this.#marks.keys()].slice(-listMax));
+  }
+
+  /** `isSilent`: the neighbor was given up because it did not answer. */
+  neighborDown(now: number, neighbor: Neighbor, isSilent: boolean): void {
+    this.absence.neighborDown(now, neighbor, isSilent);
+    this.#untold.delete(neighbor);
+  }
+
+  /** The history has dropped a batch. `isLast`: it keeps no later one, which would show others a hole. */
+  dropped(now: number, { batch, arrivedAt }: Retained, isLast: boolean): void {
+    const { origin, epoch } = batch;
+    // Each classic text is an origin of its own, and anybody can make thousands.
+    if (epoch === 0) return;
+    const mark = { origin, epoch, last: lastOfBatch(batch), at: arrivedAt };
+    const key = keyOf(mark);
+    if (this.#raise(key, mark) && isLast) this.#spread(now, key);
+  }
+
+  receive(now: number, neighbor: Neighbor, { knownForMs, isCaughtUp, marks }: WatermarkList): void {
+    const lost = this.absence.unwitnessed(now - knownForMs, isCaughtUp);
+    if (lost !== undefined) this.#learn(now, { ...lost, last: 0 });
+    this.#knownSince = Math.min(this.#knownSince, now - knownForMs);
+    for (const { origin, epoch, last, ageMs } of marks) {
+      const mark = { origin, epoch, last, at: now - ageMs };
+      const key = keyOf(mark);
+      this.#learn(now, mark);
+      if (this.#marks.get(key)?.last === last) this.#untold.get(neighbor)?.delete(key);
+    }
+  }
+
+  timeout(now: number): void {
+    this.#io.timers.clear("look-at-watermarks");
+    for (const [neighbor, untold] of this.#untold) {
+      const keys = [...untold];
+      untold.clear();
+      for (let i = 0; i < keys.length; i += listMax) this.#send(now, neighbor, keys.slice(i, i + listMax));
+    }
+    const { history, fetch, gaps } = this.#parts;
+    const looksMax = (patience * this.#config.reconcile.holeAfterMs) / lookMs;
+    const unasked: Mark[] = [];
+    for (const [key, looks] of this.#missing) {
+      const mark = this.#marks.get(key)!;
+      const { origin, epoch, last } = mark;
+      // Missing numbers below this one are holes, which `Gaps` finds by itself.
+      const first = lastOf(history.seen(origin, epoch)) + 1;
+      const mayCome = looks < looksMin || (looks < looksMax && lastOf(fetch.known(origin, epoch)) >= first);
+      if (first <= last && mayCome) {
+        if (looks === 0) unasked.push(mark);
+        this.#missing.set(key, looks + 1);
+        this.#io.timers.setBy("look-at-watermarks", now + lookMs);
+        continue;
+      }
+      this.#missing.delete(key);
+      if (first <= last) gaps.report(now, mark, [first, last]);
+    }
+    gaps.askAbout(unasked);
+  }
+
+  #learn(now: number, mark: Mark): void {
+    const { history, gaps } = this.#parts;
+    const { origin, epoch, last, at } = mark;
+    const key = keyOf(mark);
+    // A peer that still keeps the message makes the watermark itself, later.
+    const isKept = history.epoch(origin, epoch)?.kept.has(last);
+    if (isKept || epochKey(mark) === this.#ownKey || !this.#raise(key, mark)) return;
+    this.#spread(now, key);
+    const hasEarlier = (history.seen(origin, epoch)[0] ?? Number.POSITIVE_INFINITY) <= last;
+    if (last === 0) {
+      if (at >= this.#startedAt) gaps.reportUncounted(now, mark);
+    } else if (at >= this.#startedAt || hasEarlier) this.#missing.set(key, this.#missing.get(key) ?? 0);
+    else if (this.#config.reconcile.history === "none" || now - at >= this.#config.history.retainedMaxAgeMs) {
+      gaps.excuse(mark, [1, last]);
+    }
+  }
+
+  /** Stores a watermark if it is higher than the known one. @returns whether it is */
+  #raise(key: string, mark: Mark): boolean {
+    if (mark.last <= (this.#marks.get(key)?.last ?? -1)) return false;
+    this.#marks.delete(key);
+    this.#marks.set(key, mark);
+    if (this.#marks.size <= marksMax) return true;
+    // Many at once: an iterator must first pass all entries that were deleted recently.
+    for (const oldest of [...this.#marks.keys()].slice(0, listMax)) {
+      for (const keys of [this.#marks, this.#missing, ...this.#untold.values()]) keys.delete(oldest);
+    }
+    return true;
+  }
+
+  #spread(now: number, key: string): void {
+    for (const untold of this.#untold.values()) untold.add(key);
+    this.#io.timers.setBy("look-at-watermarks", now + lookMs);
+  }
+
+  #send(now: number, { link }: Neighbor, keys: readonly string[]): void {
+    const marks = keys.map((key) => {
+      const { origin, epoch, last, at } = this.#marks.get(key)!;
+      return { origin, epoch, last, ageMs: Math.max(0, now - at) };
+    });
+    const knownForMs = Math.max(0, now - this.#knownSince);
+    this.#io.send(link, { type: "watermarks", knownForMs, isCaughtUp: this.#parts.isCaughtUp(), marks });
+  }
+}
+
+/** An epoch can have two watermarks: one with a number, and one that says that its end is unknown. */
+function keyOf(mark: Mark): string {
+  return mark.last === 0 ? `${epochKey(mark)}?` : epochKey(mark);
+}

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import type { Message, Watermark } from "../../src/core/message.js";
+import { idOf } from "./batches.js";
+import { Foe } from "./foe.js";
+import { PeerWorld } from "./peer-world.js";
+
+function scene() {
+  const world = new PeerWorld(1);
+  world.grow(2);
+  const foe = new Foe(world.network, [world.peers[0]!.process.address]);
+  world.network.run(2_000);
+  const tell = (marks: Watermark[]) => {
+    const message: Message = { type: "watermarks", knownForMs: 0, isCaughtUp: true, marks };
+    foe.say([message]);
+  };
+  return { world, tell, counters: () => world.peers.map(({ process }) => process.core.counters) };
+}
+
+test("a wrong watermark suppresses no message", () => {
+  const { world, tell, counters } = scene();
+  const { id, process } = world.peers[1]!;
+  tell([{ origin: id, epoch: process.core.self.epoch, last: 1_000, ageMs: 0 }]);
+  world.network.run(5_000);
+  const contents = [{ topic: "t", payload: new Uint8Array(1) }];
+  process.call((core, now) => core.publish(now, { token: 1, contents, allowAlone: false }));
+  world.network.run(1_000);
+  expect(counters()).toMatchObject([{ delivered: 1, gaps: 1_000 }, { gaps: 0 }]);
+});
+
+test("more watermarks than a message holds reach all peers, and give a newcomer no gap", () => {
+  const { world, tell, counters } = scene();
+  for (const epoch of [1, 2, 2]) {
+    tell(Array.from({ length: 1_000 }, (_, i) => ({ origin: idOf(1_000 + i), epoch, last: 1, ageMs: 0 })));
+  }
+  world.network.run(5_000);
+  world.start();
+  world.network.run(5_000);
+  expect(counters().map(({ gaps }) => gaps)).toEqual([2_000, 2_000, 0]);
+});
