@@ -196,7 +196,9 @@ export class DirectoryTable implements Members {
    */
   distrust(now: number, self: PeerId): void {
     for (const [id, record] of this.#records) {
-      if (id === self) continue;
+      // A goodbye or a closed port stays true. Newcomers need such a record to accept that peer's messages.
+      const hasEnded = record.hasLeft || this.accusationsOf(id).some(({ evidence }) => evidence === "refused");
+      if (id === self || (hasEnded && (this.endedAgo(now, id) ?? this.endedMaxAgeMs) < this.endedMaxAgeMs)) continue;
       if (this.isPresent(id)) this.#doubtful.set(id, record);
       this.remove(id);
     }
