@@ -70,6 +70,8 @@ export class Life {
   readonly gaps = new Map<LifeKey, [first: number, last: number][]>();
   /** Messages given to the core. Some may still wait there. */
   published = 0;
+  /** How far its clock has jumped ahead. Messages seem that much older to it. */
+  jumpedMs = 0;
   hasLeft = false;
   misdeed: Misdeed | undefined;
   /** Whether it has received badly for some time. Other peers may need long until they trust it again. */
@@ -161,6 +163,7 @@ export class Life {
 
   /** Moves its clock ahead. */
   jump(byMs: number): void {
+    this.jumpedMs += byMs;
     this.process.call((shifted) => {
       shifted.aheadMs += byMs;
     });

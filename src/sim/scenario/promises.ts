@@ -143,8 +143,15 @@ export class Judge {
       const key = lifeKeyOf(event);
       entryOf(life.gaps, key, (): [number, number][] => []).push([event.first, event.last]);
       const origin = this.#world.lives.find(({ id, epoch }) => id === event.origin && epoch === event.epoch);
-      if (origin !== undefined && event.last > origin.published)
+      // A newcomer reports what a neighbor has listed and never sends. It gives no number up.
+      const wasPromised = !life.core.isCaughtUp && this.#hasMisdeed("number-grabber");
+      if (origin !== undefined && event.last > origin.published && !wasPromised)
         this.#deceived(life, event, "gave up messages that were never published");
+      if ([...(life.had.get(key) ?? [])].some((seq) => event.first <= seq && seq <= event.last)) {
+        const line = this.#line(life, "gap", fieldsOf(event));
+        const message = `peer ${life.number} reports messages as lost that it was given`;
+        this.#note({ promise: "all of it, or told", message, lines: [line, line] }, []);
+      }
     } else if ("peer" in event && forgeryMark in event.peer.tags)
       this.#deceived(life, event, "believes a forged record");
     else if (event.type === "dead") this.#died(life, event.peer.id!, event.peer.epoch, fieldsOf(event));
@@ -173,11 +180,16 @@ export class Judge {
     const honest = lives.filter((life) => life.isHonest);
     this.#agreement(honest);
     this.#completeness(lives, honest);
+    this.#catchingUp(honest);
     this.#connection(honest);
     this.#bounds(honest);
     const { at, now, calmSince, sharing } = this.#world;
     const unshared = sharing.violation(at, honest, calmSince - now + at);
     if (unshared !== undefined) this.#note(unshared);
+  }
+
+  #hasMisdeed(misdeed: Life["misdeed"]): boolean {
+    return this.#world.lives.some((life) => life.misdeed === misdeed);
   }
 
   #deceived(life: Life, event: PeerEvent, what: string): void {
@@ -231,7 +243,7 @@ export class Judge {
         // With `neighbors`, a peer does not know the other peers.
         if (status === "unknown" && this.#config.directory.directory === "neighbors") continue;
         // A false accuser makes peers suspect again and again.
-        if (status === "suspect" && this.#world.lives.some(({ misdeed }) => misdeed === "false-accuser")) continue;
+        if (status === "suspect" && this.#hasMisdeed("false-accuser")) continue;
         const message = `peer ${life.number} takes peer ${other.number}, which runs, for ${status}`;
         const graceMs = other.seemedDeaf
           ? deafenedGraceMs
@@ -284,6 +296,35 @@ export class Judge {
         }
       }
     }
+    this.#silentLoss(honest, (key, seq) => !corrupt.has(key) && !kept.get(key)?.has(seq));
+  }
+
+  /** A peer must know of each dropped message that was published in its time, if a running peer has had it. */
+  #silentLoss(honest: readonly Life[], isDropped: (key: LifeKey, seq: number) => boolean): void {
+    const { at, now, lives } = this.#world;
+    const jumpedMs = lives.reduce((sum, life) => sum + life.jumpedMs, 0);
+    for (const [name, published] of this.#publishedAt) {
+      const [origin, epoch] = name.split("/");
+      const key = `${origin}/${epoch}`;
+      const seq = Number(published.seq);
+      const has = (life: Life) => life.had.get(key)?.has(seq);
+      if (!isDropped(key, seq) || !honest.some(has)) continue;
+      const publishedAt = now - at + published.at - jumpedMs;
+      const life = honest.find((one) => one.startedAt < publishedAt && !has(one) && !isGap(one, key, seq));
+      if (life === undefined) continue;
+      const lacking = this.#line(life, "lacks", { origin, epoch: Number(epoch), seq });
+      const message = `peer ${life.number} has neither #${seq} of ${key} nor a word of it, and nobody keeps it`;
+      this.#contradicted("all of it, or told", message, name, lacking);
+      return;
+    }
+  }
+
+  /** Every peer catches up. A neighbor that lists messages and never sends them can delay that beyond a run. */
+  #catchingUp(honest: readonly Life[]): void {
+    const life = honest.find(({ core }) => !core.isCaughtUp);
+    if (life === undefined || this.#hasMisdeed("number-grabber") || this.#hasMisdeed("silent-relay")) return;
+    const lines = [this.#line(life, "running", { since: life.startedAt }), this.#neighbors(life)] as const;
+    this.#note({ promise: "all of it, or told", message: `peer ${life.number} has never caught up`, lines });
   }
 
   #connection(honest: readonly Life[]): void {
