@@ -102,7 +102,9 @@ export class Publications {
   }
 
   failed({ token, code, message }: Extract<PeerEvent, { type: "publish-failed" }>): void {
-    for (const { reject } of this.#take(token)) reject(errorOf(code, message));
+    // One error for the batch: a stack trace for each refused message of a burst blocks until neighbors give up.
+    const error = errorOf(code, message);
+    for (const { reject } of this.#take(token)) reject(error);
   }
 
   end(): void {

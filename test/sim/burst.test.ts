@@ -26,7 +26,7 @@ test.each([3, 8])("a burst that outruns links and histories reaches all of %i pe
   for (const { core } of run.lives.slice(1)) expect(core.counters).toMatchObject({ delivered: 300, gaps: 0 });
 });
 
-test("the reserve is limited in bytes and time, and is not for later neighbors", () => {
+test("the reserve is limited in bytes and time, and is not for later processes", () => {
   const timers = new Timers();
   const history = new History({ ...historyDefaults, retainedPerOriginMax: 2, retainedMaxBytes: 110_000 }, timers);
   for (let seq = 1; seq <= 20; seq++) {
@@ -34,10 +34,10 @@ test("the reserve is limited in bytes and time, and is not for later neighbors",
     history.add(0, one, 1, 0);
     history.announced(0, one);
   }
-  expect(history.offered(idOf(1), 1, 0)).toEqual([14, 20]);
-  expect(history.offered(idOf(1), 1, 1)).toEqual([19, 20]);
+  expect(history.offered(idOf(1), 1, { epoch: 0, since: 1 })).toEqual([14, 20]);
+  expect(history.offered(idOf(1), 1, { epoch: 1, since: 1 })).toEqual([19, 20]);
   history.wake(timers.next);
-  expect(history.offered(idOf(1), 1, 0)).toEqual([19, 20]);
+  expect(history.offered(idOf(1), 1, { epoch: 0, since: 1 })).toEqual([19, 20]);
 });
 
 test("messages behind a young hole may exceed the limit, and are released in slices and in order", () => {

@@ -12,7 +12,7 @@
 
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
-import type { PeerId } from "../identity.js";
+import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../ranges.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
@@ -191,10 +191,12 @@ export class History {
     return reserved === undefined || (kept !== undefined && kept.batch.seq < reserved.batch.seq) ? kept : reserved;
   }
 
-  /** The numbers that a neighbor since `linkedAt` can fetch: the kept ones, and those in the {@link Reserve}. */
-  offered(origin: PeerId, epoch: number, linkedAt: number): Ranges {
+  /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link Reserve}. */
+  offered(origin: PeerId, epoch: number, neighbor: Pick<Neighbor, "since" | "epoch">): Ranges {
+    // A burst can break the link, so the start of the process counts, unless its clock is ahead.
+    const startedAt = Math.min(neighbor.since, neighbor.epoch);
     const log = this.#find(origin, epoch);
-    return log === undefined ? [] : union(log.kept.bounds, this.#reserve.seqs(log, linkedAt)).slice(-2 * rangesMax);
+    return log === undefined ? [] : union(log.kept.bounds, this.#reserve.seqs(log, startedAt)).slice(-2 * rangesMax);
   }
 
   /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */

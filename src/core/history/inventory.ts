@@ -83,14 +83,14 @@ export class Inventory implements ComparedSet {
 
   /** See {@link ComparedSet}. */
   tell(_now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
-    const { link, since } = neighbor;
+    const { link } = neighbor;
     let epochs: EpochInventory[] = [];
     let bytes = 0;
     let told = 0;
     // Includes origins without kept messages. A peer that wants no past learns from them where the past ends.
     const origins = isAll ? new Set(Array.from(this.#history.allEpochs(), ({ origin }) => origin)) : ids;
     for (const id of origins) {
-      const its = inventoryOf(id, this.#history, since);
+      const its = inventoryOf(id, this.#history, neighbor);
       const itsBytes = its.reduce((sum, item) => sum + bytesOf(item), 0);
       if (bytes + itsBytes > messageMaxBytes || epochs.length + its.length > listMax) {
         this.#io.send(link, { type: "inventory", isAll: false, epochs });
@@ -141,12 +141,12 @@ export class Inventory implements ComparedSet {
 }
 
 /** What to tell of one origin: as much as fits into one message. */
-function inventoryOf(origin: PeerId, history: History, linkedAt: number): EpochInventory[] {
+function inventoryOf(origin: PeerId, history: History, neighbor: Neighbor): EpochInventory[] {
   const items: EpochInventory[] = [];
   let bytes = 0;
   for (const { epoch, seen } of history.epochsOf(origin)) {
     // Copied, because the originals change.
-    const item = { origin, epoch, seen: seen.bounds.slice(), kept: history.offered(origin, epoch, linkedAt) };
+    const item = { origin, epoch, seen: seen.bounds.slice(), kept: history.offered(origin, epoch, neighbor) };
     bytes += bytesOf(item);
     if (bytes > messageMaxBytes) break;
     items.push(item);

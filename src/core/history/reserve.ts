@@ -66,10 +66,10 @@ export class Reserve<Retained extends WithBatch> {
     while (this.#bytes > this.#maxBytes) this.#dropOldest();
   }
 
-  /** The numbers for a neighbor since this time. One that came after the burst gets none. */
-  seqs(epoch: object, linkedAt: number): Ranges {
+  /** The numbers for a neighbor that started at this time. One that started after the burst gets none. */
+  seqs(epoch: object, startedAt: number): Ranges {
     const its = this.#epochs.get(epoch);
-    return its === undefined || its.droppedAt < linkedAt ? noRanges : its.seqs.bounds;
+    return its === undefined || its.droppedAt < startedAt ? noRanges : its.seqs.bounds;
   }
 
   /** The batch that begins with the first reserved number from `seq` on. */

@@ -113,7 +113,7 @@ export class Serve {
     const { origin, epoch } = want;
     const { wants, sent } = this.#askers.get(neighbor)!;
     const key = epochKey(want);
-    const offered = this.#history.offered(origin, epoch, neighbor.since);
+    const offered = this.#history.offered(origin, epoch, neighbor);
     const seqs = subtract(intersect(want.seqs, offered), sent.get(key) ?? noRanges);
     if (seqs.length === 0) return;
     wants.set(key, { ...want, seqs: union(wants.get(key)?.seqs ?? noRanges, seqs) });
