@@ -18,6 +18,11 @@ export interface PublishOptions {
    * earlier, and the message is lost if this process ends before another peer has it.
    */
   readonly ack?: boolean | undefined;
+  /**
+   * Whether every peer gets the message, and keeps it for late subscribers and repairs. Default: true. With false, it
+   * goes only to the peers that subscribe now, and is kept nowhere: see `Subscription.ready`.
+   */
+  readonly retain?: boolean | undefined;
   /** Ends the wait. The message may still go out. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -52,7 +57,12 @@ export interface CloseOptions {
 }
 
 /** The names that `publish` accepts. */
-export const publishOptions = { allowAlone: true, ack: true, signal: true } as const satisfies Known<PublishOptions>;
+export const publishOptions = {
+  allowAlone: true,
+  ack: true,
+  retain: true,
+  signal: true,
+} as const satisfies Known<PublishOptions>;
 /** The names that `ask` accepts. */
 export const askOptions = { to: true, where: true, timeoutMs: true, signal: true } as const satisfies Known<AskOptions>;
 /** The names that `subscribe` accepts. */
@@ -77,7 +87,10 @@ const bufferMaxDefault = 2 * historyDefaults.reorderMax;
 const bufferMaxBytesDefault = 2 * historyDefaults.reorderMaxBytes;
 
 /** Fills in the defaults of a subscription. @throws HearsayError `bad-option` */
-export function checkedRequest(topic: string | undefined, options: SubscribeOptions): SubscriptionRequest {
+export function checkedRequest(
+  topic: string | undefined,
+  options: SubscribeOptions,
+): Omit<SubscriptionRequest, "interest"> {
   return {
     topic,
     order: choice("order", options.order ?? "origin", ["origin", "any"]),

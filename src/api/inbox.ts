@@ -109,6 +109,12 @@ export class PeerInbox {
     this.#inOrder.deliver(batch, arrivedAt);
   }
 
+  /** A batch that no peer keeps. It comes in order, so it goes to all subscribers at once. */
+  unretained(batch: Batch, arrivedAt: number): void {
+    this.arrived(batch, arrivedAt);
+    this.ordered(batch, arrivedAt);
+  }
+
   /** The core reports anything else. */
   notify(event: PeerEvent | StorageEvent): void {
     if (event.type === "published") this.publications.published(event);

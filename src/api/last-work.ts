@@ -17,9 +17,11 @@ export class LastWork {
     this.#leftMs = limitMs;
   }
 
-  /** Number of messages and answers that no peer has acknowledged. */
+  /** Number of messages and answers that wait for an acknowledgement. Readers are asked for theirs. */
   get unconfirmed(): number {
-    return this.#inbox.publications.size + this.#inbox.requests.unconfirmed;
+    const { publications, requests, isEnded } = this.#inbox;
+    if (isEnded) return 0;
+    return publications.size + requests.unconfirmed + this.#runner.call((core, now) => core.straight.drain(now));
   }
 
   async finishResponders(): Promise<void> {
@@ -32,9 +34,10 @@ export class LastWork {
   }
 
   async flushMessages(): Promise<void> {
-    for (let before = Number.POSITIVE_INFINITY; this.unconfirmed > 0 && this.unconfirmed < before; ) {
+    // A waiting batch that goes out raises the number, so any change is progress.
+    for (let before = 0; this.unconfirmed > 0 && this.unconfirmed !== before; ) {
       before = this.unconfirmed;
-      await this.#settle(() => this.unconfirmed < before, patienceMs);
+      await this.#settle(() => this.unconfirmed !== before, patienceMs);
     }
   }
 

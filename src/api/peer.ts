@@ -117,9 +117,11 @@ export class Peer implements AsyncDisposable {
       );
     }
     const content = { topic, payload: this.#copies.copy(payload) };
-    const { allowAlone = false, ack = true, signal } = options;
-    this.#mustBeOpen();
-    return this.#inbox.publications.add(this.#runner, content, { allowAlone, ack }, signal);
+    const { allowAlone = false, ack = true, retain = true, signal } = options;
+    if (typeof retain !== "boolean") throw new HearsayError("bad-option", "retain must be true or false");
+    if (retain) this.#mustBeOpen();
+    else this.#mustKnowAll("retain: false");
+    return this.#inbox.publications.add(this.#runner, content, { allowAlone, ack, retain }, signal);
   }
 
   /**
@@ -265,8 +267,14 @@ export class Peer implements AsyncDisposable {
     const history = choice("history", options.history ?? "retained", ["retained", "none"]);
     this.#mustBeOpen();
     return this.#runner.call((core, now) => {
-      if (history === "none") return this.#inbox.subscribe({ ...request, since: now }, []);
-      return this.#inbox.subscribe(request, core.retained(request.order, topic));
+      const { straight } = core;
+      straight.subscribed(now, topic ?? "*");
+      const interest = {
+        end: () => straight.unsubscribed(topic ?? "*"),
+        tellAll: (done: () => void) => this.#runner.call((_core, later) => straight.tellAll(later, done)),
+      };
+      if (history === "none") return this.#inbox.subscribe({ ...request, interest, since: now }, []);
+      return this.#inbox.subscribe({ ...request, interest }, core.retained(request.order, topic));
     });
   }
 

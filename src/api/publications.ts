@@ -1,8 +1,8 @@
 /**
  * Collects published messages into batches. The core answers once for a batch, and all of its promises are settled.
  *
- * A batch closes when the publishing code returns or awaits, so a single message does not wait. The next one stays open
- * until 1 ms later (4 ms with signatures: see `turns` in `net/create-peer.ts`), so hundreds of messages share its cost.
+ * A batch closes when the publishing code returns or awaits, so a single message does not wait. Under load it stays open
+ * longer (see `net/batch-pace.ts`), so that many messages share its cost.
  * A batch closes sooner when it has 64 KiB, or no room for the next message.
  */
 import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Content } from "../core/batch.js";
@@ -19,7 +19,7 @@ export interface Published {
   readonly origin: PeerId;
   readonly epoch: number;
   readonly seq: number;
-  /** Number of neighbors that the message was sent to. 0 only with `allowAlone`: no other peer is known to have it. */
+  /** Number of peers that this one sends the message to. 0 only with `allowAlone`, or with `retain: false`. */
   readonly neighbors: number;
 }
 
@@ -32,6 +32,7 @@ interface Publication {
 interface HowToPublish {
   readonly allowAlone: boolean;
   readonly ack: boolean;
+  readonly retain: boolean;
 }
 
 /** A batch that is open, or waits for its answer. */
@@ -76,9 +77,12 @@ export class Publications {
       batch.publications.push(signal === undefined ? publication : abortable(signal, publication));
       if (batch.bytes >= batchMaxBytes) this.flush(runner);
       else if (isFirst) {
-        runner.soon(() => {
-          if (this.#open === batch) this.flush(runner);
-        });
+        runner.soon(
+          () => {
+            if (this.#open === batch) this.flush(runner);
+          },
+          how.retain ? this.size - 1 : Math.min(1, this.size - 1),
+        );
       }
     });
   }
@@ -149,10 +153,12 @@ class PublishedMessage implements Published {
 }
 
 /** Whether a batch has room for one more message. A message that is too large for any batch gets one of its own. */
-function hasRoom(batch: Pending, { topic, payload }: Content, { allowAlone, ack }: HowToPublish): boolean {
+function hasRoom(batch: Pending, { topic, payload }: Content, { allowAlone, ack, retain }: HowToPublish): boolean {
   const { how, contents, topics, bytes } = batch;
   if (how.allowAlone !== allowAlone || how.ack !== ack || contents.length >= batchMax) return false;
-  if (topics.size >= batchTopicsMax && !topics.has(topic)) return false;
+  if (how.retain !== retain) return false;
+  // An unretained batch must not carry one topic to the readers of another.
+  if (topics.size >= (retain ? batchTopicsMax : 1) && !topics.has(topic)) return false;
   return bytes + payload.length <= batchMaxBytes;
 }
 

@@ -20,6 +20,7 @@ export type PeerRequests = Pick<
   | "send"
   | "setTags"
   | "state"
+  | "straight"
 >;
 
 /** A shared map, as its file sees it. Deleted keys have entries too. */
@@ -57,10 +58,10 @@ export interface PeerRunner {
   /** Runs an input on the core, now. `clockMs`: time of the machine's clock, which may be set back. */
   call<T>(input: (core: PeerRequests, now: number, clockMs: number) => T): T;
   /**
-   * Calls back at the end of the current turn of the event loop. If the last call was a moment ago, it waits a little
-   * longer: a program that publishes one message after the other then gets larger batches.
+   * Calls back when the code that runs now has returned or awaits. Under load it waits a little longer, so that batches
+   * grow. `unconfirmed`: the earlier batches that wait for their acknowledgement.
    */
-  soon(callback: () => void): void;
+  soon(callback: () => void, unconfirmed?: number): void;
   /**
    * Waits until the condition is true, for `limitMs` at most: a peer that leaves wants to finish its work.
    *

@@ -64,6 +64,13 @@ export interface Subscription extends AsyncIterableIterator<ReceivedMessage, und
   /** Number of messages lost because the buffer was full. */
   readonly dropped: number;
   /**
+   * Resolves when all living peers know of this subscription. From then on it gets what they publish with
+   * `retain: false`. Other messages need no such wait.
+   *
+   * @throws HearsayError as a rejection: `aborted` by the subscription's signal; `closed` if it ends first
+   */
+  ready(): Promise<void>;
+  /**
    * The next message, or the end.
    *
    * @throws HearsayError as a rejection: `aborted`, `overflow`. Once, then the iteration has ended
@@ -82,6 +89,8 @@ export interface SubscriptionRequest extends BufferLimits {
   readonly signal: AbortSignal | undefined;
   /** Messages that came to the network earlier are not wanted. Milliseconds since 1970, by the peer's clock. */
   readonly since: number;
+  /** The subscription's part in the interest of its peer. */
+  readonly interest: { end(): void; tellAll(done: () => void): void };
 }
 
 /** Gets the events of a subscription. */
@@ -104,6 +113,8 @@ export class LiveSubscription implements Subscription {
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
   readonly #abort: () => void;
+  #ready: Promise<void> | undefined;
+  #failReady: ((error: HearsayError) => void) | undefined;
   #untoldLosses = 0;
   /** No more messages will come. Those in the buffer can still be read. */
   #isEnded = false;
@@ -165,7 +176,18 @@ export class LiveSubscription implements Subscription {
     this.#isEnded = true;
     this.request.signal?.removeEventListener("abort", this.#abort);
     this.#owner.ended(this);
+    this.request.interest.end();
+    this.#failReady?.(this.#endError());
     for (const reader of this.#readers.splice(0)) reader.resolve(done);
+  }
+
+  ready(): Promise<void> {
+    this.#ready ??= new Promise((resolve, reject) => {
+      this.#failReady = reject;
+      if (this.#isEnded) reject(this.#endError());
+      else this.request.interest.tellAll(() => resolve());
+    });
+    return this.#ready;
   }
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
@@ -216,6 +238,11 @@ export class LiveSubscription implements Subscription {
     if (reader !== undefined) reader.reject(error);
     else this.#failure = error;
     this.end();
+  }
+
+  #endError(): HearsayError {
+    const { signal } = this.request;
+    return signal?.aborted ? abortError(signal) : new HearsayError("closed", "the subscription has ended");
   }
 
   #overflowError(): HearsayError {

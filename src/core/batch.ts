@@ -60,6 +60,8 @@ export interface Batch extends BatchHead {
   release?(): void;
 }
 
+/** Unretained messages are numbered from here on, so that they leave no holes among the others. */
+export const unretainedSeqMin = 1_000_000_000_000_001;
 /** The most messages in one batch. */
 export const batchMax = 4_096;
 /** The most payload bytes in one batch. A single message may be larger. */

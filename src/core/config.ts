@@ -146,14 +146,16 @@ export const linkDefaults: LinkConfig = {
   slowMaxMs: 10_000,
 };
 
-/** How announcements are batched. */
+/** How messages spread. */
 export interface BroadcastConfig {
   /** Announcements go out when this many messages wait, ±25 % from peer to peer. */
   readonly ihaveBatchCount: number;
+  /** In a network of up to this many peers, a publisher sends to each one itself. Larger ones use trees. */
+  readonly straightPeersMax: number;
 }
 
 /** For networks with latencies of some ten milliseconds. */
-export const broadcastDefaults: BroadcastConfig = { ihaveBatchCount: 15 };
+export const broadcastDefaults: BroadcastConfig = { ihaveBatchCount: 15, straightPeersMax: 40 };
 
 /** Tunables of publishing. */
 export interface PublishConfig {

@@ -7,7 +7,7 @@ import type { MessageId } from "./batch.js";
 import { isInUse, type Tree } from "./broadcast/trees.js";
 import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
-import type { EpochView } from "./history/history.js";
+import { type EpochView, firstHand } from "./history/history.js";
 import type { Contact, PeerId } from "./identity.js";
 import type { Entry, Ranges } from "./message.js";
 import type { PeerParts } from "./peer-parts.js";
@@ -61,7 +61,10 @@ export class Inspection {
   }
 
   links(): { readonly contact: Contact; readonly link: LinkId }[] {
-    return this.#parts.overlay.neighbors.map(({ contact, link }) => ({ contact, link }));
+    return this.#parts.overlay.neighbors.map(({ contact, link }) => ({
+      contact,
+      link: this.#parts.links.connectionOf(link)!,
+    }));
   }
 
   trees(now: number): TreeState[] {
@@ -91,9 +94,10 @@ export class Inspection {
     return this.#parts.directory.table.accusationsOf(id);
   }
 
-  /** The neighbor that sent a batch. Undefined for own batches, those of classic peers, and those that are not kept. */
+  /** The peer that sent a batch. Undefined for own batches, those of classic peers, and those that are not kept. */
   bringer(id: MessageId): Contact | undefined {
     const slot = this.#parts.history.from(id);
+    if (slot === firstHand) return this.#parts.directory.table.get(id.origin);
     return slot < 0 ? undefined : this.#parts.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
   }
 }

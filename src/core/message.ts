@@ -239,6 +239,72 @@ export interface Receipt {
   readonly seq: number;
 }
 
+/** Opens, accepts or closes a channel of a standing link. After `use`, the sender's frames belong to that channel. */
+export interface Channel {
+  readonly type: "channel";
+  readonly action: "open" | "accept" | "use" | "close";
+  readonly number: number;
+}
+
+/** A batch from its origin. Nobody relays it. */
+export interface Straight {
+  readonly type: "straight";
+  /** Grows with each such batch of the sender's process. */
+  readonly number: number;
+  /** The last number that the sender has from the receiver. It serves as a receipt. */
+  readonly heard: number;
+  /** How long the sender has held the batch. */
+  readonly ageMs: number;
+  /** The sum over the processes that the sender reaches, itself included. */
+  readonly audience: number;
+  readonly isRetained: boolean;
+  readonly wantsReceipt: boolean;
+  readonly batch: Batch;
+}
+
+/** Confirms straight batches up to the number `heard`, and the receiver's interest up to `version`. */
+export interface StraightReceipt {
+  readonly type: "straight-receipt";
+  readonly heard: number;
+  readonly version: number;
+  /** What the receiver must answer with. Its interest is wanted at each change, too. */
+  readonly wants: "nothing" | "receipt" | "interest";
+}
+
+/** A part of the changes that lead to a version of the sender's interest. */
+export interface InterestPage {
+  readonly type: "interest";
+  readonly version: number;
+  /** Whether the changes start from no topics at all. */
+  readonly isNew: boolean;
+  readonly isLast: boolean;
+  readonly added: readonly string[];
+  readonly removed: readonly string[];
+}
+
+/** Limit for the topics of one {@link InterestPage}. */
+export const interestPageMax = 120;
+
+/** The sender will not send its straight batches up to `number` again. */
+export interface Dropped {
+  readonly type: "dropped";
+  readonly number: number;
+  /** All unretained messages for the receiver up to there. Those that have not come are lost. */
+  readonly count: number;
+  /** The sequence number of the last of them. */
+  readonly seq: number;
+}
+
+/** Asks the receiver to announce these messages of the sender, which some peer has not confirmed. */
+export interface Spread {
+  readonly type: "spread";
+  readonly seq: number;
+  readonly count: number;
+}
+
+/** The messages of a standing link that belong to no channel. */
+export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread;
+
 /** One value of the shared state. */
 export interface Entry {
   /** `latest`: one value per key. `presence`: one value per key and peer, until that peer's process ends. */
@@ -458,6 +524,8 @@ export type Message =
   | Copy
   | Direct
   | Receipt
+  | Channel
+  | StraightMessage
   | Register
   | Registered
   | Unregister
@@ -474,5 +542,7 @@ export type Message =
 export const seedCapability = 1;
 /** The capability bit of a peer that knows copies and rosters, and whose versions of entries depend on the key. */
 export const copiesCapability = 2;
+/** The capability bit of a peer that understands {@link Channel} and {@link StraightMessage}. */
+export const straightCapability = 16;
 /** The capability bits that a peer names to its neighbors. */
-export const peerCapabilities = copiesCapability | historyCapability;
+export const peerCapabilities = copiesCapability | historyCapability | straightCapability;

@@ -1,5 +1,6 @@
 import type { Address } from "./address.js";
 import type { LinkId } from "./effects.js";
+import type { PeerId } from "./identity.js";
 import type { Message } from "./message.js";
 import type { Random } from "./random.js";
 import type { Timers } from "./timers.js";
@@ -8,8 +9,8 @@ import type { Timers } from "./timers.js";
 export interface PartIo<Event> {
   readonly timers: Timers;
   readonly random: Random;
-  /** Opens a link in Hearsay's own protocol. */
-  dial(address: Address): LinkId;
+  /** Opens a link in Hearsay's own protocol. With the peer's id, it may share a connection that exists. */
+  dial(address: Address, id?: PeerId): LinkId;
   send(link: LinkId, message: Message): void;
   close(link: LinkId): void;
   /** The peer may call other parts, and this one, before `emit` returns. So update the state first. */

@@ -13,7 +13,7 @@ import { Directory, type DirectoryEvent } from "./directory/directory.js";
 import { FirstCopy } from "./directory/first-copy.js";
 import { isObserver } from "./directory/observer.js";
 import { PeerStates } from "./directory/peer-states.js";
-import type { Effects, LinkId } from "./effects.js";
+import type { Effects } from "./effects.js";
 import { Checker, type CheckerEvent } from "./failure/checker.js";
 import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent, saysUnresponsive } from "./failure/suspicion.js";
@@ -28,6 +28,7 @@ import { Watermarks } from "./history/watermarks.js";
 import type { Contact, Neighbor, PeerId } from "./identity.js";
 import { helloOf } from "./links/handshake.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
+import { StandingLinks } from "./links/standing-links.js";
 import { LocalHealth } from "./local-health.js";
 import { type Loss, Overlay, type OverlayEvent } from "./membership/overlay.js";
 import { failures, Registration, type RegistrationEvent } from "./membership/registration.js";
@@ -39,6 +40,7 @@ import type { Random } from "./random.js";
 import type { PeerState } from "./record.js";
 import { noSignatures, type Signatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
+import { type StraightEvent, StraightWay } from "./straight/straight.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
 import { Timers } from "./timers.js";
 
@@ -53,6 +55,8 @@ export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent
   arrived(batch: Batch, round: number, arrivedAt: number): void;
   /** Called for the same batch when all earlier messages of its origin were delivered or given up. */
   ordered(batch: Batch, arrivedAt: number): void;
+  /** Called for each batch that no peer keeps, in the order of its origin. Own batches are included. */
+  unretained?(batch: Batch, arrivedAt: number): void;
   /** Reads the machine's clock, which may be set back. Default: the time of the input. */
   readonly clockMs?: () => number;
   /** Asks for the input `state.work` in a later turn of the event loop. Default: the core sets a timer for it. */
@@ -75,15 +79,16 @@ type PartEvent =
   | StateEvent
   | InventoryEvent
   | CatchUpEvent
+  | StraightEvent
   | ServeEvent;
 
 /** The parts of one peer. */
 export class PeerParts {
   readonly overlay: Overlay;
+  readonly links: StandingLinks;
+  readonly straight: StraightWay;
   readonly keepalive: Keepalive;
   readonly timers = new Timers();
-  /** The time of the current input. */
-  now = 0;
   readonly broadcast: Broadcast;
   readonly comparison: Comparison;
   readonly inventory: Inventory;
@@ -123,9 +128,8 @@ export class PeerParts {
     this.signatures = self.signatures ?? noSignatures;
     this.config = config;
     this.effects = effects;
-    const dial = (address: Address) => effects.dial(address, "native");
-    const send = (link: LinkId, message: Message) => effects.send(link, message);
-    const close: PeerEffects["close"] = (link) => effects.close(link);
+    const links = new StandingLinks({ ...self, capabilities: peerCapabilities }, effects, this.timers);
+    this.links = links;
     this.history = new History(
       config.history,
       this.timers,
@@ -146,24 +150,30 @@ export class PeerParts {
     const io: PartIo<PartEvent> = {
       timers: this.timers,
       random,
-      dial,
-      send,
-      close,
+      dial: (address, id) => links.dial(address, id),
+      send: (link, message) => links.send(link, message),
+      close: (link) => links.close(link),
       emit: (now, event) => this.#on(now, event),
     };
     this.keepalive = new Keepalive(config.links, health, io);
     const { history } = this;
     const neighbors = () => this.overlay.neighbors;
-    const fetch = new Fetch(history, this.#pace, this.timers);
+    const fetch = new Fetch(history, this.#pace, this.timers, (id, knownSince) =>
+      this.straight.isComing(links.now, id, knownSince),
+    );
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, this.#pace, io);
-    this.serve = new Serve(history, io);
+    this.serve = new Serve(history, io, this.signatures);
     this.gaps = new Gaps(config.reconcile, history, fetch, neighbors, io);
     const isCaughtUp = () => this.catchUp.isDone;
     this.inventory = new Inventory(config.reconcile, history, fetch, this.gaps, io, isCaughtUp);
     const { gaps, inventory, sequencer } = this;
     const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
     const past = { history, fetch, gaps, inventory, sequencer, neighbors, isSearching, isCaughtUp };
-    this.catchUp = new CatchUp(config.reconcile, past, io);
+    this.catchUp = new CatchUp(
+      config.reconcile,
+      { ...past, collectHeld: (now, end) => this.straight.collectHeld(now, end) },
+      io,
+    );
     this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch, network, tags = {}, secrets = [] } = self;
     const { signatures } = this;
@@ -209,12 +219,25 @@ export class PeerParts {
       io,
     );
     this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);
-    const { own, broadcast, keepalive } = this;
+    this.straight = new StraightWay(
+      self,
+      config,
+      {
+        links,
+        members,
+        neighbors,
+        isSuspect: (id) => members.statusOf(id) === "suspect",
+        isDirectoryKnown: () => this.isDirectoryKnown,
+        sendDirect: (now, request) => this.direct.send(now, request),
+      },
+      io,
+    );
+    const { own, broadcast, straight, keepalive } = this;
     const isAlone = () => this.overlay.isAlone;
-    this.publisher = new Publisher(config.publish, { own, broadcast, keepalive, isAlone }, io);
+    this.publisher = new Publisher(config.publish, { own, broadcast, straight, keepalive, isAlone }, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(
-      { ...self, capabilities: peerCapabilities },
+      self,
       config.overlay,
       {
         answerTo: (now, message) => this.states.answer(now, message),
@@ -242,8 +265,24 @@ export class PeerParts {
       case "delivered":
         this.#arrived(now, event.batch, event.round, event.arrivedAt);
         break;
+      case "first-hand":
+        this.broadcast.takeFirstHand(now, event.batch, event.ageMs);
+        if (!event.isForAll) this.broadcast.announce(now, event.batch);
+        break;
+      case "reader-confirmed":
+        this.publisher.confirmed(now, event.batch, event.readers);
+        break;
+      case "readers-have-room":
+        this.publisher.roomMade(now);
+        break;
+      case "unretained":
+        this.counters[this.own.has(event.batch) ? "published" : "delivered"] += event.batch.count;
+        this.effects.unretained?.(event.batch, event.arrivedAt);
+        break;
+      case "incomplete":
+        this.broadcast.announce(now, event);
+        break;
       case "taken":
-        this.now = now;
         this.publisher.taken(now, event.neighbor, event.mark);
         break;
       case "acked":
@@ -273,6 +312,7 @@ export class PeerParts {
       }
       case "was-away":
         this.suspicion.wasAway(now);
+        this.straight.wasAway(now);
         this.directory.wasAway(now, event.forMs);
         this.publisher.wasAway(now, event.forMs);
         break;
@@ -328,12 +368,14 @@ export class PeerParts {
       case "renewed":
         this.watermarks.absence.heardOf(event.record.id, event.record.epoch);
         this.suspicion.renewed(now, event.record, event.hasRestarted);
+        if (event.hasRestarted) this.straight.moved(now);
         this.state.moved(now, event.record.id);
         this.direct.resume(now, event.record);
         break;
       case "changed":
         this.#stir(now);
         this.overlay.stir(now);
+        this.straight.moved(now);
         this.state.moved(now, event.record.id);
         if (event.change === "dead") this.direct.ended(now, event.record, "dead");
         else if (event.change === "leave") this.direct.ended(now, event.record, "left");
@@ -365,9 +407,11 @@ export class PeerParts {
       case "direct":
       case "answered":
       case "unanswered":
+        this.effects.notify(event);
+        break;
       case "sent":
       case "send-failed":
-        this.effects.notify(event);
+        if (!this.straight.detourEnded(now, event.token, event.type === "sent")) this.effects.notify(event);
         break;
       case "forged-entry":
         this.drop(now, event.neighbor, "misbehaved");
@@ -380,6 +424,7 @@ export class PeerParts {
         break;
       case "distrusted":
         this.suspicion.clear();
+        this.straight.moved(now);
         break;
       case "compared": {
         const { record, theirs } = event;
@@ -503,6 +548,7 @@ export class PeerParts {
     this.#firstCopy?.neighborUp(neighbor);
     this.keepalive.neighborUp(now, neighbor);
     this.broadcast.neighborUp(neighbor);
+    this.straight.moved(now);
     this.serve.neighborUp(neighbor);
     this.watermarks.neighborUp(now, neighbor);
     this.effects.notify({ type: "link", neighbor: this.keepalive.stateOf(neighbor) });
@@ -522,6 +568,7 @@ export class PeerParts {
     this.#firstCopy?.neighborDown(neighbor);
     this.keepalive.neighborDown(neighbor);
     this.broadcast.neighborDown(now, neighbor);
+    this.straight.moved(now);
     this.serve.neighborDown(neighbor);
     this.watermarks.neighborDown(now, neighbor, reason === "silent");
     this.comparison.neighborDown(neighbor);
@@ -546,9 +593,11 @@ export class PeerParts {
   }
 
   drop(now: number, neighbor: Neighbor, why: "silent" | "slow" | "unresponsive" | "misbehaved"): void {
+    const connection = this.links.connectionOf(neighbor.link);
     this.#unlinkReason = why;
     this.overlay.drop(now, neighbor, why === "silent" || why === "unresponsive");
     this.#unlinkReason = "gone";
+    if (why !== "slow") this.links.cut(connection);
   }
 
   /** All present peers, this one included. If directories hold neighbors only, the passive view adds more. */

@@ -15,6 +15,7 @@ import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
+import type { LinkOwner, StandingLinks } from "./links/standing-links.js";
 import type { Message, NativeGossip, Repair } from "./message.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
 import { type PeerEffects, PeerParts } from "./peer-parts.js";
@@ -22,6 +23,7 @@ import type { Random } from "./random.js";
 import type { PeerRecord, PeerState, Tags } from "./record.js";
 import { feedNonceMin } from "./state/feed.js";
 import type { SharedState } from "./state/state.js";
+import type { StraightWay } from "./straight/straight.js";
 import { type TimerName, timerNames } from "./timers.js";
 
 export type { Beginning, PeerCounters, PeerSelf } from "./peer-events.js";
@@ -50,6 +52,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** @param Classic - the class that speaks the classic dialect */
   constructor(self: PeerSelf, config: PeerConfig, Classic: ClassicSideClass, random: Random, effects: PeerEffects) {
     this.#parts = new PeerParts(self, config, Classic, random, effects);
+    this.#parts.links.owner = this.#linkOwner();
   }
 
   get self(): PeerSelf {
@@ -92,6 +95,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#hasLeft = true;
     this.#parts.leaving();
     this.#parts.publisher.leave(now);
+    this.#parts.straight.leave(now);
+    this.#linksAt(now).leave();
     this.#parts.state.leave();
     this.#parts.directory.leave(now);
     this.#parts.checker.leave();
@@ -106,6 +111,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
    * It may be emitted before this returns.
    */
   publish(now: number, request: PublishRequest): void {
+    this.#linksAt(now);
     const { maxPayloadBytes } = this.#parts.config;
     const largest = request.contents.reduce((most, { payload }) => Math.max(most, payload.length), 0);
     if (largest > maxPayloadBytes) {
@@ -116,12 +122,18 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Sends messages to one peer. The outcome is a `sent` or `send-failed` event with the request's token. */
   send(now: number, request: DirectRequest): void {
+    this.#linksAt(now);
     this.#parts.direct.send(now, request);
   }
 
   /** The caller no longer waits for the answer to this question. */
   forget(token: number): void {
     this.#parts.direct.forget(token);
+  }
+
+  /** What this peer subscribes to, and its last batches. The methods that take the time are inputs of this core. */
+  get straight(): Pick<StraightWay, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
+    return this.#parts.straight;
   }
 
   /** The shared maps. Its methods that take the time are inputs of this core. */
@@ -188,28 +200,64 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect): void {
-    const user = dialect === "classic" ? this.#parts.classic : this.#userOf(link);
-    user.linkUp(now, link, remote, dialect);
+    const links = this.#linksAt(now);
+    if (dialect === "classic") this.#parts.classic.linkUp(now, link, remote, dialect);
+    else links.linkUp(now, link, remote);
   }
 
   linkEnded(now: number, link: LinkId): void {
-    this.#userOf(link).linkEnded(now, link);
+    const links = this.#linksAt(now);
+    (this.#parts.classic.owns(link) ? this.#parts.classic : links).linkEnded(now, link);
     this.#parts.checkJoined();
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {
-    this.#userOf(link).linkDown(now, link, reason);
+    const links = this.#linksAt(now);
+    (this.#parts.classic.owns(link) ? this.#parts.classic : links).linkDown(now, link, reason);
     this.#parts.checkJoined();
   }
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
-    const neighbor = this.#parts.overlay.neighborOn(link);
-    if (neighbor !== undefined) this.#fromNeighbor(now, neighbor, message as Message);
-    else this.#userOf(link).receive(now, link, message);
+    const { classic } = this.#parts;
+    const isNative = this.#linksAt(now).receive(now, link, message as Message);
+    if (!isNative && classic.owns(link)) classic.receive(now, link, message as ClassicMessage);
     this.#parts.checkJoined();
   }
 
   congested(now: number, link: LinkId, isCongested: boolean): void {
+    this.#linksAt(now).congested(now, link, isCongested);
+  }
+
+  /** Every input that may dial or close tells the links its time first. */
+  #linksAt(now: number): StandingLinks {
+    this.#parts.links.now = now;
+    return this.#parts.links;
+  }
+
+  /** Routes the events of the links to the parts. */
+  #linkOwner(): LinkOwner {
+    const { links, overlay, keepalive, straight } = this.#parts;
+    return {
+      linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote, "native"),
+      linkEnded: (now, link) => this.#userOf(link).linkEnded(now, link),
+      linkDown: (now, link, reason) => this.#userOf(link).linkDown(now, link, reason),
+      receive: (now, link, message) => {
+        const neighbor = overlay.neighborOn(link);
+        if (neighbor !== undefined) this.#fromNeighbor(now, neighbor, message);
+        else this.#userOf(link).receive(now, link, message);
+      },
+      congested: (now, link, isCongested) => this.#congested(now, link, isCongested),
+      standingChanged: (now, standing) => straight.linkChanged(now, standing),
+      heard: (now, link) => {
+        const neighbor = overlay.neighborOn(link);
+        if (neighbor !== undefined) keepalive.heard(now, neighbor);
+      },
+      receiveStraight: (now, standing, message) => straight.receive(now, standing, message),
+      isWanted: (hello) => straight.wants(links.now, hello),
+    };
+  }
+
+  #congested(now: number, link: LinkId, isCongested: boolean): void {
     const neighbor = this.#parts.overlay.neighborOn(link);
     if (neighbor === undefined) return;
     this.#parts.keepalive.congested(now, neighbor, isCongested);
@@ -225,15 +273,18 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   renew(now: number, link: LinkId): boolean {
-    return this.#parts.overlay.renew(now, link);
+    return this.#linksAt(now)
+      .retire(link)
+      .some((carried) => this.#parts.overlay.renew(now, carried));
   }
 
   resolved(now: number, name: Address, addresses: readonly Address[]): void {
+    this.#linksAt(now);
     this.#parts.overlay.resolved(now, name, addresses);
   }
 
   wake(now: number): void {
-    this.#parts.now = now;
+    this.#linksAt(now);
     if (this.#hasLeft) {
       this.#parts.registration.timeout(now);
       return;
@@ -302,6 +353,17 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       case "expire-flushes":
         this.#parts.state.timeout(now, name);
         break;
+      case "tend-links":
+      case "close-idle-links":
+        this.#parts.links.timeout(now, name);
+        break;
+      case "tell-interest":
+      case "write-held":
+      case "ask-all-readers":
+      case "dial-partners":
+      case "check-partners":
+        this.#parts.straight.timeout(now, name);
+        break;
       case "check":
         this.#parts.checker.timeout(now);
         break;
@@ -318,8 +380,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** The part that a link belongs to. The overlay gets all links that no part owns: another peer has just dialed. */
   #userOf(link: LinkId): Omit<LinkUser, "owns"> {
-    const { checker, registration, classic, direct, overlay } = this.#parts;
-    const users: readonly LinkUser[] = [checker, registration, classic, direct];
+    const { checker, registration, straight, direct, overlay } = this.#parts;
+    const users: readonly LinkUser[] = [checker, registration, straight.partners, direct];
     return users.find((user) => user.owns(link)) ?? overlay;
   }
 
@@ -372,7 +434,6 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   #fromNeighbor(now: number, neighbor: Neighbor, message: Message): void {
     const { link } = neighbor;
-    this.#parts.keepalive.heard(now, neighbor);
     // Most messages of an idle neighbor are of these types.
     if (message.type === "probe" || message.type === "ack") {
       if (message.type === "ack" && message.nonce >= feedNonceMin)
@@ -381,7 +442,6 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       return;
     }
     const parts = this.#parts;
-    parts.now = now;
     switch (message.type) {
       case "gossip":
       case "repair":

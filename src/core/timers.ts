@@ -10,6 +10,8 @@ export const timerNames = [
   ...["direct", "entries", "tidy", "work-on-entries", "end-copy-search", "expire-flushes"],
   ...["announce", "prune", "fetch", "inquire", "grow", "serve", "gaps", "retention", "past"],
   ...["release-slice", "look-at-watermarks"],
+  ...["tend-links", "close-idle-links"],
+  ...["tell-interest", "write-held", "ask-all-readers", "dial-partners", "check-partners"],
 ] as const;
 
 /** The name of a timer. */

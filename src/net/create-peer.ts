@@ -22,6 +22,7 @@ import type { PeerEvent } from "../core/peer-events.js";
 import type { Tags } from "../core/record.js";
 import { unsigned } from "../wire/native/signed.js";
 import { isolated } from "./async-context.js";
+import { batchPace } from "./batch-pace.js";
 import { now } from "./clock.js";
 import { Driver, type Turned } from "./driver.js";
 import { environment, listenPlace, reachableAddress } from "./environment.js";
@@ -242,6 +243,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
                 onArrival({ batch, round, from: driver.core.inspection.bringer(batch) });
                 inbox.arrived(batch, arrivedAt);
               },
+        unretained: (batch, arrivedAt) => inbox.unretained(batch, arrivedAt),
         ordered: (batch, arrivedAt) => inbox.ordered(batch, arrivedAt),
       });
     },
@@ -254,7 +256,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const runner: PeerRunner = {
     address,
     call: (input) => driver.call((core, at) => input(core, at, Date.now())),
-    soon: turns(security === undefined ? batchPauseMs : signedPauseMs),
+    soon: batchPace(),
     async settle(isSettled, limitMs) {
       const start = performance.now();
       while (!isSettled() && performance.now() - start < limitMs) await pause(partingStepMs);
@@ -469,22 +471,4 @@ function ownAddress(host: string | undefined, port: number): Address {
 
 function turnedEvent(turned: Turned): PeerEvent {
   return { type: "turned-away", remote: turned.remote, reason: reasonOf(turned), message: causeOf(turned) };
-}
-
-/** Pause between two batches, in milliseconds. A batch of one message costs as much as one of hundreds. */
-const batchPauseMs = 1;
-/** Pause between two signed batches, in milliseconds. Each signed batch costs every peer some 0.1 ms. */
-const signedPauseMs = 4;
-
-function turns(pauseMs: number): PeerRunner["soon"] {
-  let lastAt = Number.NEGATIVE_INFINITY;
-  return (callback) => {
-    const end = () => {
-      lastAt = performance.now();
-      callback();
-    };
-    const leftMs = lastAt + pauseMs - performance.now();
-    if (leftMs <= 0) queueMicrotask(end);
-    else setTimeout(end, Math.ceil(leftMs)).unref();
-  };
 }

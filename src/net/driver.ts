@@ -470,7 +470,9 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const { link } = from;
     const at = this.#inputTime();
     for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
-    this.#settle();
+    // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
+    if (messages.at(-1)?.type === "straight" && this.#writes.hasNew) this.#settleSoon();
+    else this.#settle();
   }
 
   ended(connection: Connection): void {
@@ -530,7 +532,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #settleSoon(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
-    queueMicrotask(() => {
+    void Promise.resolve().then(() => {
       this.#isFlushing = false;
       this.#settle();
     });

@@ -15,6 +15,9 @@ import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
 
+/** Messages that are not delayed, because somebody probably waits for them. */
+const awaitedTypes: ReadonlySet<string> = new Set<Message["type"]>(["direct", "straight", "straight-receipt"]);
+
 /** Limits of one native link. */
 export interface NativeLimits {
   /** Largest payload in bytes; larger ones are refused. Undefined: the default of the wire format. */
@@ -51,7 +54,7 @@ export class NativeConnection extends Connection {
   #isFlushDue = false;
   #isCongested = false;
   #isCongestionTold = false;
-  /** Whether a direct message waits to be written. It is not delayed, because somebody probably waits for it. */
+  /** Whether a message of {@link awaitedTypes} waits to be written. */
   isAwaited = false;
   /** Time of the last write, by `performance.now()`. */
   writtenAt = Number.NEGATIVE_INFINITY;
@@ -139,9 +142,9 @@ export class NativeConnection extends Connection {
       message.batch.hold?.();
       this.#held.push(message.batch);
     }
-    const isAwaited = message.type === "direct" && !this.isAwaited;
+    const isAwaited = !this.isAwaited && awaitedTypes.has(message.type);
     if (isAwaited) this.isAwaited = true;
-    // A direct message does not wait, even if the connection waits for its next write.
+    // Such a message does not wait, even if the connection waits for its next write.
     if (isAwaited || !this.#isFlushDue) this.#flushLater();
     if (writer.bytes >= flushAtBytes) this.#write();
   }

@@ -81,6 +81,10 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
       inbox.arrived(batch, arrivedAt);
       onActivity();
     },
+    unretained(batch, arrivedAt) {
+      inbox.unretained(batch, arrivedAt);
+      onActivity();
+    },
     ordered(batch, arrivedAt) {
       inbox.ordered(batch, arrivedAt);
       onActivity();

@@ -24,6 +24,7 @@ describe("publishing", () => {
         contents: [{ topic: "news", payload: new TextEncoder().encode("hello") }],
         allowAlone: false,
         ack: true,
+        retain: true,
       },
     ]);
     tell(published(1, 7));

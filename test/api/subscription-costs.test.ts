@@ -35,6 +35,7 @@ test.each(["new", "past"])("each subscriber of a %s batch holds its own copy of 
     order: "origin",
     signal: undefined,
     since: 0,
+    interest: { end() {}, tellAll() {} },
     bufferMax: 9,
     bufferMaxBytes: 9,
     overflow: "error",

@@ -48,8 +48,10 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
           log.push(`spread #${batch.seq}`);
           return neighbors();
         },
+        keep() {},
         resend: (_now, { slot }, batch) => log.push(`resend #${batch.seq} to ${slot}`),
       },
+      straight: { hasRoom: () => true, publish: () => undefined, publishUnretained: () => 0 },
       keepalive: { request: (_now, { slot }, mark) => log.push(`request ${slot} ${mark}`) },
       isAlone: () => world.isAlone,
     },

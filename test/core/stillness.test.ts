@@ -15,7 +15,8 @@ describe("stillness", () => {
   });
 
   test("makes peers look at strangers seldom, and a death makes them look again", () => {
-    const world = new ExperimentWorld(7, {}, { seeds: 0 });
+    // As in a large network, where each look is a dial.
+    const world = new ExperimentWorld(7, { broadcast: { straightPeersMax: 0 } }, { seeds: 0 });
     world.grow(12, { settleMs: 10_000 });
     const dialsIn = (forMs: number) => {
       const before = world.network.counters.dials;

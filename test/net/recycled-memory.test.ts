@@ -75,11 +75,18 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
     neighbors: [next!],
     hasRoom: true,
     publish: () => [lost!],
+    keep() {},
     resend: (_now: number, _to: Neighbor, batch: Batch) => void resent.push(numberOf(batch)),
   };
   let latest: Batch;
   const own = { next: () => latest, has: () => true };
-  const parts = { own, broadcast, keepalive: { request() {} }, isAlone: () => false };
+  const parts = {
+    own,
+    broadcast,
+    straight: { hasRoom: () => true, publish: () => undefined, publishUnretained: () => 0 },
+    keepalive: { request() {} },
+    isAlone: () => false,
+  };
   const publisher = new Publisher(publishDefaults, parts, { timers: new Timers() } as never);
   await add(history, numbers, (batch) => {
     latest = batch;

@@ -7,7 +7,6 @@
  * While no message is missing, announcements are useless, so they are rare and large. After a missing message or a lost
  * neighbor they are frequent.
  */
-import type { Batch } from "../batch.js";
 import type { BroadcastConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
 import { bySlot, type Neighbor } from "../identity.js";
@@ -79,7 +78,12 @@ export class Announcements {
   }
 
   /** Adds a batch to the announcements for some neighbors, which must be ordered by slot. */
-  add(now: number, neighbors: readonly Neighbor[], { origin, epoch, seq, count }: Batch, tree: PeerId): void {
+  add(
+    now: number,
+    neighbors: readonly Neighbor[],
+    { origin, epoch, seq, count }: Omit<Announcement, "tree">,
+    tree: PeerId,
+  ): void {
     if (neighbors.length === 0) return;
     // The first message of an epoch continues no run.
     const run = seq === 1 ? undefined : this.#runBefore(neighbors, { origin, epoch, seq, tree });

@@ -8,13 +8,13 @@
 import { type Batch, lastOfBatch } from "../batch.js";
 import type { BroadcastConfig } from "../config.js";
 import { type Expected, type Fetch, untreed } from "../history/fetch.js";
-import type { History } from "../history/history.js";
+import { firstHand, type History } from "../history/history.js";
 import { repairOf } from "../history/serve.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair } from "../message.js";
 import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { subtract } from "../ranges.js";
+import { intersect, subtract } from "../ranges.js";
 import type { TimerName } from "../timers.js";
 import { Announcements } from "./announcements.js";
 import type { Tree } from "./trees.js";
@@ -126,6 +126,29 @@ export class Broadcast {
     return sentTo;
   }
 
+  /** Keeps a batch of this peer that has gone straight to all others. */
+  keep(now: number, batch: Batch): void {
+    this.#history.add(now, batch, 0, -1);
+    this.#io.emit(now, { type: "delivered", batch, round: 0, arrivedAt: now });
+  }
+
+  /** A batch has come straight from its origin. */
+  takeFirstHand(now: number, batch: Batch, ageMs: number): void {
+    const isNew = this.#history.add(now, batch, 1, firstHand, ageMs);
+    this.#io.emit(now, isNew ? { type: "delivered", batch, round: 1, arrivedAt: now - ageMs } : { type: "duplicate" });
+  }
+
+  /** Announces messages that went straight, as far as they are kept: some peer may not have got them. */
+  announce(now: number, messages: Omit<Announcement, "tree">): void {
+    const { origin, epoch, seq, count } = messages;
+    const kept = count === 0 ? [] : intersect(this.#history.kept(origin, epoch), [seq, lastOfBatch(messages)]);
+    const others = this.#neighbors.filter(({ contact }) => contact.id !== origin);
+    if (kept.length > 0) this.#announcements.unrest(now);
+    for (let i = 0; i < kept.length; i += 2) {
+      this.#announce(now, others, { origin, epoch, seq: kept[i]!, count: kept[i + 1]! - kept[i]! + 1 }, untreed);
+    }
+  }
+
   /** Sends a batch to one neighbor, outside of any tree. */
   resend(now: number, neighbor: Neighbor, batch: Batch): void {
     const retained = this.#history.get(batch) ?? { batch, round: 0, arrivedAt: now };
@@ -221,7 +244,7 @@ export class Broadcast {
     return eager;
   }
 
-  #announce(now: number, neighbors: readonly Neighbor[], batch: Batch, tree: PeerId): void {
+  #announce(now: number, neighbors: readonly Neighbor[], batch: Omit<Announcement, "tree">, tree: PeerId): void {
     if (neighbors.length > 0) this.#history.announced(now, batch);
     this.#announcements.add(now, neighbors, batch, tree);
   }

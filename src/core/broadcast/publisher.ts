@@ -1,13 +1,13 @@
 /**
  * Publishes batches, and finds out when another peer has them.
  *
- * A batch counts as published when a neighbor has acknowledged it: from then on it survives the end of this process.
+ * A batch counts as published when another peer has acknowledged it: from then on it survives the end of this process.
  * Until then it takes up room in a window of limited size. If the window is full, or all links are congested, messages
  * wait in a queue of limited length. So a peer that publishes faster than its neighbors read is slowed down, and its
  * memory does not grow.
  */
 
-import { type Batch, type Content, lastOfBatch, type MessageId, NewBatch } from "../batch.js";
+import { type Batch, type Content, lastOfBatch, type MessageId, NewBatch, unretainedSeqMin } from "../batch.js";
 import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
 import type { Neighbor } from "../identity.js";
@@ -15,6 +15,7 @@ import type { Keepalive } from "../links/keepalive.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf, PublishFailure } from "../peer-events.js";
 import type { Signatures } from "../signatures.js";
+import type { StraightWay } from "../straight/straight.js";
 import { lateMs } from "../timers.js";
 import type { Broadcast } from "./broadcast.js";
 
@@ -36,6 +37,8 @@ export interface PublishRequest {
   readonly allowAlone: boolean;
   /** Whether the request succeeds only after an acknowledgement. If not: as soon as it is sent. Default: true. */
   readonly ack?: boolean;
+  /** Whether all peers get and keep the batch. If not, only those that subscribe to it get it. Default: true. */
+  readonly retain?: boolean;
   /** The machine's time, in milliseconds since 1970. Default: the core's own time. */
   readonly publishedAt?: number;
 }
@@ -54,7 +57,8 @@ export type PublisherEvent =
 /** The parts that the publisher uses. */
 export interface PublisherParts {
   readonly own: Pick<OwnEpoch, "next" | "has">;
-  readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "resend">;
+  readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "keep" | "resend">;
+  readonly straight: Pick<StraightWay, "hasRoom" | "publish" | "publishUnretained">;
   readonly keepalive: Pick<Keepalive, "request">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
@@ -73,7 +77,7 @@ interface Sent {
   readonly allowAlone: boolean;
   readonly batch: Batch;
   readonly deadline: number;
-  /** Neighbors that were sent the batch, and are still connected. */
+  /** Neighbors that were sent the batch, and are still connected. None if it went straight. */
   holders: readonly Neighbor[];
   /** Holders that were asked for an acknowledgement. */
   asked: readonly Neighbor[];
@@ -99,6 +103,8 @@ export class Publisher {
   /** By sequence number, ordered by mark. */
   readonly #sent = new Map<number, Sent>();
   #sentBytes = 0;
+  /** By sequence number. They take no room in the window: their only reader may be frozen. */
+  readonly #unretained = new Map<number, Pick<Sent, "token" | "allowAlone" | "batch" | "deadline">>();
   /** The neighbor that sent the last acknowledgement: it is alive and fast. */
   #lastTaker: Neighbor | undefined;
   /** No request times out before this time. */
@@ -120,7 +126,7 @@ export class Publisher {
     const waiting = { request, bytes, deadline: now + publishTimeoutMs };
     const count = this.#waitingCount;
     if (this.#hasLeft) this.#fail(now, token, "left");
-    else if (count === 0 && this.#mayGo(waiting)) this.#go(now, waiting);
+    else if (count === 0 && this.#mayGo(now, waiting)) this.#go(now, waiting);
     else if (count === 0 && this.#parts.broadcast.neighbors.length === 0 && this.#parts.isAlone()) {
       this.#fail(now, token, "alone");
     } else if (count >= waitingMax || this.#waitingBytes + bytes > Math.max(waitingMaxBytes, bytes)) {
@@ -146,6 +152,15 @@ export class Publisher {
     // While other batches are open, the timer may be too early, which does no harm.
     if (this.#sent.size === 0) this.#setTimer();
     this.#drain(now);
+  }
+
+  /** A peer has a batch that went straight to `readers` peers. */
+  confirmed(now: number, batch: Batch, readers: number): void {
+    const sent = this.#sent.get(batch.seq) ?? this.#unretained.get(batch.seq);
+    if (sent === undefined) return;
+    this.#settle(sent);
+    if (sent.token !== undefined)
+      this.#io.emit(now, { type: "published", token: sent.token, batch, neighbors: readers });
   }
 
   /**
@@ -196,8 +211,9 @@ export class Publisher {
   /** All open requests fail. */
   leave(now: number): void {
     this.#hasLeft = true;
-    const open = [...this.#takeWaiting().map(({ request }) => request), ...this.#sent.values()];
+    const open = [...this.#takeWaiting().map(({ request }) => request), ...this.#unconfirmed()];
     this.#sent.clear();
+    this.#unretained.clear();
     for (const { token } of open) this.#fail(now, token, "left");
   }
 
@@ -238,8 +254,12 @@ export class Publisher {
   /** The earliest deadline of all open requests. */
   get #deadline(): number {
     let first = this.#waiting[0]?.deadline ?? never;
-    for (const { deadline } of this.#sent.values()) if (deadline < first) first = deadline;
+    for (const { deadline } of this.#unconfirmed()) if (deadline < first) first = deadline;
     return first;
+  }
+
+  #unconfirmed(): Pick<Sent, "token" | "allowAlone" | "batch" | "deadline">[] {
+    return [...this.#sent.values(), ...this.#unretained.values()];
   }
 
   #setTimer(): void {
@@ -253,7 +273,7 @@ export class Publisher {
       if (waiting.request.allowAlone) this.#go(now, waiting);
       else this.#fail(now, waiting.request.token, code, code === "timeout" ? texts.slow : undefined);
     }
-    for (const sent of this.#sent.values()) {
+    for (const sent of this.#unconfirmed()) {
       if (sent.deadline > now) continue;
       this.#settle(sent);
       const { token, allowAlone, batch } = sent;
@@ -262,16 +282,18 @@ export class Publisher {
     }
   }
 
-  #mayGo({ request, bytes }: Waiting): boolean {
+  #mayGo(now: number, { request, bytes }: Waiting): boolean {
     const { windowMax, windowMaxBytes } = this.#config;
     const { neighbors, hasRoom } = this.#parts.broadcast;
     if (neighbors.length === 0) return request.allowAlone;
+    if (!this.#parts.straight.hasRoom(now)) return false;
+    if (request.retain === false) return true;
     const { size } = this.#sent;
     return hasRoom && size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
   }
 
   #drain(now: number): void {
-    while (this.#waiting[0] !== undefined && this.#mayGo(this.#waiting[0])) this.#go(now, this.#takeFirst());
+    while (this.#waiting[0] !== undefined && this.#mayGo(now, this.#waiting[0])) this.#go(now, this.#takeFirst());
   }
 
   #takeFirst(): Waiting {
@@ -289,27 +311,45 @@ export class Publisher {
   }
 
   #go(now: number, { request, deadline }: Waiting): void {
-    const { own, broadcast } = this.#parts;
-    const { contents, allowAlone, ack = true, publishedAt = now } = request;
-    const batch = own.next(publishedAt, contents);
-    const holders = broadcast.publish(now, batch);
+    const { own, broadcast, straight } = this.#parts;
+    const { contents, allowAlone, ack = true, retain = true, publishedAt = now } = request;
+    const batch = own.next(publishedAt, contents, retain);
+    if (!retain) {
+      this.#goUnretained(now, request, batch, deadline);
+      return;
+    }
+    const { windowMax, windowMaxBytes } = this.#config;
+    const isHalfFull =
+      2 * (this.#sent.size + 1) > windowMax || 2 * (this.#sentBytes + batch.payloadBytes) > windowMaxBytes;
+    const readers = straight.publish(now, batch, ack || isHalfFull);
+    if (readers !== undefined) broadcast.keep(now, batch);
+    const holders = readers === undefined ? broadcast.publish(now, batch) : [];
     const isAlone = broadcast.neighbors.length === 0;
     if (isAlone || !ack) {
-      const neighbors = isAlone ? 0 : Math.max(1, holders.length);
+      const neighbors = isAlone ? 0 : Math.max(1, readers ?? holders.length);
       this.#io.emit(now, { type: "published", token: request.token, batch, neighbors });
       if (isAlone) return;
     }
     const token = ack ? request.token : undefined;
     const askAllAt = now + askAllAfterMs;
     const mark = ++this.#lastMark;
-    const neighbors = holders.length;
+    const neighbors = readers ?? holders.length;
     const sent: Sent = { token, allowAlone, batch, deadline, holders, asked: [], askAllAt, neighbors, mark };
     batch.hold?.();
     this.#sent.set(batch.seq, sent);
     this.#sentBytes += batch.payloadBytes;
     this.#io.timers.setBy("publish", deadline);
-    if (holders.length === 0) this.#resend(now, sent);
-    else this.#askOne(now, sent);
+    if (holders.length > 0) this.#askOne(now, sent);
+    else if (readers === undefined) this.#resend(now, sent);
+  }
+
+  #goUnretained(now: number, { token, allowAlone, ack = true }: PublishRequest, batch: Batch, deadline: number): void {
+    const neighbors = this.#parts.straight.publishUnretained(now, batch, ack);
+    if (neighbors === 0 || !ack) this.#io.emit(now, { type: "published", token, batch, neighbors });
+    else {
+      this.#unretained.set(batch.seq, { token, allowAlone, batch, deadline });
+      this.#io.timers.setBy("publish", deadline);
+    }
   }
 
   /** One acknowledgement is enough. Asks the neighbor that sent the last one, if it has this batch. */
@@ -346,7 +386,8 @@ export class Publisher {
   }
 
   /** Removes a batch that was acknowledged, or has failed. */
-  #settle({ batch }: Sent): void {
+  #settle({ batch }: Pick<Sent, "batch">): void {
+    if (this.#unretained.delete(batch.seq)) return;
     this.#sent.delete(batch.seq);
     this.#sentBytes -= batch.payloadBytes;
     batch.release?.();
@@ -376,6 +417,7 @@ export class OwnEpoch {
   readonly #epoch: number;
   readonly #history: History;
   #seq = 0;
+  #unretainedSeq = unretainedSeqMin;
 
   constructor(self: PeerSelf, signatures: Signatures, history: History) {
     this.#self = self;
@@ -384,9 +426,14 @@ export class OwnEpoch {
     this.#history = history;
   }
 
-  next(publishedAt: number, contents: readonly Content[]): Batch {
+  next(publishedAt: number, contents: readonly Content[], isRetained = true): Batch {
     const { epoch, contact } = this.#self;
     const { id: origin, address } = contact;
+    if (!isRetained) {
+      const seq = this.#unretainedSeq;
+      this.#unretainedSeq += contents.length;
+      return new NewBatch({ origin, epoch, seq, publishedAt, address }, contents);
+    }
     const batch = new NewBatch({ origin, epoch, seq: this.#seq + 1, publishedAt, address }, contents);
     this.#seq += contents.length;
     return this.#signatures.sign(batch);

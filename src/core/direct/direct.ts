@@ -1,7 +1,7 @@
 /**
  * Direct messages: from one peer to one other, such as questions and answers.
  *
- * They travel on separate links, which open when needed and close when idle. Messages are numbered from one process of
+ * They travel on links of their own, mostly channels of a standing link, which open when needed and close when idle. Messages are numbered from one process of
  * the sender to one of the receiver. The receiver takes them in order, each once, and confirms the last number.
  * After a broken link, unconfirmed messages are sent again. If two peers can't reach each other, a common neighbor
  * forwards them.
@@ -348,7 +348,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     if (known !== undefined) this.#touch(now, known);
     else if (links.length === 0 && this.all.filter(({ state }) => state !== "greeted").length < dialedMax) {
       const deadline = now + dialTimeoutMs;
-      this.begin({ contact: { id, address, epoch }, links: [this.io.dial(address)], state: "dialing", deadline });
+      this.begin({ contact: { id, address, epoch }, links: [this.io.dial(address, id)], state: "dialing", deadline });
     }
     return known?.links[0];
   }

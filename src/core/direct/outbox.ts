@@ -30,8 +30,8 @@ export interface Numbered {
   readonly batch: Batch;
 }
 
-/** No further batch is sent while this much payload is under way. */
-export const windowBytes = 4_194_304;
+/** No further batch is sent while this much payload is under way. More would congest a link that others share. */
+export const windowBytes = 786_432;
 /** Limit for the batches that are under way. */
 const windowMax = 1_024;
 

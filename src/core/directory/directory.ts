@@ -88,7 +88,7 @@ export class Directory implements ComparedSet {
   }
 
   /** The entries. Read only. */
-  get table(): Members & Pick<DirectoryTable, "records" | "sinceOf"> {
+  get table(): Members & Pick<DirectoryTable, "records" | "sinceOf" | "statusOf"> {
     return this.#table;
   }
 

@@ -157,7 +157,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const check = this.on(link);
     if (check === undefined) return;
     check.redialAt = never;
-    check.greetedAt = now;
+    // A channel has a negative id, and comes up together with its hello.
+    if (link >= 0) check.greetedAt = now;
     this.setTimer();
   }
 
@@ -199,14 +200,14 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   sweep(now: number): void {
     this.io.timers.set("sweep", now + this.#sweepPauseMs(now));
     const record = this.#nextInSweep();
-    const check = record === undefined ? undefined : this.#begin(now, record);
+    const check = record === undefined ? undefined : this.#begin(now, record, true);
     if (check !== undefined) check.isUrgent = check.isComparing = true;
   }
 
   // Steps of a check
 
   /** @returns the running check of this peer; undefined if a limit forbids a new one */
-  #begin(now: number, record: PeerRecord): Check | undefined {
+  #begin(now: number, record: PeerRecord, isRoutine = false): Check | undefined {
     const known = this.all.find((check) => check.record.id === record.id);
     if (known !== undefined) return known;
     if (!this.#isRunning || this.all.length >= checksMax) return undefined;
@@ -221,7 +222,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       isUrgent: false,
       hasSpoken: false,
       isComparing: false,
-      links: [this.io.dial(address)],
+      // Only a new connection can be refused, which is the quickest proof of a death.
+      links: [this.io.dial(address, isRoutine ? id : undefined)],
       state: "dialing",
       redialAt: now + Math.ceil(timeoutMs / dialsMax),
       greetedAt: now,

@@ -42,6 +42,8 @@ export interface CatchUpParts {
   neighbors(): readonly Neighbor[];
   /** Whether a seed or a dial may still bring another neighbor. */
   isSearching(): boolean;
+  /** Calls back when the batches have come that publishers hold for this peer. */
+  collectHeld(now: number, end: (now: number) => void): void;
 }
 
 /** The past of one epoch: its numbers up to `last`. */
@@ -59,6 +61,7 @@ export class CatchUp {
   readonly #past = new Map<string, Past>();
   /** What new neighbors have told. */
   readonly #distances = new WeakMap<Neighbor, number>();
+  readonly #listed = new WeakSet<Neighbor>();
   #distance = 0;
   #hasSearched = false;
   #isListed = false;
@@ -92,7 +95,7 @@ export class CatchUp {
 
   /** A neighbor has not caught up yet. */
   receive(now: number, neighbor: Neighbor, { distance }: CatchingUp): void {
-    if (this.#isDone) this.#parts.inventory.tellAllOnce(now, neighbor);
+    if (this.#isDone) this.#list(now, neighbor);
     else {
       this.#distances.set(neighbor, distance);
       this.#decide(now);
@@ -131,6 +134,13 @@ export class CatchUp {
       for (const neighbor of neighbors) if (!isCapable(neighbor, historyCapability)) this.#askForList(neighbor);
     }
     this.#decide(now);
+  }
+
+  /** Sends a new neighbor the whole list, once. */
+  #list(now: number, neighbor: Neighbor): void {
+    if (this.#listed.has(neighbor)) return;
+    this.#listed.add(neighbor);
+    this.#parts.collectHeld(now, (then) => this.#parts.inventory.tellPast(then, neighbor));
   }
 
   #decide(now: number): void {
@@ -173,7 +183,7 @@ export class CatchUp {
     this.#io.timers.clear("past");
     inventory.known(now);
     for (const neighbor of this.#parts.neighbors()) {
-      if (this.#distances.has(neighbor)) inventory.tellAllOnce(now, neighbor);
+      if (this.#distances.has(neighbor)) this.#list(now, neighbor);
     }
     this.#io.emit(now, { type: "caught-up" });
   }

@@ -2,7 +2,7 @@
  * Fetches batches that neighbors have and this peer lacks. Neighbors announce such batches, or name them in a
  * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
  */
-import type { Batch } from "../batch.js";
+import type { Batch, MessageId } from "../batch.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import type { Pace } from "../pace.js";
@@ -77,6 +77,9 @@ export interface Request {
   readonly knownSince: number;
 }
 
+/** Whether a publisher will most likely send its messages from `seq` on by itself. `knownSince`: since when they lack. */
+export type IsComing = (id: MessageId, knownSince?: number) => boolean;
+
 /** The batches that one peer lacks, and the neighbors that have them. */
 export class Fetch {
   readonly #history: History;
@@ -84,11 +87,13 @@ export class Fetch {
   readonly #timers: Timers;
   readonly #missing = new Map<string, Missing>();
   readonly #asked = new Map<Neighbor, Asked>();
+  readonly #isComing: IsComing;
   #rangesHeld = 0;
   /** The longest recent delay of a batch after its announcement or request. */
   #latenessMs = 0;
 
-  constructor(history: History, pace: Pace, timers: Timers) {
+  constructor(history: History, pace: Pace, timers: Timers, isComing: IsComing = () => false) {
+    this.#isComing = isComing;
     this.#history = history;
     this.#pace = pace;
     this.#timers = timers;
@@ -103,10 +108,12 @@ export class Fetch {
     return Math.min(Math.max(this.#pace.atMost(waitMs), Math.ceil(1.5 * this.#latenessMs)), waitMaxMs);
   }
 
-  /** Numbers of an epoch that neighbors have offered. Some may have arrived since. */
+  /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */
   known(origin: PeerId, epoch: number): Ranges {
     const sources = this.#missing.get(epochKey({ origin, epoch }))?.sources ?? [];
-    return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), noRanges);
+    const seq = this.#history.frontier(origin, epoch) + 1;
+    const coming = this.#isComing({ origin, epoch, seq }) ? [seq, 2 ** 52] : noRanges;
+    return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), coming);
   }
 
   /**
@@ -213,6 +220,7 @@ export class Fetch {
       const seqs = subtract(source.seqs, open).slice(0, 2 * rangesMax);
       source.dueAt = openUntil;
       if (seqs.length === 0) continue;
+      if (tree === untreed && this.#isComing({ origin, epoch, seq: seqs[0]! }, knownSince)) continue;
       // Others are asked for the rest. This neighbor may be asked for it later.
       const rest = subtract(source.seqs, seqs);
       if (rest.length > 0) missing.sources.push({ ...source, seqs: rest });

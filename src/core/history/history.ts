@@ -25,7 +25,7 @@ export interface Retained {
   readonly batch: Batch;
   /** Hops from its origin to this peer. */
   readonly round: number;
-  /** The slot of the neighbor that sent it; -1 for this peer's own batches. */
+  /** The slot of the neighbor that sent it; -1 for this peer's own batches; or {@link firstHand}. */
   readonly from: number;
   /** When it entered the network, as far as this peer knows, in milliseconds since 1970. */
   readonly arrivedAt: number;
@@ -86,6 +86,9 @@ interface Kept extends Retained {
 
 /** Called for each batch that is no longer kept. `isLast`: no later batch of its epoch is kept. */
 export type Dropped = (now: number, retained: Retained, isLast: boolean) => void;
+
+/** Stands for the sender of a batch that came straight from its origin. Its signature was not checked. */
+export const firstHand = -2;
 
 /** A hole counts after this time, because messages can overtake each other. */
 export const holeLookMs = 1_000;
@@ -200,7 +203,7 @@ export class History {
   }
 
   /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */
-  announced(now: number, { origin, epoch }: Batch): void {
+  announced(now: number, { origin, epoch }: MessageId): void {
     const log = this.#find(origin, epoch);
     if (log !== undefined) log.announcedAt = now;
   }
@@ -281,6 +284,11 @@ export class History {
     this.#changed.add(log);
     this.#noteHoles(now, log);
     this.#tellLost(now);
+  }
+
+  /** Drops a batch that must not be passed on. */
+  discard(now: number, retained: Retained): void {
+    if (this.#kept.has(retained as Kept)) this.#drop(now, retained as Kept);
   }
 
   /** Whether the lowest hole of an epoch must be given up to make room for newer ones. */

@@ -4,8 +4,8 @@
  */
 
 import type { ReconcileConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
-import { type EpochInventory, type InventoryList, listMax } from "../message.js";
+import { isCapable, type Neighbor, type PeerId } from "../identity.js";
+import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../message.js";
 import type { PartIo } from "../part.js";
 import { isRanges, lastOf, noRanges, subtract } from "../ranges.js";
 import type { ComparedSet } from "../sync/comparison.js";
@@ -34,8 +34,6 @@ export class Inventory implements ComparedSet {
   readonly #io: PartIo<InventoryEvent>;
   #isNew: boolean;
   readonly #isCaughtUp: () => boolean;
-  /** Neighbors that have got a whole list. */
-  readonly #listedTo = new WeakSet<Neighbor>();
 
   /** @param isCaughtUp - whether this peer has the past */
   constructor(
@@ -66,9 +64,9 @@ export class Inventory implements ComparedSet {
     this.#gaps.forgive(now);
   }
 
-  /** Sends a neighbor the whole list, unless it has got one. */
-  tellAllOnce(now: number, neighbor: Neighbor): void {
-    if (!this.#listedTo.has(neighbor)) this.tell(now, neighbor, [], true);
+  /** Sends a newcomer the whole list, which ends its past. */
+  tellPast(now: number, neighbor: Neighbor): void {
+    this.tell(now, neighbor, [], true, true);
   }
 
   /** See {@link ComparedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
@@ -82,7 +80,13 @@ export class Inventory implements ComparedSet {
   }
 
   /** See {@link ComparedSet}. */
-  tell(_now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
+  tell(
+    _now: number,
+    neighbor: Neighbor,
+    ids: Iterable<PeerId>,
+    isAll: boolean,
+    mayEnd = !isCapable(neighbor, historyCapability),
+  ): number {
     const { link } = neighbor;
     let epochs: EpochInventory[] = [];
     let bytes = 0;
@@ -102,8 +106,7 @@ export class Inventory implements ComparedSet {
       told += itsBytes;
     }
     // A peer that does not have the past can't tell where it ends.
-    const isEnd = isAll && !this.#isNew && this.#isCaughtUp();
-    if (isEnd) this.#listedTo.add(neighbor);
+    const isEnd = isAll && mayEnd && !this.#isNew && this.#isCaughtUp();
     if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
     return told;
   }

@@ -10,7 +10,8 @@ import type { Neighbor } from "../identity.js";
 import { epochKey, type Ranges, type Repair, type Want } from "../message.js";
 import type { PartIo } from "../part.js";
 import { intersect, noRanges, subtract, union } from "../ranges.js";
-import type { History, Retained } from "./history.js";
+import { noSignatures, type Signatures } from "../signatures.js";
+import { firstHand, type History, type Retained } from "./history.js";
 
 /** Events of serving. */
 export type ServeEvent =
@@ -37,6 +38,8 @@ interface Asker {
 
 /** Limit for the bytes sent to all neighbors within one millisecond. */
 const sentMaxBytes = 262_144;
+/** The check of a signature counts as this many of them. */
+const checkBytes = 16_384;
 /** Bytes sent to one neighbor before the next one has its turn. */
 const turnBytes = 32_768;
 /** The window of a new neighbor: bytes that may be under way to it. */
@@ -59,10 +62,13 @@ export class Serve {
   readonly #io: PartIo<ServeEvent>;
   /** The neighbor that was served last comes last. */
   readonly #askers = new Map<Neighbor, Asker>();
+  readonly #signatures: Signatures;
+  readonly #verified = new WeakSet<Batch>();
   #at = 0;
   #sentBytes = 0;
 
-  constructor(history: History, io: PartIo<ServeEvent>) {
+  constructor(history: History, io: PartIo<ServeEvent>, signatures: Signatures = noSignatures) {
+    this.#signatures = signatures;
     this.#history = history;
     this.#io = io;
   }
@@ -147,18 +153,29 @@ export class Serve {
     const [key, want] = first!;
     const { origin, epoch } = want;
     let left: Ranges = want.seqs;
-    for (let bytes = 0; left.length > 0 && bytes < turnBytes; ) {
+    for (let bytes = 0; left.length > 0 && bytes < turnBytes && this.#sentBytes < sentMaxBytes; ) {
       const [seq, last] = left as [number, number];
       const retained = this.#history.next(origin, epoch, seq);
       const isWanted = retained !== undefined && retained.batch.seq <= last;
       left = subtract(left, [seq, isWanted ? lastOfBatch(retained.batch) : last]);
-      if (isWanted) bytes += this.#send(now, neighbor, asker, retained);
+      if (isWanted && this.#isGenuine(now, retained)) bytes += this.#send(now, neighbor, asker, retained);
     }
     const sent = subtract(want.seqs, left);
     asker.sent.set(key, union(asker.sent.get(key) ?? noRanges, sent));
     if (left.length === 0) asker.wants.delete(key);
     else asker.wants.set(key, { ...want, seqs: left });
     this.#follow(now, neighbor, asker);
+  }
+
+  /** The neighbor would hang up on this peer for a wrong signature, so a first-hand batch is checked now. */
+  #isGenuine(now: number, retained: Retained): boolean {
+    const { batch, from } = retained;
+    if (from !== firstHand || !this.#signatures.isSigning || this.#verified.has(batch)) return true;
+    this.#sentBytes += checkBytes;
+    const isGenuine = this.#signatures.judge(batch) === "believed";
+    if (isGenuine) this.#verified.add(batch);
+    else this.#history.discard(now, retained);
+    return isGenuine;
   }
 
   #send(now: number, neighbor: Neighbor, asker: Asker, retained: Retained): number {

@@ -212,7 +212,9 @@ export class Handshakes extends Conversations<Handshake> {
     const dialed = this.all.filter((one) => one.purpose !== "accepted" && one.state !== "parting");
     if (dialed.length >= dialedMax || (purpose === "search" && !this.#searches.take(now, 1))) return false;
     const [address, contact] = typeof to === "string" ? [to, undefined] : [to.address, to];
-    this.#begin(now, { link: this.io.dial(address), purpose, address, contact, state: "dialing" });
+    // A connection that is left from before a split may stay stuck for long.
+    const link = this.io.dial(address, purpose === "recall" ? undefined : contact?.id);
+    this.#begin(now, { link, purpose, address, contact, state: "dialing" });
     return true;
   }
 

@@ -8,7 +8,7 @@
  */
 import type { Address } from "../../core/address.js";
 import type { LinkId } from "../../core/effects.js";
-import type { Hello, Message } from "../../core/message.js";
+import { type Hello, type Message, straightCapability } from "../../core/message.js";
 
 /** Effects of a second dial on the network. */
 export interface SecondDialEffects {
@@ -42,7 +42,8 @@ export class SecondDials {
   }
 
   up(link: LinkId): void {
-    this.#effects.send(link, this.hello!);
+    // Nothing here answers on channels.
+    this.#effects.send(link, { ...this.hello!, capabilities: this.hello!.capabilities & ~straightCapability });
     this.#effects.send(link, { type: "neighbor-request", priority: "high" });
   }
 

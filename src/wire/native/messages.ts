@@ -3,7 +3,7 @@
  * needs an interface in `core/message.ts`, a case in `core/peer.ts`, a line here, and a row and a vector in the docs.
  */
 
-import { listMax, type Message, pageMax, prefixesMax, type Watermark } from "../../core/message.js";
+import { interestPageMax, listMax, type Message, pageMax, prefixesMax, type Watermark } from "../../core/message.js";
 import { readBatch } from "./batch.js";
 import type { ByteReader } from "./byte-reader.js";
 import type { ByteWriter } from "./byte-writer.js";
@@ -93,6 +93,29 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   copy: plain("copy", 131, { isAll: choice(false, true), entries: list(entry, listMax) }),
   direct: withBatch("direct", 34, { ...directFields, proof: optional(proof) }),
   receipt: plain("receipt", 35, { to: peerId, toEpoch: varint, by: peerId, byEpoch: varint, seq: varint }),
+  channel: plain("channel", 132, { action: choice("open", "accept", "use", "close"), number: varint }),
+  straight: withBatch("straight", 133, {
+    number: varint,
+    heard: varint,
+    ageMs: growing,
+    audience: u32,
+    isRetained: choice(false, true),
+    wantsReceipt: choice(false, true),
+  }),
+  "straight-receipt": plain("straight-receipt", 134, {
+    heard: varint,
+    version: varint,
+    wants: choice("nothing", "receipt", "interest"),
+  }),
+  interest: plain("interest", 135, {
+    version: varint,
+    isNew: choice(false, true),
+    isLast: choice(false, true),
+    added: list(text, interestPageMax),
+    removed: list(text, interestPageMax),
+  }),
+  dropped: plain("dropped", 136, { number: varint, count: varint, seq: varint }),
+  spread: plain("spread", 137, { seq: varint, count: varint }),
   probe: plain("probe", 32, { nonce: varint }),
   ack: plain("ack", 33, { nonce: varint }),
   register: plain("register", 40, {}),
@@ -129,7 +152,7 @@ function plain<Type extends Message["type"]>(
 }
 
 /** A type that ends with a batch, which fills the rest of the frame. */
-function withBatch<Type extends "gossip" | "repair" | "direct">(
+function withBatch<Type extends "gossip" | "repair" | "direct" | "straight">(
   type: Type,
   code: number,
   fields: FieldsOf<Omit<MessageOf<Type>, "batch">>,

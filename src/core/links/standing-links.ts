@@ -1,0 +1,424 @@
+/**
+ * One standing link for each pair of processes that talk.
+ *
+ * The parts of a peer dial and close links as if each were a connection of its own. Where two peers are connected
+ * already, such a link is a numbered channel of that connection, and needs no handshake. The link that made the
+ * connection is channel 0. A connection may stay after its last channel, for batches that go straight to their readers.
+ *
+ * A connection can be dead without anybody knowing. So a channel that is not accepted soon becomes a real dial.
+ */
+import type { Address } from "../address.js";
+import type { DownReason, Effects, LinkId } from "../effects.js";
+import type { PeerId } from "../identity.js";
+import { type Channel, type Hello, type Message, type StraightMessage, straightCapability } from "../message.js";
+import type { Timers } from "../timers.js";
+import type { HelloSelf } from "./handshake.js";
+
+/** A connection to a peer that knows channels. */
+export interface StandingLink {
+  /** The driver's id. Later connections have higher ones. */
+  readonly link: LinkId;
+  /** The other side's hello. With encryption, the driver has checked who sent it. */
+  readonly hello: Hello;
+  readonly isCongested: boolean;
+  /** The links of parts that it carries, by channel. */
+  readonly channels: ReadonlyMap<number, LinkId>;
+}
+
+/** Gets the events of the parts' links, and those of standing links. None comes during a call of a part. */
+export interface LinkOwner {
+  linkUp(now: number, link: LinkId, remote: Address): void;
+  linkEnded(now: number, link: LinkId): void;
+  linkDown(now: number, link: LinkId, reason: DownReason): void;
+  receive(now: number, link: LinkId, message: Message): void;
+  congested(now: number, link: LinkId, isCongested: boolean): void;
+  /** Something has arrived on the connection that carries this link, on whichever channel. */
+  heard(now: number, link: LinkId): void;
+  /** A standing link has come up, has ended, or is no longer congested. */
+  standingChanged(now: number, standing: StandingLink): void;
+  receiveStraight(now: number, standing: StandingLink, message: StraightMessage): void;
+  /** Whether a connection to this process should stay without any channel. */
+  isWanted(hello: Hello): boolean;
+}
+
+class Connection {
+  readonly link: LinkId;
+  readonly channels = new Map<number, LinkId>();
+  remote: Address;
+  hello: Hello | undefined = undefined;
+  hasGreeted = false;
+  isStanding = false;
+  isCongested = false;
+  /** Something went unanswered, and nothing has arrived since. */
+  isDoubted = false;
+  /** It gets no new users, and ends with its last channel. */
+  isRetired = false;
+  /** The channels that frames belong to at the moment, in each direction. */
+  reading = 0;
+  writing = 0;
+  /** The side that dialed opens odd channels, the other side even ones. */
+  nextNumber: number;
+
+  constructor(link: LinkId, remote: Address, isDialed: boolean) {
+    this.link = link;
+    this.remote = remote;
+    this.nextNumber = isDialed ? 1 : 2;
+  }
+}
+
+/** Where the link of a part runs. */
+interface Place {
+  readonly connection: Connection;
+  readonly number: number;
+}
+
+/** A channel that is not accepted within this time becomes a real dial. */
+const acceptMs = 1_000;
+/** Limit for the channels of one connection. The parts of two honest peers need fewer. */
+const channelsMax = 16;
+/** Time between two looks for connections that nobody needs. */
+const tidyMs = 10_000;
+/** Limit for the connections that only the other side wants, until the next look. */
+const unwantedMax = 1_024;
+/** Limit for the connections to one peer, while that peer should close the spare ones. */
+const sparesMax = 3;
+/** After a change of secrets, older connections get no new channels for this long: they may be the next to go. */
+const renewalMs = 10_000;
+
+/** All native links of one peer. */
+export class StandingLinks {
+  /** Set by the core, before the first input. */
+  owner!: LinkOwner;
+  readonly #self: HelloSelf;
+  readonly #effects: Pick<Effects<Message, never>, "dial" | "send" | "close">;
+  readonly #timers: Timers;
+  /** By the driver's id. */
+  readonly #connections = new Map<LinkId, Connection>();
+  /** Standing links, the newest last. */
+  readonly #byPeer = new Map<PeerId, Connection[]>();
+  /** By the id that the part knows: the driver's for a dial of its own, otherwise a negative one. */
+  readonly #places = new Map<LinkId, Place>();
+  readonly #opening = new Map<LinkId, { readonly address: Address; readonly deadline: number }>();
+  /** Connections that this side has closed, whose users do not know yet. */
+  #closed: Connection[] = [];
+  #unwanted = 0;
+  #lastId = 0;
+  #renewal = { upTo: -1, until: 0 };
+  #hasLeft = false;
+  /** The time of the current input. */
+  now = 0;
+
+  constructor(self: HelloSelf, effects: Pick<Effects<Message, never>, "dial" | "send" | "close">, timers: Timers) {
+    this.#self = self;
+    this.#effects = effects;
+    this.#timers = timers;
+  }
+
+  // For the parts
+
+  /** Opens a link. With the peer's id, it may be a channel of a standing link. */
+  dial(address: Address, id?: PeerId): LinkId {
+    const connection = id === undefined ? undefined : this.#usable(id);
+    const isOutdated = connection !== undefined && this.#isBeforeRenewal(connection);
+    if (connection === undefined || connection.hello!.self.address !== address || isOutdated)
+      return this.#connect(address);
+    const link = --this.#lastId;
+    const number = connection.nextNumber;
+    connection.nextNumber += 2;
+    this.#place(link, connection, number);
+    this.#opening.set(link, { address, deadline: this.now + acceptMs });
+    this.#timers.setBy("tend-links", this.now + acceptMs);
+    this.#say(connection, "open", number);
+    return link;
+  }
+
+  send(link: LinkId, message: Message): void {
+    const place = this.#places.get(link);
+    if (place === undefined) return;
+    const { connection, number } = place;
+    if (message.type !== "hello") {
+      if (connection.writing !== number) this.#say(connection, "use", number);
+      connection.writing = number;
+      this.#write(connection, message);
+    } else if (number === 0) {
+      connection.hasGreeted = true;
+      this.#write(connection, { ...message, capabilities: message.capabilities | (this.#self.capabilities ?? 0) });
+    } else if (number % 2 !== connection.nextNumber % 2) this.#say(connection, "accept", number);
+  }
+
+  close(link: LinkId): void {
+    const place = this.#unplace(link);
+    if (place === undefined) return;
+    const { connection, number } = place;
+    if (this.#opening.delete(link)) this.doubt(connection);
+    if (connection.channels.size === 0 && !this.#stays(connection)) this.#close(connection);
+    else {
+      this.#say(connection, "close", number);
+      this.#closeSpares(connection);
+    }
+  }
+
+  /** The best standing link to a process, if there is one. */
+  to(id: PeerId, epoch: number): StandingLink | undefined {
+    const connection = this.#usable(id);
+    return connection?.hello?.epoch === epoch ? (connection as StandingLink) : undefined;
+  }
+
+  isOpen({ link }: Pick<StandingLink, "link">): boolean {
+    return this.#connections.has(link);
+  }
+
+  sendStraight(standing: StandingLink, message: StraightMessage): void {
+    this.#write(standing, message);
+  }
+
+  /** A standing link has left something unanswered. It gets no new users until anything arrives on it. */
+  doubt({ link }: Pick<StandingLink, "link">): void {
+    const connection = this.#connections.get(link);
+    if (connection !== undefined) connection.isDoubted = true;
+  }
+
+  /** The driver's id of the connection that carries a part's link. */
+  connectionOf(link: LinkId): LinkId | undefined {
+    return this.#places.get(link)?.connection.link;
+  }
+
+  /** Closes a connection with all its channels, because the other side is silent or misbehaves. */
+  cut(link: LinkId | undefined): void {
+    const connection = link === undefined ? undefined : this.#connections.get(link);
+    if (connection !== undefined) this.#close(connection);
+  }
+
+  /** From now on, each connection ends with its last channel. */
+  leave(): void {
+    this.#hasLeft = true;
+    for (const connection of this.#connections.values()) if (connection.channels.size === 0) this.#close(connection);
+  }
+
+  // For the driver
+
+  linkUp(now: number, link: LinkId, remote: Address): void {
+    const connection = this.#connections.get(link) ?? this.#add(new Connection(link, remote, false), link);
+    connection.remote = remote;
+    this.owner.linkUp(now, connection.channels.get(0)!, remote);
+  }
+
+  linkEnded(now: number, link: LinkId): void {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return;
+    if (!connection.isStanding) this.owner.linkEnded(now, connection.channels.get(0)!);
+    else {
+      this.#effects.close(link);
+      this.linkDown(now, link, "closed");
+    }
+  }
+
+  linkDown(now: number, link: LinkId, reason: DownReason): void {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return;
+    this.#remove(connection);
+    this.#tellDown(now, connection, reason);
+  }
+
+  /** @returns false if the link is not a native one */
+  receive(now: number, link: LinkId, message: Message): boolean {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return false;
+    connection.isDoubted = false;
+    for (const user of connection.channels.values()) this.owner.heard(now, user);
+    if (connection.isStanding && straightTypes.has(message.type)) {
+      this.owner.receiveStraight(now, connection as StandingLink, message as StraightMessage);
+    } else if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
+    else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
+    else {
+      const user = connection.channels.get(connection.reading);
+      if (user !== undefined && !this.#opening.has(user)) this.owner.receive(now, user, message);
+    }
+    return true;
+  }
+
+  congested(now: number, link: LinkId, isCongested: boolean): void {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return;
+    connection.isCongested = isCongested;
+    for (const user of [...connection.channels.values()]) this.owner.congested(now, user, isCongested);
+    if (connection.isStanding && !isCongested) this.owner.standingChanged(now, connection as StandingLink);
+  }
+
+  /** A connection must be replaced. Idle ones go with it, as they cost only a dial. @returns the links that it carries */
+  retire(link: LinkId): LinkId[] {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return [];
+    connection.isRetired = true;
+    if (!this.#isBeforeRenewal(connection)) {
+      this.#renewal = { upTo: Math.max(...this.#connections.keys()), until: this.now + renewalMs };
+      for (const other of this.#connections.values()) {
+        if (other !== connection && other.channels.size === 0) this.#close(other);
+      }
+    }
+    return [...connection.channels.values()];
+  }
+
+  timeout(now: number, name: "tend-links" | "close-idle-links"): void {
+    this.#timers.clear(name);
+    if (name === "close-idle-links") this.#closeIdle();
+    for (const [link, { deadline }] of this.#opening) {
+      if (deadline > now) this.#timers.setBy("tend-links", deadline);
+      else {
+        const { address } = this.#opening.get(link)!;
+        this.close(link);
+        this.#connect(address, link);
+      }
+    }
+    for (const connection of this.#closed.splice(0)) this.#tellDown(now, connection, "closed");
+  }
+
+  #hello(now: number, connection: Connection, hello: Hello): void {
+    connection.hello = hello;
+    // The side that dialed has greeted before. The other side does so while it reads this hello.
+    this.#stand(connection, hello);
+    this.owner.receive(now, connection.channels.get(0)!, hello);
+    this.#stand(connection, hello);
+    if (connection.isStanding && this.isOpen(connection)) this.owner.standingChanged(now, connection as StandingLink);
+  }
+
+  #stand(connection: Connection, { capabilities, network, self: { id } }: Hello): void {
+    const isAble = (capabilities & straightCapability) !== 0 && network === this.#self.network;
+    if (!isAble || connection.isStanding || !connection.hasGreeted || !this.isOpen(connection)) return;
+    connection.isStanding = true;
+    this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);
+  }
+
+  #channel(now: number, connection: Connection, { action, number }: Channel): void {
+    const link = connection.channels.get(number);
+    if (action === "use") connection.reading = number;
+    else if (action === "open") {
+      const isValid = link === undefined && number > 0 && number % 2 !== connection.nextNumber % 2;
+      if (!isValid) this.#close(connection);
+      else if (connection.isRetired || connection.channels.size >= channelsMax) this.#say(connection, "close", number);
+      else {
+        this.#place(--this.#lastId, connection, number);
+        this.#greet(now, this.#lastId, connection);
+      }
+    } else if (link === undefined) return;
+    else if (action === "accept") {
+      if (this.#opening.delete(link)) this.#greet(now, link, connection);
+    } else {
+      this.#end(now, link, "closed");
+      if (connection.channels.size > 0) return;
+      const isTooMany = !this.#stays(connection) && ++this.#unwanted > unwantedMax;
+      if (isTooMany || connection.isRetired) this.#close(connection);
+      else this.#closeSpares(connection);
+    }
+  }
+
+  /** A channel begins like any link. Its hello is that of the connection, which the driver has checked. */
+  #greet(now: number, link: LinkId, { remote, hello }: Connection): void {
+    this.owner.linkUp(now, link, remote);
+    if (this.#places.has(link)) this.owner.receive(now, link, hello!);
+  }
+
+  #end(now: number, link: LinkId, reason: DownReason): void {
+    const opening = this.#opening.get(link);
+    this.#opening.delete(link);
+    this.#unplace(link);
+    if (opening === undefined) this.owner.linkDown(now, link, reason);
+    else this.#connect(opening.address, link);
+  }
+
+  #tellDown(now: number, connection: Connection, reason: DownReason): void {
+    for (const link of connection.channels.values()) this.#end(now, link, reason);
+    if (connection.isStanding) this.owner.standingChanged(now, connection as StandingLink);
+  }
+
+  #usable(id: PeerId): Connection | undefined {
+    const usable = this.#byPeer.get(id)?.filter(({ isDoubted, isRetired }) => !isDoubted && !isRetired) ?? [];
+    const current = usable.filter(({ hello }) => hello!.epoch === usable.at(-1)!.hello!.epoch);
+    return current.find(({ channels }) => channels.size > 0) ?? current.at(-1);
+  }
+
+  #stays({ isStanding, isRetired, hello }: Connection): boolean {
+    return isStanding && !isRetired && !this.#hasLeft && this.owner.isWanted(hello!);
+  }
+
+  #isBeforeRenewal({ link }: Connection): boolean {
+    return link <= this.#renewal.upTo && this.now < this.#renewal.until;
+  }
+
+  /** Both sides may have dialed. Only the lower id chooses, or each could close the one that the other keeps. */
+  #closeSpares({ hello }: Connection): void {
+    const { id } = hello!.self;
+    const all = this.#byPeer.get(id) ?? [];
+    if (all.some(({ channels }) => channels.size === 0)) this.#timers.setBy("close-idle-links", this.now + tidyMs);
+    if (all.length <= (this.#self.contact.id < id ? 1 : sparesMax)) return;
+    const best = this.#usable(id);
+    for (const other of all) if (other !== best && other.channels.size === 0) this.#close(other);
+  }
+
+  #closeIdle(): void {
+    this.#unwanted = 0;
+    for (const connection of this.#connections.values()) {
+      if (connection.channels.size > 0) continue;
+      if (connection.isDoubted || !this.#stays(connection)) this.#close(connection);
+      else this.#closeSpares(connection);
+    }
+  }
+
+  #connect(address: Address, user?: LinkId): LinkId {
+    const link = this.#effects.dial(address, "native");
+    this.#add(new Connection(link, address, true), user ?? link);
+    return link;
+  }
+
+  #add(connection: Connection, user: LinkId): Connection {
+    this.#connections.set(connection.link, connection);
+    this.#place(user, connection, 0);
+    return connection;
+  }
+
+  #close(connection: Connection): void {
+    if (!this.isOpen(connection)) return;
+    this.#effects.close(connection.link);
+    this.#remove(connection);
+    if (!connection.isStanding && connection.channels.size === 0) return;
+    this.#closed.push(connection);
+    this.#timers.setBy("tend-links", this.now);
+  }
+
+  #remove(connection: Connection): void {
+    this.#connections.delete(connection.link);
+    if (!connection.isStanding) return;
+    const { id } = connection.hello!.self;
+    const others = this.#byPeer.get(id)!.filter((other) => other !== connection);
+    if (others.length === 0) this.#byPeer.delete(id);
+    else this.#byPeer.set(id, others);
+  }
+
+  #place(link: LinkId, connection: Connection, number: number): void {
+    connection.channels.set(number, link);
+    this.#places.set(link, { connection, number });
+  }
+
+  #unplace(link: LinkId): Place | undefined {
+    const place = this.#places.get(link);
+    this.#places.delete(link);
+    place?.connection.channels.delete(place.number);
+    return place;
+  }
+
+  #say(connection: Connection, action: Channel["action"], number: number): void {
+    this.#write(connection, { type: "channel", action, number });
+  }
+
+  #write(connection: Pick<StandingLink, "link">, message: Message): void {
+    if (this.isOpen(connection)) this.#effects.send(connection.link, message);
+  }
+}
+
+const straightTypes: ReadonlySet<string> = new Set<StraightMessage["type"]>([
+  "straight",
+  "straight-receipt",
+  "interest",
+  "dropped",
+  "spread",
+]);

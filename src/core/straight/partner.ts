@@ -1,0 +1,320 @@
+/**
+ * What this peer and one other process send each other straight: batches, receipts and interests.
+ *
+ * Parcels and interests stay due until they are confirmed, and are written again on the next link. So it does not
+ * matter to this part when a link ends.
+ */
+import { lastOfBatch } from "../batch.js";
+import type { PeerProcess } from "../direct/outbox.js";
+import type { StandingLink, StandingLinks } from "../links/standing-links.js";
+import type { Dropped, InterestPage, Straight, StraightReceipt } from "../message.js";
+import { hashOf } from "../sync/versions.js";
+import { Interest, type OwnInterest } from "./interest.js";
+import { type Parcel, parcelBytesOf, SendQueue } from "./send-queue.js";
+
+/**
+ * - `fine`: it confirms in time.
+ * - `stalled`: a confirmation is overdue, so its neighbors announce new batches to it.
+ * - `unreachable`: that has lasted, so trees carry the batches.
+ * - `legacy`: it runs release 0.2.
+ */
+export type Reach = "fine" | "stalled" | "unreachable" | "legacy";
+
+/** What a partner needs of the other parts. */
+export interface PartnerSources {
+  readonly links: Pick<StandingLinks, "sendStraight">;
+  readonly interest: OwnInterest;
+  /** Something is due at a later time: see {@link Partner.waitingSince} and {@link Partner.owesSince}. */
+  waits(now: number): void;
+  confirmed(now: number, parcel: Parcel, by: Partner): void;
+  /** The partner does not subscribe to an unretained parcel that had waited for its interest. */
+  unwanted(now: number, parcel: Parcel): void;
+}
+
+/** Batches that a peer does not read are held up to this size. */
+export const heldMaxBytes = 65_536;
+/** Limit for written parcels without a receipt. */
+const windowMaxBytes = 4_194_304;
+/** A receipt goes out unasked after this many bytes. */
+const receiptBytes = 524_288;
+/** Limit for the parcels of one partner. Beyond it, the oldest are dropped. */
+const queueMaxBytes = 33_554_432;
+
+const never = Number.POSITIVE_INFINITY;
+
+/** Another process, as the straight way sees it. */
+export class Partner {
+  readonly process: PeerProcess;
+  /** Its part in the sum over an audience. */
+  readonly mark: number;
+  readonly queue = new SendQueue();
+  link: StandingLink | undefined = undefined;
+  reach: Reach = "fine";
+  /** Whether it is alive or suspect, or a neighbor. */
+  isPresent = true;
+  /** Undefined until it has told its interest. */
+  interest: Interest | undefined = undefined;
+  /** Whether it is told the changes of this peer's interest, and the version that it has confirmed. */
+  isWatching = false;
+  confirmedVersion = 0;
+  /** Since when it has left something unconfirmed, and when it last confirmed something. */
+  waitingSince = never;
+  confirmedAt = -never;
+  /** Since when this peer owes it a receipt. */
+  owesSince = never;
+  /** Whether it has fallen too far behind to be waited for. */
+  isLagging = false;
+  /** When anything last came from it, when its last retained batch came, and the last number in that. */
+  heardAt = -never;
+  retainedAt = -never;
+  retainedSeq = 0;
+  /** Unretained parcels that are under way as direct messages. Later ones must not overtake them. */
+  detoured = 0;
+  dials = 0;
+  dialAt = 0;
+  readonly #sources: PartnerSources;
+  #isAsking = false;
+  #interestVersion = 0;
+  #newInterest: Interest | undefined;
+  /** Parcels up to this number are not held, and the last number that was added. */
+  #dueUpTo = 0;
+  #lastNumber = 0;
+  /** The last parcel that came from it, and the bytes since the last receipt. */
+  #heard = 0;
+  #heardBytes = 0;
+  /** Unretained messages for it that were confirmed or dropped, and those from it that came or were reported. */
+  #settledCount = 0;
+  #takenCount = 0;
+  #takenSeq = 0;
+  /** A loss that it may not know of, and whether the current link has carried that. */
+  #dropped: Dropped | undefined;
+  #isDropWritten = false;
+
+  constructor(process: PeerProcess, sources: PartnerSources) {
+    this.process = process;
+    this.mark = hashOf(process.id, process.epoch, []).lower | 0;
+    this.#sources = sources;
+  }
+
+  /** Whether anything waits for its confirmation. */
+  get isAwaited(): boolean {
+    if (this.reach === "legacy") return false;
+    return (
+      this.#isAsking ||
+      this.#dropped !== undefined ||
+      (this.queue.first?.number ?? never) <= this.#dueUpTo ||
+      this.#lacksInterest
+    );
+  }
+
+  get #lacksInterest(): boolean {
+    return this.isWatching && this.confirmedVersion < this.#sources.interest.version;
+  }
+
+  /** Whether it may subscribe to one of these topics. */
+  reads(topics: readonly string[]): boolean {
+    return this.interest?.hasAny(topics) ?? true;
+  }
+
+  /** Uses this link from now on, and writes on it all that is unconfirmed. */
+  attach(now: number, link: StandingLink | undefined): void {
+    this.link = link;
+    this.queue.rewind();
+    this.#isDropWritten = false;
+    if (link === undefined) return;
+    if (this.#lacksInterest) this.tellInterest(now, this.#sources.interest.whole());
+    if (this.#isAsking || this.#heard > 0) this.sendReceipt(this.#isAsking ? "interest" : "nothing");
+    this.write(now);
+  }
+
+  // Publishing
+
+  /** Asks for its interest, now and at each change. The answer also shows that the link works both ways. */
+  askForInterest(now: number): void {
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    this.sendReceipt("interest");
+    this.wait(now);
+  }
+
+  /** Adds a parcel. Unless `isDue`, it is held. @returns whether it is held */
+  add(now: number, parcel: Parcel, isDue: boolean): boolean {
+    const { queue } = this;
+    if (this.interest === undefined) this.askForInterest(now);
+    if (queue.size === 0) this.isLagging = false;
+    queue.add(parcel);
+    this.#lastNumber = parcel.number;
+    while (queue.bytes > queueMaxBytes && queue.size > 1) this.dropFirst();
+    if (!isDue && queue.bytes - queue.writtenBytes < heldMaxBytes) return true;
+    this.release(now);
+    return false;
+  }
+
+  /** Writes the held parcels too. */
+  release(now: number): void {
+    this.#dueUpTo = this.#lastNumber;
+    if (this.queue.next === undefined) return;
+    this.write(now);
+    this.wait(now);
+  }
+
+  /** Writes the parcels that are due, as far as the link takes them. */
+  write(now: number, windowBytes = windowMaxBytes): void {
+    const { link, queue } = this;
+    if (link === undefined || this.detoured > 0) return;
+    while (!link.isCongested && queue.writtenBytes < windowBytes) {
+      if (this.#dropped !== undefined && !this.#isDropWritten) {
+        this.#isDropWritten = true;
+        this.#sources.links.sendStraight(link, this.#dropped);
+      }
+      const parcel = queue.next;
+      if (parcel === undefined || parcel.number > this.#dueUpTo) return;
+      const { number, batch, isRetained, audience, isAwaited, asked } = parcel;
+      if (!isRetained && this.interest === undefined) return;
+      queue.advance();
+      // One millisecond less, because clocks count whole milliseconds: no message may seem older than it is.
+      const ageMs = Math.max(0, now - parcel.publishedAt - 1);
+      const wantsReceipt = isAwaited && (asked === this || asked === undefined);
+      const heard = this.#takeHeard();
+      this.#sources.links.sendStraight(link, {
+        type: "straight",
+        number,
+        heard,
+        ageMs,
+        audience,
+        isRetained,
+        wantsReceipt,
+        batch,
+      });
+    }
+  }
+
+  /** Gives up the oldest parcel. Gossip repairs a retained one. */
+  dropFirst(): void {
+    // A dropped parcel frees the window, so only a congested link or a receipt limits the writing from here on.
+    const parcel = this.queue.shift();
+    this.isLagging = true;
+    if (!parcel.isRetained) this.lose(parcel);
+  }
+
+  /** An unretained parcel will not be sent again. The partner works out whether it has come. */
+  lose({ number, batch }: Parcel): void {
+    this.#settledCount += batch.count;
+    this.#dropped = { type: "dropped", number, count: this.#settledCount, seq: lastOfBatch(batch) };
+    this.#isDropWritten = false;
+  }
+
+  /** It has all parcels up to this number, and this version of this peer's interest. */
+  confirm(now: number, heard: number, version = 0): void {
+    const { queue } = this;
+    const before = queue.size;
+    const knowsDrop = this.#dropped !== undefined && this.#dropped.number <= heard;
+    const isNewer = version > this.confirmedVersion;
+    if (knowsDrop) this.#dropped = undefined;
+    if (isNewer) this.confirmedVersion = version;
+    while (queue.size > 0 && queue.first!.number <= heard) {
+      const parcel = queue.shift();
+      if (!parcel.isRetained) this.#settledCount += parcel.batch.count;
+      if (!parcel.isConfirmed) this.#sources.confirmed(now, parcel, this);
+    }
+    if (queue.size < before || knowsDrop || isNewer) this.#progressed(now);
+  }
+
+  /** A page of its interest has come. */
+  heardInterest(now: number, page: InterestPage): void {
+    if (page.version < this.#interestVersion) return;
+    // A new interest counts only when it is whole.
+    if (page.isNew) this.#newInterest = new Interest();
+    (this.#newInterest ?? this.interest)?.change(page);
+    if (!page.isLast) return;
+    const isFirst = this.interest === undefined;
+    const isAnswer = this.#isAsking && this.#newInterest !== undefined;
+    this.interest = this.#newInterest ?? this.interest;
+    this.#newInterest = undefined;
+    this.#interestVersion = page.version;
+    if (isFirst) {
+      const unwanted = this.queue.takeUnwritten(({ isRetained, batch }) => !isRetained && !this.reads(batch.topics));
+      for (const parcel of unwanted) this.#sources.unwanted(now, parcel);
+    }
+    if (isAnswer) {
+      this.#isAsking = false;
+      this.#progressed(now);
+    }
+    // The receipt follows the held parcels, so it also says that nothing is held any more.
+    this.release(now);
+    this.sendReceipt("nothing");
+  }
+
+  /** Starts the wait for a confirmation, unless one is under way. */
+  wait(now: number): void {
+    if (this.waitingSince !== never) return;
+    this.waitingSince = now;
+    this.#sources.waits(now);
+  }
+
+  // Reading
+
+  tellInterest(now: number, pages: readonly InterestPage[]): void {
+    this.isWatching = true;
+    if (this.link !== undefined) for (const page of pages) this.#sources.links.sendStraight(this.link, page);
+    if (this.#lacksInterest) this.wait(now);
+  }
+
+  /** A parcel has come. @returns false if it had come before */
+  take(now: number, { number, batch, isRetained, wantsReceipt }: Straight): boolean {
+    const isNew = number > this.#heard;
+    if (isNew) {
+      this.#heard = number;
+      if (isRetained) {
+        this.retainedAt = now;
+        this.retainedSeq = lastOfBatch(batch);
+      } else {
+        this.#takenCount += batch.count;
+        this.#takenSeq = lastOfBatch(batch);
+      }
+    }
+    this.#heardBytes += parcelBytesOf(batch);
+    if (wantsReceipt || this.#heardBytes >= receiptBytes) this.sendReceipt("nothing");
+    else if (this.owesSince === never) {
+      this.owesSince = now;
+      this.#sources.waits(now);
+    }
+    return isNew;
+  }
+
+  /** It has dropped parcels for this peer. @returns how many messages are lost, and the number of the last one before */
+  takeDrop({ number, count, seq }: Dropped): { readonly count: number; readonly after: number } {
+    const lost = { count: number > this.#heard ? Math.max(0, count - this.#takenCount) : 0, after: this.#takenSeq };
+    this.#heard = Math.max(this.#heard, number);
+    this.#takenCount += lost.count;
+    this.#takenSeq = Math.max(this.#takenSeq, seq);
+    this.sendReceipt("nothing");
+    return lost;
+  }
+
+  sendReceipt(wants: StraightReceipt["wants"]): void {
+    const heard = this.#takeHeard();
+    if (this.link === undefined) return;
+    this.#sources.links.sendStraight(this.link, {
+      type: "straight-receipt",
+      heard,
+      version: this.#interestVersion,
+      wants,
+    });
+  }
+
+  #takeHeard(): number {
+    this.owesSince = never;
+    this.#heardBytes = 0;
+    return this.#heard;
+  }
+
+  #progressed(now: number): void {
+    this.confirmedAt = now;
+    this.reach = "fine";
+    this.dials = 0;
+    this.waitingSince = never;
+    if (this.isAwaited) this.wait(now);
+    this.write(now);
+  }
+}

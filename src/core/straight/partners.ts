@@ -1,0 +1,223 @@
+/** The processes that this peer sends to or hears from straight, and the dials for their links. */
+import { keyOf, type PeerProcess } from "../direct/outbox.js";
+import type { Directory } from "../directory/directory.js";
+import type { DownReason, LinkId } from "../effects.js";
+import { isCapable, type Neighbor } from "../identity.js";
+import { type Conversation, Conversations, type HelloSelf, helloOf } from "../links/handshake.js";
+import type { StandingLink, StandingLinks } from "../links/standing-links.js";
+import { type Hello, type Message, straightCapability } from "../message.js";
+import type { PartIo } from "../part.js";
+import { Partner, type PartnerSources } from "./partner.js";
+
+/** What the partners need of the other parts. */
+export interface PartnersSources extends PartnerSources {
+  readonly links: StandingLinks;
+  readonly members: Directory["table"];
+  neighbors(): readonly Neighbor[];
+  /** A partner runs release 0.2, or has ended. */
+  lost(now: number, partner: Partner): void;
+}
+
+interface Dial extends Conversation {
+  readonly partner: Partner;
+}
+
+const dialTimeoutMs = 3_000;
+const dialsMax = 32;
+/** The pause before the second dial to a partner. It doubles until the partner confirms something. */
+const redialMinMs = 100;
+const redialMaxMs = 30_000;
+/** Limit for the partners that count as dead. One that returns is told what it has lost. */
+const absentMax = 256;
+/** A process that speaks counts as present for this long, even if the directory does not say so yet. */
+const vouchedMs = 10_000;
+
+/** All partners of one peer. */
+export class Partners extends Conversations<Dial> {
+  readonly #self: HelloSelf;
+  readonly #sources: PartnersSources;
+  readonly #byProcess = new Map<string, Partner>();
+  readonly #byLink = new WeakMap<StandingLink, Partner>();
+  /** Those that wait for a free dial, or for the end of a pause. */
+  readonly #undialed = new Set<Partner>();
+  #present: Partner[] | undefined;
+  #absent: Partner[] = [];
+  #validUntil = Number.POSITIVE_INFINITY;
+  #audience = 0;
+  readonly ownMark: number;
+
+  constructor(self: HelloSelf, sources: PartnersSources, io: PartIo<never>) {
+    super("dial-partners", dialTimeoutMs, helloOf(self), io);
+    this.#self = self;
+    this.#sources = sources;
+    this.ownMark = new Partner({ ...self.contact, epoch: self.epoch }, sources).mark;
+  }
+
+  /** The partners so far. Unlike {@link present}, it makes none. */
+  known(): Iterable<Partner> {
+    return this.#byProcess.values();
+  }
+
+  get size(): number {
+    return this.#byProcess.size;
+  }
+
+  /** All other processes that get this peer's messages. */
+  present(now: number): readonly Partner[] {
+    if (this.#present === undefined || now >= this.#validUntil) this.#count(now);
+    return this.#present!;
+  }
+
+  /** The partners that count as dead, as of the last {@link present}. */
+  get absent(): readonly Partner[] {
+    return this.#absent;
+  }
+
+  /** The sum over all present processes. A reader with another sum knows a peer that the publisher may have missed. */
+  audience(now: number): number {
+    this.present(now);
+    return this.#audience;
+  }
+
+  /** The directory or the neighbors have changed. */
+  outdate(): void {
+    this.#present = undefined;
+  }
+
+  find(process: Pick<PeerProcess, "id" | "epoch">): Partner | undefined {
+    return this.#byProcess.size === 0 ? undefined : this.#byProcess.get(keyOf(process));
+  }
+
+  /** The partner from which a frame has come. A newer link replaces the one in use, which may be dead. */
+  speaker(now: number, standing: StandingLink): Partner {
+    let partner = this.#byLink.get(standing);
+    if (partner === undefined || !partner.isPresent) {
+      partner = this.#of({ ...standing.hello.self, epoch: standing.hello.epoch });
+      this.#byLink.set(standing, partner);
+      this.outdate();
+    }
+    partner.heardAt = now;
+    if (partner.reach === "legacy") partner.reach = "fine";
+    if (partner.link === undefined || partner.link.link < standing.link) partner.attach(now, standing);
+    return partner;
+  }
+
+  /** Gives a partner a link if it needs one: a standing one, or else by a dial. */
+  connect(now: number, partner: Partner): void {
+    const { id, epoch, address } = partner.process;
+    this.#undialed.delete(partner);
+    if (partner.link !== undefined || partner.reach === "legacy") return;
+    const standing = this.#sources.links.to(id, epoch);
+    if (standing !== undefined) partner.attach(now, standing);
+    else if (!partner.isPresent || !partner.isAwaited || this.all.some((dial) => dial.partner === partner)) return;
+    else if (now < partner.dialAt || this.all.length >= dialsMax) {
+      this.#undialed.add(partner);
+      if (this.all.length < dialsMax) this.io.timers.setBy("dial-partners", partner.dialAt);
+    } else {
+      // The wait for a free dial was not its fault.
+      if (partner.dials === 0 && partner.reach === "fine") partner.waitingSince = now;
+      partner.dialAt = now + Math.min(redialMaxMs, redialMinMs * 2 ** partner.dials++);
+      this.begin({ partner, links: [this.io.dial(address)], state: "dialing", deadline: now + dialTimeoutMs });
+    }
+  }
+
+  /** Whether a partner still waits for its first dial. */
+  isUndialed(partner: Partner): boolean {
+    return partner.dials === 0 && this.#undialed.has(partner);
+  }
+
+  /** The hello on a dialed link. The connection stays as a standing link, if the other side can do that. */
+  receive(now: number, link: LinkId, message: Message): void {
+    const dial = this.on(link)!;
+    const { partner } = dial;
+    this.close(dial);
+    if (message.type === "hello" && this.#isLegacy(partner, message)) {
+      partner.reach = "legacy";
+      this.#sources.lost(now, partner);
+    }
+    this.connect(now, partner);
+  }
+
+  override timeout(now: number): void {
+    super.timeout(now);
+    for (const partner of [...this.#undialed]) if (this.all.length < dialsMax) this.connect(now, partner);
+    this.setTimer();
+  }
+
+  leave(): void {
+    for (const dial of [...this.all]) this.close(dial);
+  }
+
+  protected override get nextAt(): number {
+    let next = super.nextAt;
+    if (this.all.length >= dialsMax) return next;
+    for (const { dialAt } of this.#undialed) next = Math.min(next, Math.max(dialAt, this.#sources.links.now));
+    return next;
+  }
+
+  protected failed(now: number, { partner }: Dial, _reason: DownReason): void {
+    this.connect(now, partner);
+  }
+
+  #isLegacy({ process }: Partner, { self, epoch, capabilities }: Hello): boolean {
+    return self.id === process.id && epoch === process.epoch && (capabilities & straightCapability) === 0;
+  }
+
+  #of({ id, address, epoch }: PeerProcess): Partner {
+    const key = keyOf({ id, epoch });
+    const partner = this.#byProcess.get(key) ?? new Partner({ id, address, epoch }, this.#sources);
+    this.#byProcess.set(key, partner);
+    return partner;
+  }
+
+  #count(now: number): void {
+    const { members, neighbors } = this.#sources;
+    const present = new Set<Partner>();
+    for (const record of members.records()) {
+      if (record.id !== this.#self.contact.id && members.isPresent(record.id)) present.add(this.#of(record));
+    }
+    for (const neighbor of neighbors()) {
+      const partner = this.#of({ ...neighbor.contact, epoch: neighbor.epoch });
+      present.add(partner);
+      const isLegacy = !isCapable(neighbor, straightCapability) && partner.link === undefined;
+      if (isLegacy) partner.reach = "legacy";
+    }
+    this.#validUntil = Number.POSITIVE_INFINITY;
+    this.#absent = [];
+    const changed: Partner[] = [];
+    for (const [key, partner] of this.#byProcess) {
+      const record = members.get(partner.process.id);
+      const isVouched = partner.link !== undefined && now < partner.heardAt + vouchedMs;
+      if (isVouched && record?.epoch !== partner.process.epoch && !present.has(partner)) {
+        present.add(partner);
+        this.#validUntil = Math.min(this.#validUntil, partner.heardAt + vouchedMs);
+      }
+      const isOver = record !== undefined && (record.hasLeft || record.epoch > partner.process.epoch);
+      if (partner.isPresent !== present.has(partner) || (partner.reach === "legacy" && partner.queue.size > 0))
+        changed.push(partner);
+      partner.isPresent = present.has(partner);
+      if (partner.isPresent) continue;
+      if (isOver && partner.link === undefined) this.#byProcess.delete(key);
+      else this.#absent.push(partner);
+    }
+    for (const { process } of this.#absent.splice(0, this.#absent.length - absentMax))
+      this.#byProcess.delete(keyOf(process));
+    this.#present = [...present];
+    this.#audience = this.#present.reduce((sum, { mark }) => (sum + mark) | 0, this.ownMark);
+    for (const partner of changed) {
+      if (!partner.isPresent || partner.reach === "legacy") this.#sources.lost(now, partner);
+      else this.#returned(now, partner);
+    }
+  }
+
+  #returned(now: number, partner: Partner): void {
+    partner.reach = "fine";
+    partner.dials = partner.dialAt = 0;
+    partner.waitingSince = Number.POSITIVE_INFINITY;
+    // It may have subscribed to more while it took this peer for dead.
+    if (partner.interest !== undefined) partner.askForInterest(now);
+    if (partner.isAwaited) partner.wait(now);
+    partner.write(now);
+    this.connect(now, partner);
+  }
+}

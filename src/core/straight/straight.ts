@@ -1,0 +1,437 @@
+/**
+ * Straight to the reader: in a small network, a publisher sends each batch to every peer itself. Nobody relays,
+ * announces or verifies it, because the link proves the origin.
+ *
+ * Gossip is the safety net. If a reader stops confirming, the others announce what it lacks, and then trees take over.
+ * `dispatch.ts` publishes, `partner.ts` holds what is due to one process, and `partners.ts` finds the links.
+ */
+import { type Batch, lastOfBatch, type MessageId, unretainedSeqMin } from "../batch.js";
+import type { PeerConfig } from "../config.js";
+import { isObserver } from "../directory/observer.js";
+import type { PeerId } from "../identity.js";
+import type { StandingLink } from "../links/standing-links.js";
+import type { Hello, Straight, StraightMessage } from "../message.js";
+import type { PartIo } from "../part.js";
+import type { Gap, PeerSelf } from "../peer-events.js";
+import { Dispatch, type DispatchSources, holdMs } from "./dispatch.js";
+import { OwnInterest } from "./interest.js";
+import type { Partner } from "./partner.js";
+import { Partners, type PartnersSources } from "./partners.js";
+import { parcelBytesOf } from "./send-queue.js";
+
+/** Events of the straight way. */
+export type StraightEvent =
+  /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
+  | { readonly type: "first-hand"; readonly batch: Batch; readonly ageMs: number; readonly isForAll: boolean }
+  | { readonly type: "unretained"; readonly batch: Batch; readonly arrivedAt: number }
+  /** A reader has a batch of this peer. `readers` is 0 if nobody subscribes to an unretained one. */
+  | { readonly type: "reader-confirmed"; readonly batch: Batch; readonly readers: number }
+  /** Queues have become shorter, or a slow reader is no longer waited for. */
+  | { readonly type: "readers-have-room" }
+  /** Some peer may lack these messages, so they must be announced. */
+  | ({ readonly type: "incomplete"; readonly count: number } & MessageId)
+  | { readonly type: "gap"; readonly gap: Gap };
+
+/** Timers of the straight way. */
+export type StraightTimer = "write-held" | "ask-all-readers" | "tell-interest" | "check-partners" | "dial-partners";
+
+/** What the straight way needs of the other parts. */
+export interface StraightSources
+  extends Pick<PartnersSources, "links" | "members" | "neighbors">,
+    Pick<DispatchSources, "sendDirect"> {
+  isSuspect(id: PeerId): boolean;
+  isDirectoryKnown(): boolean;
+}
+
+/** A wait until partners have confirmed a version of this peer's interest. */
+interface Round {
+  readonly version: number;
+  partners: readonly Partner[];
+  readonly deadline: number;
+  readonly end: (now: number) => void;
+}
+
+/** A receipt waits this long for a batch in the other direction to ride on. */
+const receiptDelayMs = 1_500;
+/** Deadlines are rounded up to this, so that they share their wake-ups. */
+const gridMs = 250;
+/** In a large network, a link without batches is closed after this time. */
+const idleMs = 60_000;
+/** How long a newcomer's list waits for a publisher that does not answer. */
+const collectMaxMs = 1_000;
+/** Limit for the batches that wait for the record of their publisher. */
+const earlyMaxBytes = 16_777_216;
+
+/** One peer's part in the straight way. */
+export class StraightWay {
+  readonly partners: Partners;
+  readonly #self: PeerSelf;
+  readonly #config: PeerConfig;
+  readonly #sources: StraightSources;
+  readonly #io: PartIo<StraightEvent>;
+  readonly #dispatch: Dispatch;
+  readonly #interest = new OwnInterest();
+  /** A partner that confirms nothing for this long is stalled. After twice the time it is unreachable. */
+  readonly #stalledMs: number;
+  #rounds: Round[] = [];
+  readonly #early = new Map<StandingLink, StraightMessage[]>();
+  #earlyBytes = 0;
+  #hasLeft = false;
+
+  constructor(self: PeerSelf, config: PeerConfig, sources: StraightSources, io: PartIo<StraightEvent>) {
+    this.#self = self;
+    this.#config = config;
+    this.#sources = sources;
+    this.#io = io;
+    this.#stalledMs = receiptDelayMs + gridMs + config.links.probeTimeoutMs;
+    this.partners = new Partners(
+      self,
+      {
+        ...sources,
+        interest: this.#interest,
+        waits: (now) => this.#checkBy(now + receiptDelayMs),
+        confirmed: (now, parcel, by) => this.#dispatch.received(now, parcel, by),
+        unwanted: (_now, parcel) => this.#dispatch.unwanted(parcel),
+        lost: (now, partner) => this.#giveUp(now, partner),
+      },
+      io,
+    );
+    this.#dispatch = new Dispatch(this.partners, {
+      timers: io.timers,
+      neighborsMax: config.overlay.activeViewMax,
+      sendDirect: sources.sendDirect,
+      isSuspect: ({ process }) => sources.isSuspect(process.id),
+      isObserver: ({ process }) => isObserver(sources.members.get(process.id) ?? { tags: {} }),
+    });
+  }
+
+  /** Whether the network is small enough for the straight way. */
+  get isSmall(): boolean {
+    const { directory, broadcast } = this.#config;
+    return directory.directory === "full" && this.#sources.members.present <= broadcast.straightPeersMax;
+  }
+
+  /** Whether a connection to a process should stay while no part uses it. */
+  wants(now: number, { self: { id }, epoch }: Hello): boolean {
+    const { members } = this.#sources;
+    if (this.isSmall && members.isPresent(id) && members.get(id)!.epoch === epoch) return true;
+    const partner = this.partners.find({ id, epoch });
+    return partner?.isPresent === true && (partner.isAwaited || now - partner.heardAt < idleMs);
+  }
+
+  // Publishing
+
+  /** See {@link Dispatch.hasRoom}. */
+  hasRoom(now: number): boolean {
+    return this.#dispatch.hasRoom(now);
+  }
+
+  /** Sends a retained batch to all peers. @returns their number; undefined if a tree must carry the batch */
+  publish(now: number, batch: Batch, isAwaited: boolean): number | undefined {
+    const { members, neighbors } = this.#sources;
+    // A tool that visits should not dial everybody for its one message.
+    const isVisit = members.present > neighbors().length + 1 && isObserver({ tags: this.#self.tags ?? {} });
+    if (this.isSmall && this.#sources.isDirectoryKnown() && !isVisit && this.#dispatch.suits(now, batch))
+      return this.#dispatch.send(now, batch, true, isAwaited);
+    if (this.#io.timers.isOn("write-held")) this.#dispatch.writeHeld(now);
+    return undefined;
+  }
+
+  /** Sends a batch to the peers that subscribe to it. @returns their number, with those whose interest is unknown */
+  publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
+    const readers = this.#dispatch.send(now, batch, false, isAwaited);
+    this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
+    return readers;
+  }
+
+  /** See {@link Dispatch.detourEnded}. */
+  detourEnded(now: number, token: number, hasArrived: boolean): boolean {
+    const isDetour = this.#dispatch.detourEnded(now, token, hasArrived);
+    // The direct messages are in the middle of their work.
+    if (isDetour) this.#io.timers.setBy("check-partners", now);
+    return isDetour;
+  }
+
+  /** Writes what is held, and asks for receipts, because this peer will leave. @returns the unconfirmed parcels */
+  drain(now: number): number {
+    this.#dispatch.askAll(now, true);
+    let count = 0;
+    for (const { queue, reach, detoured } of this.partners.known())
+      count += detoured + (reach === "fine" ? queue.size : 0);
+    return count;
+  }
+
+  leave(now: number): void {
+    for (const partner of this.partners.known()) partner.release(now);
+    for (const partner of this.partners.known()) {
+      if (partner.link === undefined || partner.queue.next !== undefined) this.#spread(now, partner);
+      if (Number.isFinite(partner.owesSince)) partner.sendReceipt("nothing");
+    }
+    this.partners.leave();
+    this.#hasLeft = true;
+  }
+
+  // Reading
+
+  /** A subscription has begun. `*` stands for all topics. */
+  subscribed(now: number, topic: string): void {
+    if (this.#interest.count(topic, 1)) this.#io.timers.setBy("tell-interest", now);
+  }
+
+  /** A subscription has ended. This is no input: others are told when the next batch comes. */
+  unsubscribed(topic: string): void {
+    this.#interest.count(topic, -1);
+  }
+
+  /** Calls back when all living peers know this peer's interest, or send it everything. */
+  tellAll(now: number, end: () => void): void {
+    const partners = this.partners.present(now);
+    for (const partner of partners) if (!partner.isWatching) partner.tellInterest(now, this.#interest.whole());
+    this.#beginRound(now, partners, Number.POSITIVE_INFINITY, end);
+  }
+
+  /** Calls back when the batches have come that publishers hold for this peer. */
+  collectHeld(now: number, end: (now: number) => void): void {
+    const publishers = [...this.partners.known()].filter(({ isWatching, link }) => isWatching && link !== undefined);
+    this.#beginRound(now, publishers, now + collectMaxMs, end);
+  }
+
+  /** See `IsComing`. The message is the next on a link that works, so it is held or under way. */
+  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = Number.NEGATIVE_INFINITY): boolean {
+    const partner = this.partners.find({ id: origin, epoch });
+    if (partner?.link === undefined || !partner.isPresent || partner.retainedSeq === 0) return false;
+    return seq === partner.retainedSeq + 1 && now < Math.max(partner.retainedAt, knownSince) + 3 * holdMs;
+  }
+
+  receive(now: number, standing: StandingLink, message: StraightMessage): void {
+    if (this.#hasLeft || this.#postpones(standing, message)) return;
+    const partner = this.partners.speaker(now, standing);
+    const { id: origin, epoch } = partner.process;
+    const queuedBytes = partner.queue.bytes;
+    switch (message.type) {
+      case "straight":
+        this.#take(now, standing, partner, message);
+        if (this.#interest.hasChanged) this.#io.timers.setBy("tell-interest", now + holdMs);
+        partner.confirm(now, message.heard);
+        break;
+      case "straight-receipt":
+        partner.confirm(now, message.heard, message.version);
+        if (standing.isCongested && message.wants === "interest" && partner.isWatching) break;
+        if (message.wants === "interest") partner.tellInterest(now, this.#interest.whole());
+        else if (message.wants === "receipt") partner.sendReceipt("nothing");
+        break;
+      case "interest":
+        partner.heardInterest(now, message);
+        break;
+      case "dropped": {
+        const { count, after } = partner.takeDrop(message);
+        const first = Math.max(after + 1, unretainedSeqMin);
+        if (count > 0) this.#io.emit(now, { type: "gap", gap: { origin, epoch, first, last: message.seq, count } });
+        break;
+      }
+      case "spread":
+        this.#io.emit(now, { type: "incomplete", origin, epoch, seq: message.seq, count: message.count });
+        break;
+    }
+    this.#report(now, partner.queue.bytes < queuedBytes);
+  }
+
+  // Other inputs
+
+  /** A standing link has come up, has ended, or takes bytes again. */
+  linkChanged(now: number, standing: StandingLink): void {
+    const isOpen = this.#sources.links.isOpen(standing);
+    if (!isOpen) this.#takeEarly(standing);
+    const partner = this.partners.find({ id: standing.hello.self.id, epoch: standing.hello.epoch });
+    if (partner === undefined || this.#hasLeft) return;
+    if (partner.link === standing && !isOpen) {
+      partner.attach(now, undefined);
+      // Its publisher may have died in the middle of sending.
+      const { id: origin, epoch } = partner.process;
+      if (now - partner.retainedAt < 2 * this.#stalledMs) {
+        this.#io.emit(now, { type: "incomplete", origin, epoch, seq: 1, count: partner.retainedSeq });
+      }
+      if (partner.queue.all().some(({ isAwaited }) => isAwaited)) this.#dispatch.askAll(now, true);
+    }
+    partner.write(now);
+    this.partners.connect(now, partner);
+  }
+
+  /** The directory or the neighbors have changed. */
+  moved(now: number): void {
+    this.partners.outdate();
+    if (this.partners.size + this.#early.size > 0) this.#io.timers.setBy("check-partners", now);
+  }
+
+  /** This process was stopped or blocked. Receipts may wait unread. */
+  wasAway(now: number): void {
+    for (const partner of this.partners.known()) if (partner.waitingSince < now) partner.waitingSince = now;
+  }
+
+  timeout(now: number, name: StraightTimer): void {
+    if (name === "write-held") this.#dispatch.writeHeld(now);
+    else if (name === "ask-all-readers") this.#dispatch.askAll(now);
+    else if (name === "tell-interest") this.#tellInterest(now);
+    else if (name === "dial-partners") this.partners.timeout(now);
+    else this.#check(now);
+  }
+
+  #take(now: number, standing: StandingLink, partner: Partner, message: Straight): void {
+    const { batch, ageMs, isRetained, audience } = message;
+    // The link proves only who has sent the batch.
+    if (batch.origin !== partner.process.id || batch.epoch !== partner.process.epoch) {
+      this.#sources.links.cut(standing.link);
+    } else if (!partner.take(now, message)) return;
+    else if (!isRetained) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
+    else
+      this.#io.emit(now, {
+        type: "first-hand",
+        batch,
+        ageMs,
+        isForAll: (audience | 0) === this.partners.audience(now),
+      });
+  }
+
+  /** An application must know a peer before it gets its messages. So they wait for the record, with all behind them. */
+  #postpones(standing: StandingLink, message: StraightMessage): boolean {
+    const early = this.#early.size === 0 ? undefined : this.#early.get(standing);
+    const isDue = message.type !== "straight" || this.#sources.members.get(standing.hello.self.id) !== undefined;
+    if (early === undefined && isDue) return false;
+    if (early === undefined) this.#early.set(standing, [message]);
+    else early.push(message);
+    this.#earlyBytes += earlyBytesOf(message);
+    if (this.#earlyBytes > earlyMaxBytes) this.#sources.links.cut(standing.link);
+    return true;
+  }
+
+  #takeEarly(standing: StandingLink): StraightMessage[] {
+    const early = this.#early.get(standing) ?? [];
+    this.#early.delete(standing);
+    for (const message of early) this.#earlyBytes -= earlyBytesOf(message);
+    return early;
+  }
+
+  #tellInterest(now: number): void {
+    this.#io.timers.clear("tell-interest");
+    const pages = this.#interest.takeChanges();
+    for (const partner of this.partners.known()) {
+      if (!partner.isWatching) continue;
+      partner.tellInterest(now, pages);
+      this.partners.connect(now, partner);
+    }
+  }
+
+  /** All rounds of one turn share the next version. */
+  #beginRound(now: number, partners: readonly Partner[], deadline: number, end: Round["end"]): void {
+    if (partners.every(({ reach }) => reach === "legacy")) {
+      end(now);
+      return;
+    }
+    this.#rounds.push({ version: this.#interest.version + 1, partners, deadline, end });
+    this.#io.timers.setBy("tell-interest", now);
+    this.#io.timers.setBy("check-partners", now);
+  }
+
+  /** Emits at the end of an input, because the publisher goes on at once. */
+  #report(now: number, hasMoreRoom: boolean): void {
+    const { confirmed } = this.#dispatch;
+    if (confirmed.length > 0) {
+      for (const { batch, readers } of confirmed.splice(0))
+        this.#io.emit(now, { type: "reader-confirmed", batch, readers });
+    }
+    if (hasMoreRoom) this.#io.emit(now, { type: "readers-have-room" });
+    if (this.#rounds.length === 0) return;
+    for (const round of this.#rounds.splice(0)) {
+      round.partners = round.partners.filter(
+        (one) => one.isPresent && one.confirmedVersion < round.version && !getsAll(one),
+      );
+      if (round.partners.length === 0 || now >= round.deadline) round.end(now);
+      else {
+        this.#rounds.push(round);
+        this.#checkBy(round.deadline);
+      }
+    }
+  }
+
+  #checkBy(at: number): void {
+    this.#io.timers.setBy("check-partners", Math.ceil(at / gridMs) * gridMs);
+  }
+
+  /** Sends the receipts that found no ride, and gives up on partners that confirm nothing. */
+  #check(now: number): void {
+    this.#io.timers.clear("check-partners");
+    for (const standing of [...this.#early.keys()]) {
+      if (this.#sources.members.get(standing.hello.self.id) === undefined) continue;
+      for (const message of this.#takeEarly(standing)) this.receive(now, standing, message);
+    }
+    this.partners.present(now);
+    for (const partner of this.partners.known()) {
+      if (now >= partner.owesSince + receiptDelayMs) partner.sendReceipt("nothing");
+      if (!partner.isPresent || !partner.isAwaited) partner.waitingSince = Number.POSITIVE_INFINITY;
+      else if (this.partners.isUndialed(partner)) partner.waitingSince = now;
+      if (now >= partner.waitingSince + this.#stalledMs) this.#overdue(now, partner);
+      this.#checkBy(Math.min(partner.owesSince + receiptDelayMs, partner.waitingSince + this.#stalledMs));
+    }
+    this.#report(now, true);
+  }
+
+  #overdue(now: number, partner: Partner): void {
+    partner.waitingSince = now;
+    if (partner.reach === "fine") {
+      partner.reach = "stalled";
+      partner.isLagging = true;
+      this.#spread(now, partner);
+      return;
+    }
+    partner.reach = "unreachable";
+    // After a split, TCP may wait as long again before it resends. A new link is quicker.
+    if (partner.link !== undefined) this.#sources.links.doubt(partner.link);
+    this.#giveUp(now, partner);
+    partner.attach(now, undefined);
+    partner.askForInterest(now);
+    this.partners.connect(now, partner);
+  }
+
+  /** Empties the queue of a partner that has ended, or can't be reached straight. */
+  #giveUp(now: number, partner: Partner): void {
+    const { queue, isPresent, interest, process, retainedAt, retainedSeq } = partner;
+    if (isPresent) this.#spread(now, partner);
+    else if (partner.link !== undefined && now - retainedAt < idleMs) {
+      this.#io.emit(now, { type: "incomplete", origin: process.id, epoch: process.epoch, seq: 1, count: retainedSeq });
+    }
+    // Without its interest, no unretained parcel was written. So none can arrive twice.
+    for (const parcel of interest === undefined ? queue.takeUnwritten(({ isRetained }) => !isRetained) : []) {
+      if (isPresent) this.#dispatch.detour(now, partner, parcel);
+      else {
+        partner.lose(parcel);
+        this.#dispatch.unwanted(parcel);
+      }
+    }
+    while (queue.size > 0) partner.dropFirst();
+    this.#io.timers.setBy("check-partners", now);
+  }
+
+  /** Asks all others to announce the retained batches that a partner has not confirmed. */
+  #spread(now: number, { queue }: Partner): void {
+    const batches = queue.all().flatMap(({ isRetained, batch }) => (isRetained ? [batch] : []));
+    if (batches.length === 0) return;
+    const { origin, epoch, seq } = batches[0]!;
+    const count = lastOfBatch(batches.at(-1)!) - seq + 1;
+    for (const other of this.partners.known()) {
+      if (other.link === undefined || other.reach !== "fine") continue;
+      other.release(now);
+      this.#sources.links.sendStraight(other.link, { type: "spread", seq, count });
+    }
+    this.#io.emit(now, { type: "incomplete", origin, epoch, seq, count });
+  }
+}
+
+/** Whether unretained messages between it and this peer go as direct messages, whatever the interest. */
+function getsAll({ reach }: Partner): boolean {
+  return reach === "legacy" || reach === "unreachable";
+}
+
+function earlyBytesOf(message: StraightMessage): number {
+  if (message.type === "straight") return parcelBytesOf(message.batch) + 512 * message.batch.topics.length;
+  return message.type === "interest" ? 512 * (1 + message.added.length + message.removed.length) : 100;
+}
