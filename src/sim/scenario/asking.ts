@@ -8,13 +8,14 @@ import { calmNeededMs, type JudgeWorld, type Violation } from "./promises.js";
 import type { TraceLine } from "./trace-lines.js";
 
 /** The state of the network, which tells whether a timeout has an excuse. */
-export type AskingWorld = Pick<JudgeWorld, "at" | "now" | "calmSince">;
+export type AskingWorld = Pick<JudgeWorld, "at" | "now" | "calmSince" | "lives" | "write">;
 
 const answerWithinMs = 10_000;
 /** Longest delay of the end of a question, because peers check their deadlines only when they wake up. */
 const lateMs = 1_000;
 /** The time that every fourth answer takes. So answers overtake each other, and some outlive their asker. */
 const slowMs = 2_000;
+const firstQuestionsMax = 16;
 
 interface Open {
   readonly other: Life;
@@ -38,6 +39,8 @@ export class Asking {
   readonly #open = new Map<Life, Map<number, Open>>();
   /** Questions that wait for an answer. A core can't be called while it reports an event. */
   #arrived: Arrived[] = [];
+  /** Peers that have just joined, in a run with questions. */
+  readonly #newcomers: Life[] = [];
   #lastToken = 0;
   /** The first token of the final questions, which must be answered. */
   #firstCalm = Number.POSITIVE_INFINITY;
@@ -68,8 +71,9 @@ export class Asking {
     return at + answerWithinMs + lateMs;
   }
 
-  /** Answers the questions that are due. */
+  /** Answers the questions that are due, and lets newcomers ask. */
   answer(): void {
+    for (const life of this.#newcomers.splice(0)) this.#askAtOnce(life);
     const arrived = this.#arrived;
     this.#arrived = [];
     for (const one of arrived) {
@@ -88,6 +92,7 @@ export class Asking {
   }
 
   told(life: Life, event: PeerEvent): void {
+    if (event.type === "joined" && this.#lastToken > 0) this.#newcomers.push(life);
     if (event.type === "direct") this.#arrived.push({ life, question: event.message, text: textOf(event.message) });
     if (event.type !== "answered" && event.type !== "unanswered") return;
     const { token } = event;
@@ -116,6 +121,14 @@ export class Asking {
       return violationOf(how, line, at, "unanswered");
     }
     return undefined;
+  }
+
+  /** A newcomer asks before everybody has heard of it. */
+  #askAtOnce(life: Life): void {
+    const world = this.#world;
+    if (world === undefined || !life.isUp || life.process.frozen || Number.isFinite(this.#firstCalm)) return;
+    const others = world.lives.filter(({ isUp }) => isUp).slice(0, firstQuestionsMax);
+    for (const other of others) world.write(this.ask(world.at, life, other));
   }
 
   #isDue(one: Arrived): boolean {

@@ -152,7 +152,7 @@ export const mutations: readonly Mutation[] = [
     from: "return this.#byName.get(nameOf(processKey, seq));",
     to: "return this.#byName.get(nameOf(processKey, seq + 1)) ?? this.#byName.get(nameOf(processKey, seq));",
     promise: "questions are answered",
-    foundBy: 0,
+    foundBy: 3,
   },
   {
     name: "an answer needs the asker's entry in the directory",
@@ -160,7 +160,7 @@ export const mutations: readonly Mutation[] = [
     from: "const receiver = asker ?? (",
     to: "const receiver = (",
     promise: "questions are answered",
-    foundBy: 0,
+    foundBy: 29,
   },
   {
     name: "the numbers of direct messages begin again after a pause",
@@ -168,7 +168,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.#lastSeqs.set(key, seq);",
     to: "",
     promise: "questions are answered",
-    foundBy: 0,
+    foundBy: 2,
   },
   {
     name: "the signature of a repair is not checked",
