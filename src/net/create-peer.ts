@@ -1,4 +1,5 @@
 /** Starts a peer of the native protocol on a real port. */
+
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { abortError, HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { PeerInbox } from "../api/inbox.js";
@@ -6,16 +7,10 @@ import { checkNames, choice } from "../api/option-names.js";
 import { Peer } from "../api/peer.js";
 import { ownTags } from "../api/peer-choice.js";
 import type { PeerRunner } from "../api/runner.js";
+import { userConfig } from "../api/tunable-warnings.js";
 import { ClassicBridge } from "../classic/bridge.js";
 import { type Address, isLoopback, isWildcard, joinAddress, parseAddress, splitAddress } from "../core/address.js";
-import {
-  type PeerConfig,
-  type PeerTuning,
-  type PresetName,
-  peerConfig,
-  presetNames,
-  withPreset,
-} from "../core/config.js";
+import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
 import type { PeerId } from "../core/identity.js";
 import { PeerCore } from "../core/peer.js";
 import type { PeerEvent } from "../core/peer-events.js";
@@ -423,7 +418,7 @@ function configOf(options: PeerOptions): PeerConfig {
   ]);
   const tuning = withPreset(choice("preset", preset, presetNames), config);
   try {
-    return peerConfig({
+    return userConfig({
       ...tuning,
       reconcile: { ...tuning.reconcile, history },
       directory: { ...tuning.directory, directory },

@@ -20,10 +20,12 @@
  * Between two events, the code under test runs until it waits for the network. Promises of files, sockets and real
  * timers make no progress here.
  */
+
 import type { Peer } from "../api/peer.js";
 import { ownTags } from "../api/peer-choice.js";
+import { userConfig } from "../api/tunable-warnings.js";
 import { type Address, joinAddress } from "../core/address.js";
-import { type PeerConfig, type PeerTuning, peerConfig } from "../core/config.js";
+import type { PeerConfig, PeerTuning } from "../core/config.js";
 import { type PeerId, parsePeerId } from "../core/identity.js";
 import { type Random, seededRandom } from "../core/random.js";
 import type { Tags } from "../core/record.js";
@@ -109,7 +111,7 @@ export class TestNetwork implements AsyncDisposable {
     if (!Number.isInteger(randomSeed)) throw new RangeError(`randomSeed must be an integer, not ${randomSeed}`);
     this.#network = new VirtualNetwork<AnyMessage>({ randomSeed, latencyMs, lossRate });
     this.#randomSeed = randomSeed;
-    this.#config = peerConfig(config);
+    this.#config = userConfig(config);
     this.#ids = seededRandom(randomSeed);
     for (let i = 0; i < seeds; i++) this.#startSeed(addressOf(1, i));
   }
