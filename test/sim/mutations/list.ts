@@ -132,7 +132,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "what a peer said to be present outlives its restart",
-    file: "core/state/state.js",
+    file: "core/state/entry.js",
     from: "return origin?.epoch === epoch && (",
     to: "return origin !== undefined && (",
     promise: "presence is true",
