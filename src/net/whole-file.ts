@@ -4,7 +4,8 @@ import { readlinkSync, realpathSync } from "node:fs";
 import { type FileHandle, open, readdir, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 
-const draftSuffix = /^\.[0-9a-f]{12}$/;
+/** Twelve digits without a letter are more likely the date and time of a backup. */
+const draftSuffix = /^\.(?!\d+$)[0-9a-f]{12}$/;
 /** As many symbolic links as Linux follows. */
 const linksMax = 40;
 /** Windows and some network file systems can't open or sync a folder. */
@@ -22,7 +23,7 @@ export async function writeWhole(
   content: string | ((draft: FileHandle) => Promise<void>),
   place: (draft: string) => Promise<void>,
 ): Promise<void> {
-  const draft = `${path}.${randomBytes(6).toString("hex")}`;
+  const draft = `${path}.dd${randomBytes(5).toString("hex")}`;
   try {
     const file = await open(draft, "wx", 0o600);
     try {

@@ -15,6 +15,9 @@ export const feedNonceMin = 2 ** 30;
 const windowMaxBytes = 262_144;
 /** A small entry takes this much of the window: the reader's time depends on the count, too. */
 const entryMinBytes = 768;
+/** A neighbor that has confirmed a page within this time is reading. A copy may be the only one, so it gets longer. */
+const readingMs = 1_000;
+const copyReadingMs = 5_000;
 
 /** The entries of a copy. Undefined stands for one that was looked at and left out. */
 export type CopySource = Iterator<Held | Entry | undefined, void, void>;
@@ -47,13 +50,18 @@ export class Feed {
   confirmedPosition = 0;
   /** When the neighbor last confirmed something. */
   confirmedAt = Number.NEGATIVE_INFINITY;
+  /** Number of entries so far in the copy that the neighbor sends. */
+  receivedCount = 0;
   readonly #sources: FeedSources;
   readonly #slotBit: number;
   /** Changes wait in `#added`, and then in `#due`, in reverse. */
   #added: Held[] = [];
   #due: Held[] = [];
   #position = 0;
+  /** The position after the writes that waited when the link came up. */
+  readonly #backlogPosition: number;
   #copy: CopySource | undefined;
+  #copyAt = Number.NEGATIVE_INFINITY;
   readonly #marks: Mark[] = [];
   #lastMark: Mark = { nonce: feedNonceMin, position: 0, bytes: 0, writes: [] };
   #writes: [Held, Entry][] = [];
@@ -68,11 +76,24 @@ export class Feed {
     this.isLegacy = !isCapable(neighbor, copiesCapability);
     this.#sources = sources;
     this.#slotBit = 1 << neighbor.slot;
+    for (const held of sources.unconfirmed) this.add(held, true);
+    this.#backlogPosition = this.writtenPosition;
   }
 
   /** Whether more waits than one window takes. */
   get isBusy(): boolean {
     return this.#copy !== undefined || this.#waiting * entryMinBytes > windowMaxBytes || !this.#hasRoom;
+  }
+
+  /** Whether the neighbor is in the middle of reading many entries. */
+  isRead(now: number): boolean {
+    if (this.#copy === undefined) return this.isBusy && now - this.confirmedAt < readingMs;
+    return now - Math.max(this.confirmedAt, this.#copyAt) < copyReadingMs;
+  }
+
+  /** Every copy includes this peer's own writes, so the rest of them need not travel twice. */
+  get #copyTakesBacklog(): boolean {
+    return this.#copy !== undefined && this.#position < this.#backlogPosition;
   }
 
   get #waiting(): number {
@@ -98,6 +119,7 @@ export class Feed {
   /** Sends these entries as a copy, in place of one that is under way. */
   copy(now: number, source: CopySource): void {
     this.#copy = source;
+    this.#copyAt = now;
     this.send(now);
   }
 
@@ -157,7 +179,7 @@ export class Feed {
   }
 
   *#changes(): CopySource {
-    while (this.#waiting > 0) {
+    while (this.#waiting > 0 && !this.#copyTakesBacklog) {
       if (this.#due.length === 0) [this.#due, this.#added] = [this.#added.reverse(), []];
       const held = this.#due.pop()!;
       const isWanted = (held.queuedSlots & this.#slotBit) !== 0;
@@ -176,6 +198,7 @@ export class Feed {
       const cost = held === undefined ? 0 : this.#sources.prove(held, this.isLegacy);
       const entry = value instanceof Held ? (value.isRemoved ? undefined : value.entry) : value;
       if (held !== undefined && this.#sources.unconfirmed.has(held)) this.#writes.push([held, held.entry]);
+      if (held !== undefined && this.#copyTakesBacklog) this.skip(held);
       if (entry === undefined || (this.isLegacy && entry.map === rosterMap)) {
         yield cost + costs.look;
         continue;

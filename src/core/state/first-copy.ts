@@ -46,6 +46,9 @@ export class FirstCopy {
   #distance = 1;
   /** The largest offer of a whole copy that has arrived; undefined before the first. */
   #copiedCount: number | undefined;
+  /** The neighbor that this peer catches up with now, and the offer of the last such one. */
+  #ahead: Neighbor | undefined;
+  #aheadCount = 0;
   #linkedAt: number | undefined;
   #hasSearched = false;
 
@@ -69,6 +72,7 @@ export class FirstCopy {
   }
 
   neighborDown(neighbor: Neighbor): void {
+    if (neighbor === this.#ahead) [this.#ahead, this.#aheadCount] = [undefined, 0];
     if (this.#neighbors.delete(neighbor)) this.#proceed();
   }
 
@@ -84,6 +88,7 @@ export class FirstCopy {
     const source = this.#neighbors.get(neighbor);
     if (source === undefined) return;
     source.isCopying = false;
+    if (neighbor === this.#ahead) this.#ahead = undefined;
     if (source.isWhole || !isCapable(neighbor, copiesCapability)) {
       this.#copiedCount = Math.max(this.#copiedCount ?? 0, source.offer?.count ?? this.#sources.count());
     }
@@ -104,7 +109,9 @@ export class FirstCopy {
   #proceed(): void {
     const sources = [...this.#neighbors.values()];
     const nearest = Math.min(...sources.map(({ offer }) => offer?.distance ?? 0));
-    const distance = this.#hasSearched && sources.length > 0 ? Math.min(distanceMax, nearest + 1) : 1;
+    if (this.#hasSearched && nearest > 0) this.#catchUp();
+    const isIdle = this.#hasSearched && sources.length > 0 && this.#ahead === undefined;
+    const distance = isIdle ? Math.min(distanceMax, nearest + 1) : 1;
     for (const [neighbor, source] of this.#neighbors) {
       const { offer, asked, isCopying } = source;
       if (offer === undefined || isCopying) continue;
@@ -115,6 +122,19 @@ export class FirstCopy {
     }
     const hasAll = this.#copiedCount !== undefined || distance === distanceMax;
     this.#setDistance(hasAll && !sources.some(({ isCopying }) => isCopying) ? 0 : distance);
+  }
+
+  /** Copies a neighbor that is new too, but has more, for example from its file. Others wait for that. */
+  #catchUp(): void {
+    for (const [neighbor, source] of this.#neighbors) {
+      const { count } = source.offer!;
+      if (this.#ahead !== undefined || count <= Math.max(this.#sources.count(), this.#aheadCount) * largerFactor)
+        continue;
+      if (source.isCopying) continue;
+      this.#ahead = neighbor;
+      this.#aheadCount = count;
+      this.#ask(neighbor, source, "all");
+    }
   }
 
   #ask({ link }: Neighbor, source: Source, scope: "own" | "all"): void {

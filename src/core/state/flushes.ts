@@ -54,7 +54,6 @@ export class Flushes {
 
   /** A new neighbor gets the unconfirmed writes, and may complete the open flushes. */
   neighborUp(now: number, feed: Feed): void {
-    for (const held of this.unconfirmed) feed.add(held, true);
     this.extend(feed);
     feed.send(now);
   }

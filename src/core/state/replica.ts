@@ -49,7 +49,8 @@ const othersFactor = 2;
 export class Replica {
   readonly store = new EntryStore();
   readonly owners: Owners;
-  readonly #tombstones = new Tombstones();
+  /** By kind, so that users who come and go push out no deleted settings. */
+  readonly #tombstones = { latest: new Tombstones(), presence: new Tombstones() };
   readonly #sources: ReplicaSources;
   #unsigned: Held[] = [];
   /** The latest time of this process's presence entries, and that of its last roster. */
@@ -111,7 +112,7 @@ export class Replica {
     if (held !== undefined && !this.#isNewer(entry, held)) return false;
     if (entry.kind === "presence" && this.owners.isOver(entry)) return false;
     if (entry.value !== undefined) return this.store.exceeded(entry.value, held, othersFactor) === undefined;
-    return held !== undefined || !this.#tombstones.isOver(this.#sources.clockMs(now), entry.time);
+    return held !== undefined || !this.#tombstones[entry.kind].isOver(this.#sources.clockMs(now), entry.time);
   }
 
   /** Takes an entry that {@link matters}, and is believed. */
@@ -147,7 +148,9 @@ export class Replica {
   tidy(now: number): void {
     const { slices, clockMs } = this.#sources;
     this.owners.tidy(now);
-    slices.start(now, this.#tombstones, () => this.#tombstones.collect(clockMs(now), (held) => this.#remove(held)));
+    for (const tombstones of Object.values(this.#tombstones)) {
+      slices.start(now, tombstones, () => tombstones.collect(clockMs(now), (held) => this.#remove(held)));
+    }
   }
 
   /** Replaces this process's tombstones by rosters, if there are at least so many, and enough to pay for the list. */
@@ -197,7 +200,7 @@ export class Replica {
       held.proof = proof;
     }
     held.isRestored = false;
-    if (entry.value === undefined) this.#tombstones.all.add(held);
+    if (entry.value === undefined) this.#tombstones[entry.kind].all.add(held);
     if (entry.kind === "presence") this.owners.add(now, held);
     this.#show(held);
     this.#sources.stored(now, held, cause);
@@ -223,7 +226,7 @@ export class Replica {
   #release(held: Held, successor?: Entry): void {
     const { kind, epoch, value } = held.entry;
     if (successor === undefined || (kind === "presence" && successor.epoch !== epoch)) this.#show(held, false);
-    if (value === undefined) this.#tombstones.all.delete(held);
+    if (value === undefined) this.#tombstones[kind].all.delete(held);
     if (kind === "presence") this.owners.remove(held, successor);
   }
 

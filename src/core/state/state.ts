@@ -10,12 +10,13 @@ import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
 import { costs, type Job, Slices } from "../slices.js";
 import type { ComparedSet } from "../sync/comparison.js";
-import { type ComparedVersions, noVersions } from "../sync/versions.js";
+import type { ComparedVersions } from "../sync/versions.js";
 import { type Arrival, Arrivals } from "./arrivals.js";
 import { type Held, rosterMap } from "./entry.js";
 import { type CopySource, Feed } from "./feed.js";
 import { FirstCopy } from "./first-copy.js";
 import { Flushes, type FlushOutcome } from "./flushes.js";
+import { LegacyCopy } from "./legacy-copy.js";
 import { unknownMaxMs } from "./owners.js";
 import { type Cause, type EntryRequest, Replica, type ReplicaSources } from "./replica.js";
 import type { StoreLimit } from "./store.js";
@@ -58,8 +59,6 @@ const legacyMemoryMs = 3_600_000;
 const legacyTombstonesMax = 100_000;
 /** With more unchecked entries than this, a comparison would mostly find those. */
 const arrivalsBusyMin = 256;
-/** A neighbor that has confirmed a page within this time is reading. */
-const readingMs = 1_000;
 /** Limit for the work on each neighbor's last changes, when this peer leaves. */
 const lastCostMax = 8_000;
 
@@ -74,6 +73,7 @@ export class SharedState implements ComparedSet {
   readonly #feeds = new Map<Neighbor, Feed>();
   readonly #arrivals = new Arrivals();
   readonly #firstCopy: FirstCopy;
+  readonly #legacyCopies = new Map<Neighbor, LegacyCopy>();
   readonly #flushes: Flushes;
   /** Copies that wait until the files are read. */
   readonly #postponed = new Map<Feed, CopyRequest["scope"]>();
@@ -164,7 +164,7 @@ export class SharedState implements ComparedSet {
 
   /** Whether a neighbor is in the middle of reading many entries. */
   isFeeding(now: number): boolean {
-    return [...this.#feeds.values()].some(({ isBusy, confirmedAt }) => isBusy && now - confirmedAt < readingMs);
+    return [...this.#feeds.values()].some((feed) => feed.isRead(now));
   }
 
   /** Sends the last changes. In virtual time a closing peer can't wait, and no event loop needs care: it sends all. */
@@ -192,6 +192,9 @@ export class SharedState implements ComparedSet {
     this.#feeds.set(neighbor, feed);
     this.#flushes.neighborUp(now, feed);
     this.#firstCopy.neighborUp(now, neighbor);
+    if (!feed.isLegacy || this.#firstCopy.isDone) return;
+    this.#legacyCopies.set(neighbor, new LegacyCopy((message) => this.#io.send(neighbor.link, message)));
+    this.#requestLegacyCopies(now);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
@@ -201,6 +204,7 @@ export class SharedState implements ComparedSet {
     feed.end();
     this.#feeds.delete(neighbor);
     this.#postponed.delete(feed);
+    this.#legacyCopies.delete(neighbor);
     this.#firstCopy.neighborDown(neighbor);
     this.#progressed(now);
   }
@@ -224,7 +228,9 @@ export class SharedState implements ComparedSet {
       const isEarly = !this.#firstCopy.isDone;
       const isNews = !isEarly || message.type === "entries";
       for (const entry of message.entries) this.#arrived(now, feed, { entry, from: neighbor, isNews, isEarly });
-      if (message.isAll) this.#firstCopy.copied(neighbor);
+      this.#legacyCopies.get(neighbor)?.received(message.entries);
+      if (message.type === "copy" || feed.isLegacy) feed.receivedCount += message.entries.length;
+      if (message.isAll) this.#copied(now, feed);
     }
     this.#progressed(now);
   }
@@ -254,10 +260,10 @@ export class SharedState implements ComparedSet {
     return this.replica.store.index.versions;
   }
 
-  /** See {@link ComparedSet}. A newcomer shows nothing to release 0.2, which then sends everything. */
+  /** See {@link ComparedSet}. */
   versionsFor(neighbor: Neighbor): ComparedVersions | undefined {
     const feed = this.#feeds.get(neighbor)!;
-    if (!this.#firstCopy.isDone) return feed.isLegacy ? noVersions : undefined;
+    if (!this.#firstCopy.isDone) return this.#legacyCopies.get(neighbor)?.versions;
     if (feed.isBusy || this.#arrivals.early > 0 || this.#arrivals.size > arrivalsBusyMin) return undefined;
     return feed.isLegacy ? this.replica.store.index.unsalted : this.versions;
   }
@@ -273,6 +279,10 @@ export class SharedState implements ComparedSet {
     if (isAll) {
       if (this.#firstCopy.isDone && (feed.isLegacy || this.size > 0)) this.#copy(now, feed, "known");
       return 0;
+    }
+    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) {
+      this.#firstCopy.copied(neighbor);
+      this.#progressed(now);
     }
     for (const id of ids) {
       const held = this.replica.store.index.get(id);
@@ -294,6 +304,17 @@ export class SharedState implements ComparedSet {
     else feed.copy(now, this.#entriesWithin(scope));
   }
 
+  /**
+   * A comparison only sends to the side that has far less. If that side drops most of it, the other side would never
+   * learn why, for example from a roster. So it gets a copy in return.
+   */
+  #copied(now: number, feed: Feed): void {
+    const isMostlyOver = feed.receivedCount > 2 * (this.size + this.#arrivals.size);
+    feed.receivedCount = 0;
+    if (!this.#firstCopy.isDone) this.#firstCopy.copied(feed.neighbor);
+    else if (isMostlyOver) this.#copy(now, feed, "known");
+  }
+
   *#entriesWithin(scope: CopyRequest["scope"]): CopySource {
     // These come first: an entry that leaves them meanwhile is in the store.
     if (scope === "all") yield* this.#arrivals.all();
@@ -311,6 +332,9 @@ export class SharedState implements ComparedSet {
 
   #arrived(now: number, feed: Feed, arrival: Arrival): void {
     const { entry } = arrival;
+    // A neighbor that reads rosters needs no new tombstone for what this process has untracked.
+    const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
+    if (isOwn && !feed.isLegacy && this.replica.owners.isOver(entry)) return;
     const held = this.replica.store.get(entry);
     if (!this.replica.matters(now, entry, held)) {
       const hasIt = held?.entry.time === entry.time && held.entry.origin === entry.origin;
@@ -365,6 +389,14 @@ export class SharedState implements ComparedSet {
   #sendChanges(now: number): void {
     this.#toldAt = now;
     for (const feed of this.#feeds.values()) feed.send(now);
+    this.#requestLegacyCopies(now);
+  }
+
+  #requestLegacyCopies(now: number): void {
+    for (const copy of this.#legacyCopies.values()) {
+      if (copy.dueAt <= now) copy.request(now);
+      this.#io.timers.setBy("entries", copy.dueAt);
+    }
   }
 
   #tidy(now: number): void {
@@ -385,6 +417,7 @@ export class SharedState implements ComparedSet {
 
   #progressed(now: number): void {
     if (this.#isKnown || !this.#firstCopy.isDone) return;
+    this.#legacyCopies.clear();
     this.#isKnown = this.#arrivals.early === 0 && this.replica.owners.isSettled;
     this.watcher?.progressed();
     if (this.#isKnown) this.#io.emit(now, { type: "state-known" });

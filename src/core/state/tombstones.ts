@@ -14,7 +14,7 @@ const keptMax = 1_000_000;
 /** Ages count in whole hours, so that all peers drop tombstones at about the same time. */
 const hourMs = 3_600_000;
 
-/** One peer's tombstones. */
+/** One peer's tombstones of one kind of maps. */
 export class Tombstones {
   readonly all = new Set<Held>();
   /** The times of the tombstones with the ranks {@link keptMin} and {@link keptMax}, from the newest. */
@@ -29,6 +29,9 @@ export class Tombstones {
 
   /** Removes the tombstones that are over. */
   *collect(clockMs: number, remove: (held: Held) => void): Job {
+    // Deleted keys were set again. Neighbors that still have older tombstones would offer them for ever.
+    if (this.all.size < keptMax) this.#roomFrom = 0;
+    if (this.all.size < keptMin) this.#newestFrom = 0;
     if (this.all.size <= (this.#collectedUpTo === weekAgo(clockMs) ? keptMax : keptMin)) return;
     this.#collectedUpTo = weekAgo(clockMs);
     const times = new Float64Array(this.all.size);

@@ -1,0 +1,89 @@
+import { describe, expect, test, vi } from "vitest";
+import { badProof, current, entryOf, goodProof, idOf, legacy, markedSignatures, stateScene } from "./scene.js";
+
+const signed = { signatures: markedSignatures };
+
+describe("a forged entry", () => {
+  test.each([
+    ["this release, which may not have checked it, stays", current, []],
+    ["0.2, which checks all, is blamed", legacy, [{ type: "forged-entry", neighbor: legacy }]],
+  ])("is neither kept nor passed on; a neighbor of %s", (_what, from, blamed) => {
+    const { hear, pass, keys, events, sentTo } = stateScene([current, legacy], signed);
+    hear(from, [entryOf("forged", { proof: badProof }), entryOf("true", { proof: goodProof })]);
+    expect(keys()).toEqual([]);
+    pass(100);
+    expect(keys()).toEqual(["true"]);
+    expect([...sentTo(current), ...sentTo(legacy)]).toMatchObject([{ key: "true" }]);
+    expect(events.filter(({ type }) => type === "forged-entry")).toEqual(blamed);
+  });
+
+  test("in its sender's own name does not reach 0.2, which would hang up", () => {
+    const { hear, pass, sentTo } = stateScene([current, legacy], signed);
+    const origin = current.contact.id;
+    hear(current, [entryOf("forged", { origin, proof: badProof }), entryOf("true", { origin, proof: goodProof })]);
+    pass(100);
+    expect(sentTo(legacy)).toMatchObject([{ key: "true" }]);
+  });
+
+  test("that poses as a roster removes nobody", () => {
+    const { hear, pass, keys } = stateScene([current], signed);
+    const roster = entryOf("", { kind: "presence", map: "", time: 3_000, value: new Uint8Array() });
+    hear(current, [entryOf("ann", { kind: "presence", proof: goodProof }), { ...roster, proof: badProof }]);
+    pass(100);
+    expect(keys()).toEqual(["ann"]);
+    hear(current, [{ ...roster, proof: goodProof }]);
+    pass(100);
+    expect(keys()).toEqual([]);
+  });
+});
+
+test("writes are signed later, a few in each turn", () => {
+  const signatures = { ...markedSignatures };
+  const sign = vi.spyOn(signatures, "sign");
+  const { state, now, pass } = stateScene([], { signatures });
+  for (let index = 0; index < 1_000; index++) state.set(now, entryOf(`${index}`));
+  pass(1);
+  expect(sign.mock.calls.length).toBeLessThan(100);
+  pass(100);
+  expect(sign).toHaveBeenCalledTimes(1_000);
+});
+
+test("maps that differ only in a key have different sums, except towards 0.2", () => {
+  const sums = (key: string) => {
+    const { state, hear } = stateScene([current, legacy]);
+    hear(current, [entryOf(key)]);
+    return [current, legacy].map((neighbor) => state.versionsFor(neighbor)!.lower);
+  };
+  expect(sums("one")[0]).not.toBe(sums("other")[0]);
+  expect(sums("one")[1]).toBe(sums("other")[1]);
+});
+
+describe("an untracked key", () => {
+  const ann = entryOf("ann", { kind: "presence", origin: idOf(1) });
+  function untracked(...neighbors: (typeof current)[]) {
+    const scene = stateScene(neighbors);
+    scene.state.set(scene.now, ann);
+    scene.state.set(scene.now, { ...ann, value: undefined });
+    scene.pass(61_000);
+    return scene;
+  }
+
+  test("keeps its tombstone until an hour after the last neighbor of 0.2", () => {
+    const { state, now, pass, keys } = untracked(legacy);
+    state.neighborDown(now, legacy);
+    pass(3_500_000);
+    expect(keys()).toEqual(["ann"]);
+    pass(200_000);
+    expect(keys()).toEqual([]);
+  });
+
+  test("gets a new tombstone only if 0.2 still has it, which gets no roster", () => {
+    const { state, now, hear, pass, keys, sentTo } = untracked(current);
+    hear(current, [ann]);
+    expect(keys()).toEqual([]);
+    state.neighborUp(now, legacy);
+    hear(legacy, [ann]);
+    pass(100);
+    expect(sentTo(legacy)).toMatchObject([{ key: "ann", value: undefined }]);
+  });
+});
