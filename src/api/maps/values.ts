@@ -1,7 +1,7 @@
 /** The values of shared maps, as applications see them. */
 import type { Entry } from "../../core/message.js";
 import type { PeerState } from "../../core/record.js";
-import { type Bytes, copyOf, WithPayload } from "../payload.js";
+import { type Bytes, copyOf, readJson, readText, WithPayload } from "../payload.js";
 
 /** One value of a shared map. */
 export class SharedValue extends WithPayload {
@@ -9,16 +9,36 @@ export class SharedValue extends WithPayload {
   readonly map: string;
   readonly key: string;
   /** A copy for this application. Writing into it does not change what other peers get. */
-  readonly payload: Bytes;
+  declare readonly payload: Bytes;
   /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
+  readonly #shared: Uint8Array;
+  #copy: Bytes | undefined;
+
+  /** Most values are read only as text, so the copy is made on demand. An own property stays in `{ ...value }`. */
+  static readonly #payload: PropertyDescriptor = {
+    enumerable: true,
+    get(this: SharedValue): Bytes {
+      this.#copy ??= copyOf(this.#shared);
+      return this.#copy;
+    },
+  };
 
   constructor({ map, key, value, time }: Entry) {
     super();
     this.map = map;
     this.key = key;
-    this.payload = copyOf(value!);
     this.writtenAt = time;
+    this.#shared = value!;
+    Object.defineProperty(this, "payload", SharedValue.#payload);
+  }
+
+  override text(): string {
+    return readText(this.#copy ?? this.#shared);
+  }
+
+  override json<T = unknown>(): T {
+    return readJson<T>(this.#copy ?? this.#shared);
   }
 }
 

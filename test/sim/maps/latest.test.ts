@@ -96,3 +96,13 @@ test("two parts that each wrote much have all of it soon after they meet", async
   await world.advance(60_000);
   expect(settingsIn(world).map((texts) => Object.keys(texts).length)).toEqual([6_000, 6_000]);
 });
+
+test("a value's payload is a copy, and stays in a copy of the object", async () => {
+  const world = new MapWorld();
+  const settings = (await world.join()).peer.latest("settings");
+  settings.set("color", "red");
+  const { payload } = { ...settings.get("color")! };
+  payload.fill("x");
+  await world.join();
+  expect(settingsIn(world)).toEqual([{ color: "xxx" }, { color: "red" }]);
+});
