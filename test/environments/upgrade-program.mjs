@@ -59,6 +59,10 @@ async function peer({ name, file, ...options }) {
     delete: (key) => settings.delete(key),
     track: (key, value) => room.track(key, value),
     untrack: (key) => room.untrack(key),
+    fill(count) {
+      for (let key = 0; key < count; key++) peer.latest("large").set(`${key}`, new Uint8Array(16_384));
+    },
+    count: () => peer.latest("large").entries().length,
     async ask(question, timeoutMs) {
       const { answers, missing } = await peer.ask("echo", question, { timeoutMs });
       return { answers: answers.map((answer) => answer.text()).sort(), missing };

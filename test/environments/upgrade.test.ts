@@ -221,4 +221,24 @@ describe.runIf(process.env.CI || hasLastRelease())(`release ${lastRelease.versio
     await network.stop();
     for (const version of [current, released]) await network.openAlone(0, version);
   });
+
+  // Release 0.2 answers with 4 MiB in two seconds.
+  test.runIf(process.env.HEARSAY_LONG)("hand over a map that is larger than a link's queue, both ways", async () => {
+    const ports = await freePorts(3);
+    const secret = randomBytes(32).toString("base64url");
+    const start = async (place: number, { name, library }: Version) => {
+      const program = new Program(library, `${name}-${place}`);
+      const listen = { host: "127.0.0.1", port: ports[place] };
+      const peers = ports.slice(0, place).map(addressOf);
+      await program.order("peer", { name: program.name, listen, peers, secret, preset: "wan" });
+      return program;
+    };
+    const old = await start(0, released);
+    await old.order("fill", 1_500);
+    const upgraded = await start(1, current);
+    expect(await upgraded.order("count")).toBe(1_500);
+    await old.leave();
+    const back = await start(2, released);
+    await expect.poll(() => back.order("count")).toBe(1_500);
+  });
 });
