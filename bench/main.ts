@@ -11,6 +11,7 @@ import { everydaySystems } from "./everyday/systems.js";
 import { benchEveryday, type EverydayOptions } from "./everyday.js";
 import { table } from "./figures.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
+import { benchMaps, mapsTable } from "./maps.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
 import { benchSeed } from "./seed.js";
 import { benchSim, simTable } from "./sim.js";
@@ -52,6 +53,12 @@ interface AskFlags {
   readonly json?: boolean;
   readonly rounds: number;
   readonly rivals: boolean;
+}
+
+interface MapsFlags {
+  readonly json?: boolean;
+  readonly entries: number;
+  readonly profile?: string;
 }
 
 interface LivenessFlags {
@@ -192,6 +199,16 @@ program
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: AskFlags) => {
     report(await benchAsk({ ...plan, progress }), table, json);
+  });
+
+program
+  .command("maps")
+  .description("shared maps at two sizes, with a secret: times, memory, and the longest block of the event loop")
+  .option("--entries <n>", "the larger size; the smaller one is a tenth", integer(1_000, 1_000_000), 100_000)
+  .option("--json", "print one JSON object for each figure")
+  .option("--profile <dir>", "write a CPU profile of each process to this folder")
+  .action(async ({ json, ...plan }: MapsFlags) => {
+    report(await benchMaps({ ...plan, progress }), mapsTable, json);
   });
 
 program
