@@ -155,12 +155,12 @@ export const mutations: readonly Mutation[] = [
     foundBy: 3,
   },
   {
-    name: "an answer needs the asker's entry in the directory",
+    name: "a slow answer is given up before its time",
     file: "core/direct/direct.js",
-    from: "const receiver = asker ?? (",
-    to: "const receiver = (",
+    from: "now + answerWithinMs",
+    to: "now + retryMs * 2",
     promise: "questions are answered",
-    foundBy: 29,
+    foundBy: 3,
   },
   {
     name: "the numbers of direct messages begin again after a pause",
