@@ -165,7 +165,7 @@ program
   .option("--loads <list>", "kinds of traffic", someOf("Loads", loadNames), loadNames)
   .option(
     "--systems <list>",
-    "what to measure; also release, the last one of Hearsay, and plain, Hearsay without a secret",
+    "what to measure; also Hearsay as unretained (retain: false), trees or straight (at any size), plain (no secret), and its last release",
     someOf("Systems", everydaySystems),
     ["hearsay", "nats", "redis", "mesh"],
   )

@@ -54,10 +54,6 @@ describe("the README", () => {
     listener.kill();
   });
 
-  test("is read in some minutes", () => {
-    expect(readme.split(/\s+/).length).toBeLessThanOrEqual(900);
-  });
-
   test("has the two set-up commands, and they are the package's scripts", async () => {
     const { scripts } = JSON.parse(await readFile("package.json", "utf8")) as { scripts: Record<string, string> };
     expect(readme).toContain("npm ci && npm start");

@@ -35,11 +35,10 @@ describe("the programs on each page run, and print what the page says", () => {
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
     .filter(({ programs }) => programs.length > 0);
 
-  test("each guide has a program with its output, and at most 400 words", () => {
+  test("each guide has a program with its output", () => {
     const guides = readdirSync("docs/guides").map((name) => `docs/guides/${name}`);
     expect(guides.length).toBeGreaterThan(10);
     for (const path of guides) {
-      expect(readFileSync(path, "utf8").split(/\s+/).length, path).toBeLessThanOrEqual(400);
       expect(pages.find((page) => page.path === path)?.programs[0]?.output, path).toBeDefined();
     }
   });

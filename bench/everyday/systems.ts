@@ -5,8 +5,28 @@ import { join } from "node:path";
 import { buildLastRelease } from "../../build/release.js";
 import { installRivals } from "../broadcast/systems.js";
 
-/** `release` is the last release of Hearsay, `plain` is Hearsay without a secret. */
-export const everydaySystems = ["hearsay", "release", "plain", "nats", "redis", "mesh"] as const;
+/** The ways to run Hearsay, as changes to the options of `createPeer` and `publish`. `release` is the last release. */
+const variants: Readonly<Record<string, { readonly peer?: object; readonly publish?: object }>> = {
+  hearsay: {},
+  unretained: { publish: { retain: false } },
+  trees: { peer: { config: { broadcast: { straightPeersMax: 0 } } } },
+  straight: { peer: { config: { broadcast: { straightPeersMax: 10_000 } } } },
+  release: {},
+  plain: { peer: { secret: undefined } },
+};
+
+/** The names of all systems. */
+export const everydaySystems = [
+  "hearsay",
+  "unretained",
+  "trees",
+  "straight",
+  "release",
+  "plain",
+  "nats",
+  "redis",
+  "mesh",
+] as const;
 export type EverydaySystem = (typeof everydaySystems)[number];
 
 /** How to run a system. */
@@ -20,10 +40,10 @@ export interface Setup {
 
 /** Builds or installs what a system needs. Its files go into the folder. */
 export async function prepare(name: EverydaySystem, folder: string, progress: (line: string) => void): Promise<Setup> {
-  if (name === "hearsay" || name === "release" || name === "plain") {
+  if (name !== "nats" && name !== "redis" && name !== "mesh") {
     const library = name === "release" ? await buildLastRelease(join(folder, name)) : "../../lib/index.js";
-    const security = name === "plain" ? {} : { secret: randomBytes(32).toString("base64url") };
-    return { client: "./hearsay.mjs", options: { library, security } };
+    const peer = { secret: randomBytes(32).toString("base64url"), ...variants[name]!.peer };
+    return { client: "./hearsay.mjs", options: { library, peer, publish: variants[name]!.publish } };
   }
   const [cert, key] = [join(folder, `${name}-cert.pem`), join(folder, `${name}-key.pem`)];
   const request = "req -x509 -newkey ed25519 -nodes -subj /CN=bench -addext subjectAltName=DNS:localhost,IP:127.0.0.1";
