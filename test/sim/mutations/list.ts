@@ -131,12 +131,12 @@ export const mutations: readonly Mutation[] = [
     foundBy: 2,
   },
   {
-    name: "what a peer said to be present outlives its restart",
-    file: "core/state/entry.js",
-    from: "return origin?.epoch === epoch && (",
-    to: "return origin !== undefined && (",
+    name: "the presence of a running process is taken for that of an earlier one",
+    file: "core/state/owners.js",
+    from: "record.epoch > epoch ||",
+    to: "record.epoch >= epoch ||",
     promise: "presence is true",
-    foundBy: 11,
+    foundBy: 2,
   },
   {
     name: "what waited for a link is not sent when the link is up",
