@@ -79,7 +79,6 @@ export class SharedMaps implements MapSource, StateWatcher {
   #runner!: PeerRunner;
   /** For reading. Changes go through {@link PeerRunner.call}. */
   #state!: SharedState;
-  #isWriting = false;
   #refusesWrites = false;
   #isEnded = false;
 
@@ -135,9 +134,7 @@ export class SharedMaps implements MapSource, StateWatcher {
     checkTopic(key);
     // A value may stay for years, so it must not keep a shared block of memory alive.
     const value = payload === undefined ? undefined : payload === "" ? noBytes : this.#copies.copy(payload).slice();
-    this.#isWriting = true;
     const limit = this.#runner.call(({ state }, now) => state.set(now, { kind, map, key, value, isDefault }));
-    this.#isWriting = false;
     if (limit !== undefined) throw new HearsayError("busy", refusals[limit]);
   }
 
@@ -174,7 +171,7 @@ export class SharedMaps implements MapSource, StateWatcher {
     const readers = this.#open[kind].readersOf(map);
     const before = readers.length > 0 ? viewOf(held, peer) : undefined;
     // Entries arrive in slices. Without this, the first `list()` would make all their objects in one turn.
-    const isNeeded = readers.length > 0 || (!this.#isWriting && this.#open[kind].shows(map));
+    const isNeeded = readers.length > 0 || this.#open[kind].shows(map);
     const value = next !== undefined && isNeeded ? sharedValueOf(next, peer) : undefined;
     held.view = value;
     for (const reader of readers) reader.add(held, { map, key, value, before });

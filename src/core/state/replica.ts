@@ -53,6 +53,7 @@ export class Replica {
   readonly #tombstones = { latest: new Tombstones(), presence: new Tombstones() };
   readonly #sources: ReplicaSources;
   #unsigned: Held[] = [];
+  #defersSigning = false;
   /** The latest time of this process's presence entries, and that of its last roster. */
   #presenceTime = 0;
   #rosterTime = 0;
@@ -144,6 +145,12 @@ export class Replica {
     return costs.sign;
   }
 
+  /** While a file is read, signing in advance would only delay `ready`. */
+  deferSigning(now: number, defers: boolean): void {
+    this.#defersSigning = defers;
+    if (this.#unsigned.length > 0) this.#sources.slices.start(now, this.#sources.signatures, () => this.#signAll());
+  }
+
   /** Drops what is over. */
   tidy(now: number): void {
     const { slices, clockMs } = this.#sources;
@@ -209,7 +216,7 @@ export class Replica {
 
   /** Signs also while no neighbor asks, so that a newcomer need not wait for it. */
   *#signAll(): Job {
-    while (this.#unsigned.length > 0) {
+    while (this.#unsigned.length > 0 && !this.#defersSigning) {
       const helds = this.#unsigned;
       this.#unsigned = [];
       for (const held of helds) yield costs.look + (held.isRemoved ? 0 : this.prove(held, false));

@@ -139,6 +139,7 @@ export class SharedState implements ComparedSet {
   /** A file is being read (true), or has been read (false). A copy without its entries would not be whole. */
   reading(now: number, isReading: boolean): void {
     this.#filesUnread += isReading ? 1 : -1;
+    this.replica.deferSigning(now, this.#filesUnread > 0);
     if (this.#filesUnread > 0) return;
     for (const [feed, scope] of this.#postponed) this.#copy(now, feed, scope);
     this.#postponed.clear();

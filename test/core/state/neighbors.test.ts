@@ -48,6 +48,23 @@ test("writes are signed later, a few in each turn", () => {
   expect(sign).toHaveBeenCalledTimes(1_000);
 });
 
+test("signing and copies wait until a file is read", () => {
+  const signatures = { ...markedSignatures };
+  const sign = vi.spyOn(signatures, "sign");
+  const scene = stateScene([], { signatures });
+  const { state, pass } = scene;
+  const copies = () => scene.sent.map(([, message]) => message).filter(({ type }) => type === "copy");
+  state.reading(scene.now, true);
+  state.restore(scene.now, [entryOf("saved")], true);
+  state.neighborUp(scene.now, current);
+  state.receive(scene.now, current, { type: "copy-request", scope: "all" });
+  pass(100);
+  expect([sign.mock.calls, copies()]).toEqual([[], []]);
+  state.reading(scene.now, false);
+  pass(100);
+  expect(copies()).toMatchObject([{ isAll: true, entries: [{ key: "saved", proof: goodProof }] }]);
+});
+
 test("maps that differ only in a key have different sums, except towards 0.2", () => {
   const sums = (key: string) => {
     const { state, hear } = stateScene([current, legacy]);
