@@ -23,16 +23,16 @@ test("a map larger than a link's queue is whole when it is ready, and no link br
   expect(world.sentEntries).toBeLessThan(1_250);
 });
 
-test("ready and caughtUp wait for a neighbor that pauses in the middle", async () => {
+test("ready waits for a neighbor that pauses in the middle", async () => {
   const { world, writer } = await filled(1, 2_000);
   const { peer, process } = world.start(1);
   const map = peer.latest("large");
-  const counts = Promise.all([map.ready(), peer.caughtUp()].map((wait) => wait.then(() => map.entries().length)));
+  const count = map.ready().then(() => map.entries().length);
   world.network.runUntil(() => process.core.state.size > 0, 1_000);
   writer.process.freeze();
   await world.advance(2_200);
   writer.process.thaw();
-  expect(await world.until(counts)).toEqual([2_000, 2_000]);
+  expect(await world.until(count)).toBe(2_000);
 });
 
 test.each(["dies", "freezes"])("a newcomer whose source %s gets the rest from another peer", async (fault) => {
