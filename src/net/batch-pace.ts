@@ -21,8 +21,8 @@ export function batchPace(): PeerRunner["soon"] {
   let closedAt = Number.NEGATIVE_INFINITY;
   return (callback, unconfirmed = 0) => {
     const close = (): void => {
-      closedAt = performance.now();
       callback();
+      closedAt = performance.now();
     };
     const at = performance.now();
     const isInBudget = budget.take(at, 1);

@@ -9,7 +9,7 @@ import type { Address } from "../core/address.js";
 import type { Batch } from "../core/batch.js";
 import type { LinkId } from "../core/effects.js";
 import type { Message } from "../core/message.js";
-import { distrustNotice, FrameWriter, NativeReader, nativePreamble } from "../wire/native.js";
+import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
@@ -45,7 +45,7 @@ export class NativeConnection extends Connection {
   readonly #limits: NativeLimits;
   readonly #reader: NativeReader;
   readonly #writer = new FrameWriter();
-  /** The batches in `#writer`. They are held until the socket no longer needs their bytes. */
+  /** The batches that `#writer` has not copied. They are held until the socket no longer needs their bytes. */
   #held: Batch[] = [];
   /** Sent with the first frames. */
   #preamble: Uint8Array | undefined = nativePreamble();
@@ -130,6 +130,7 @@ export class NativeConnection extends Connection {
   send(message: AnyMessage): void {
     if (!this.isOpen || this.socket.writableEnded) return;
     const writer = this.#writer;
+    const bytesBefore = writer.bytes;
     try {
       writer.add(message.type === "hello" ? (this.proof?.sign(message) ?? message) : (message as Message));
     } catch (error) {
@@ -138,7 +139,7 @@ export class NativeConnection extends Connection {
       this.#owner.turned({ remote: this.remote, why: "unwritable", error });
       return;
     }
-    if ("batch" in message) {
+    if ("batch" in message && writer.bytes - bytesBefore >= referencedBytes) {
       message.batch.hold?.();
       this.#held.push(message.batch);
     }
@@ -201,6 +202,7 @@ export class NativeConnection extends Connection {
   #write(): void {
     const { socket } = this;
     if (this.isDoomed || socket.writableEnded || socket.destroyed) return;
+    const mayCongest = this.#isCongested || this.queuedBytes > this.#limits.queueMaxBytes / 8;
     const pieces = this.#writer.take();
     if (this.#preamble !== undefined) {
       pieces.unshift(this.#preamble);
@@ -212,12 +214,15 @@ export class NativeConnection extends Connection {
       socket.cork();
       for (let i = 0; i < last; i++) socket.write(pieces[i]!);
     }
-    const held = this.#held;
-    this.#held = [];
-    socket.write(pieces[last]!, (error) => {
-      if (!error) for (const batch of held) batch.release?.();
-      this.#written();
-    });
+    // A callback costs a further task, and most writes need none.
+    if (this.#held.length === 0 && !mayCongest) socket.write(pieces[last]!);
+    else {
+      const held = this.#held.splice(0);
+      socket.write(pieces[last]!, (error) => {
+        if (!error) for (const batch of held) batch.release?.();
+        this.#written();
+      });
+    }
     if (last > 0) socket.uncork();
     this.#queuedBytes = socket.writableLength;
     if (this.#queuedBytes > this.#limits.queueMaxBytes) this.#congest();

@@ -26,7 +26,7 @@ export const defaultMaxPayloadBytes = 1_048_576;
 export const maxPlainBodyBytes = 65_536;
 
 /** From this size on, a batch is sent without a copy. Smaller ones cost less to copy than to send separately. */
-const referencedBytes = 2048;
+export const referencedBytes = 2048;
 
 /** The first bytes of a connection, from either side. Each call returns a new array. */
 export function nativePreamble(): Uint8Array {

@@ -1,7 +1,7 @@
 /** An address in few bytes: its kind, the IP or name, and the port. Each address has exactly one form. */
 import { type Address, isIPv4, joinAddress, splitAddress } from "../../core/address.js";
 import type { ByteReader } from "./byte-reader.js";
-import type { ByteWriter } from "./byte-writer.js";
+import { ByteWriter } from "./byte-writer.js";
 import { RecentTexts } from "./texts.js";
 
 const nameKind = 0;
@@ -17,10 +17,18 @@ const recentIPv4 = new RecentTexts((bytes) => {
   return joinAddress(`${a}.${b}.${c}.${d}`, high! * 256 + low!) ?? "";
 });
 
+/** A publisher writes its own address into every batch, and taking it apart costs more than the rest of the head. */
+let last: { readonly value: Address | undefined; readonly bytes: Uint8Array } = {
+  value: undefined,
+  bytes: new Uint8Array(0),
+};
+const scratch = new ByteWriter();
+
 /** The address of a peer. */
 export const address = {
   write(to: ByteWriter, value: Address): void {
-    writeSpelled(to, value);
+    if (value !== last.value) last = { value, bytes: scratch.alone((own) => writeSpelled(own, value)).slice() };
+    to.raw(last.bytes);
   },
 
   /** Reads an address. Refuses port 0, and every spelling but the canonical one. */
