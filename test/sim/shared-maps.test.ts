@@ -113,6 +113,14 @@ test("a default gives way to a value that was set before it, wherever that comes
   await network.close();
 });
 
+test("a value can be read through a proxy, frozen, and spread", async () => {
+  const network = await createTestNetwork({ peers: 1 });
+  const values = network.peers[0]!.latest(name);
+  values.set("color", "red");
+  const value = new Proxy(Object.freeze(values.get("color")!), {});
+  expect([value.text(), String(value.payload), String({ ...value }.payload)]).toEqual(["red", "red", "red"]);
+});
+
 test("a closed peer takes no more values, and says so", async () => {
   const network = await createTestNetwork({ peers: 2 });
   const [peer] = network.peers as [Peer];

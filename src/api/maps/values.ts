@@ -3,6 +3,9 @@ import type { Entry } from "../../core/message.js";
 import type { PeerState } from "../../core/record.js";
 import { type Bytes, copyOf, readJson, readText, WithPayload } from "../payload.js";
 
+/** Not a private field, which could not be read through the proxy of a reactive store. */
+const held: unique symbol = Symbol("bytes");
+
 /** One value of a shared map. */
 export class SharedValue extends WithPayload {
   /** Name of the map. */
@@ -12,15 +15,15 @@ export class SharedValue extends WithPayload {
   declare readonly payload: Bytes;
   /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
-  readonly #shared: Uint8Array;
-  #copy: Bytes | undefined;
+  declare private [held]: { bytes: Uint8Array; isCopy: boolean };
 
   /** Most values are read only as text, so the copy is made on demand. An own property stays in `{ ...value }`. */
   static readonly #payload: PropertyDescriptor = {
     enumerable: true,
     get(this: SharedValue): Bytes {
-      this.#copy ??= copyOf(this.#shared);
-      return this.#copy;
+      const own = this[held];
+      if (!own.isCopy) Object.assign(own, { bytes: copyOf(own.bytes), isCopy: true });
+      return own.bytes as Bytes;
     },
   };
 
@@ -29,16 +32,16 @@ export class SharedValue extends WithPayload {
     this.map = map;
     this.key = key;
     this.writtenAt = time;
-    this.#shared = value!;
+    Object.defineProperty(this, held, { value: { bytes: value, isCopy: false }, writable: true });
     Object.defineProperty(this, "payload", SharedValue.#payload);
   }
 
   override text(): string {
-    return readText(this.#copy ?? this.#shared);
+    return readText(this[held].bytes);
   }
 
   override json<T = unknown>(): T {
-    return readJson<T>(this.#copy ?? this.#shared);
+    return readJson<T>(this[held].bytes);
   }
 }
 
