@@ -142,8 +142,8 @@ describe("a spacetime diagram", () => {
       return marks.find(({ kind }) => kind === "published")?.at;
     };
     expect(publishedAt(base)).toBe(1_000);
-    // The last ones come at 2.5 s.
-    expect(publishedAt({ ...base, joinEveryMs: 500 })).toBe(3_000);
+    // The last ones come at 2.1 s.
+    expect(publishedAt({ ...base, joinEveryMs: 420 })).toBe(3_000);
     // Who joins later, and who ends before it has joined, is not waited for.
     const steps = [at(900, join(2)), at(901, crash(these(3)))];
     expect(publishedAt({ ...base, steps })).toBe(1_000);
