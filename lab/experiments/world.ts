@@ -100,7 +100,8 @@ export class ExperimentWorld {
   readonly #seeds: Address[] = [];
 
   constructor(randomSeed: number, tuning: PeerTuning = {}, { seeds = 0, lossRate = 0, told, sent }: WorldOptions = {}) {
-    this.#tuning = tuning;
+    // The experiments measure gossip, which a small network would not use by default.
+    this.#tuning = { ...tuning, broadcast: { ...tuning.broadcast, straightPeersMax: 0 } };
     this.#told = told;
     this.#onSent = sent;
     this.random = seededRandom(randomSeed ^ 0x5eed);
