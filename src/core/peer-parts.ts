@@ -404,10 +404,13 @@ export class PeerParts {
         break;
       case "caught-up":
       case "entry":
-      case "direct":
       case "answered":
       case "unanswered":
         this.effects.notify(event);
+        break;
+      case "direct":
+        if (event.message.about === 0) this.effects.notify(event);
+        else this.straight.takeDetour(now, event.message);
         break;
       case "sent":
       case "send-failed":

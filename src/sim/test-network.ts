@@ -286,7 +286,11 @@ export class TestNetwork implements AsyncDisposable {
 
   #endWaits(): void {
     for (const wait of this.#waits) {
-      if (wait.endAt > this.now && !wait.isSettled()) continue;
+      const activity = this.#activity;
+      const isOver = wait.endAt <= this.now || wait.isSettled();
+      // The condition calls its peer, which is no sign that the code under test runs.
+      this.#activity = activity;
+      if (!isOver) continue;
       this.#waits.delete(wait);
       this.#activity++;
       wait.resolve();

@@ -83,11 +83,16 @@ interface Sent {
   asked: readonly Neighbor[];
   /** When the other holders are asked as well. */
   readonly askAllAt: number;
+  /** Until then it is on the straight way, which a change of neighbors does not disturb. */
+  readonly resendAt: number;
   /** How many neighbors were sent the batch, including lost ones. */
   neighbors: number;
   /** Acks of this mark, or of a higher one, cover the batch. */
   mark: number;
 }
+
+/** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
+const lazyReceiptMs = 2_500;
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -332,9 +337,10 @@ export class Publisher {
     }
     const token = ack ? request.token : undefined;
     const askAllAt = now + askAllAfterMs;
+    const resendAt = readers === undefined ? now : ack ? askAllAt : now + lazyReceiptMs;
     const mark = ++this.#lastMark;
     const neighbors = readers ?? holders.length;
-    const sent: Sent = { token, allowAlone, batch, deadline, holders, asked: [], askAllAt, neighbors, mark };
+    const sent: Sent = { token, allowAlone, batch, deadline, holders, asked: [], askAllAt, resendAt, neighbors, mark };
     batch.hold?.();
     this.#sent.set(batch.seq, sent);
     this.#sentBytes += batch.payloadBytes;
@@ -363,7 +369,7 @@ export class Publisher {
 
   #resendOrphans(now: number): void {
     if (this.#parts.broadcast.neighbors.length === 0) return;
-    const orphans = [...this.#sent.values()].filter(({ holders }) => holders.length === 0);
+    const orphans = [...this.#sent.values()].filter(({ holders, resendAt }) => holders.length === 0 && now >= resendAt);
     for (const sent of orphans) this.#resend(now, sent);
   }
 

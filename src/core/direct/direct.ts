@@ -21,7 +21,7 @@ import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.j
 import { sample } from "../random.js";
 import type { Signatures } from "../signatures.js";
 import { lateMs } from "../timers.js";
-import { bytesOf, keyOf, Outbox, type PeerProcess, type Pending, windowBytes } from "./outbox.js";
+import { bytesOf, isReply, keyOf, Outbox, type PeerProcess, type Pending, windowBytes } from "./outbox.js";
 import { Questions } from "./questions.js";
 
 /** A request to send messages to one peer. */
@@ -30,7 +30,7 @@ export interface DirectRequest {
   readonly token: number;
   readonly to: PeerId;
   readonly kind: DirectKind;
-  /** The number of the question that this answers; otherwise 0. */
+  /** The number of the question that this answers; otherwise 0, but see `straight/detours.ts`. */
   readonly about: number;
   /** For a reply: the process that has asked. Other messages go to the process that the directory names. */
   readonly asker?: PeerProcess;
@@ -271,7 +271,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   #queue(now: number, outbox: Outbox, request: DirectRequest): void {
     const { to, requests } = outbox;
-    if (request.about === 0) {
+    if (!isReply(request)) {
       const isFull = requests.bytes + bytesOf(request) > openMaxBytes || requests.count >= openMax;
       if (isFull && requests.count > 0) this.#fail(now, request.token, "busy");
       else outbox.add({ ...request });
@@ -464,7 +464,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   }
 
   #arrived(now: number, message: Direct): void {
-    if (message.about === 0) this.io.emit(now, { type: "direct", message });
+    if (!isReply(message)) this.io.emit(now, { type: "direct", message });
     else {
       const question = this.#questions.find(epochKey(message.batch), message.about);
       if (question === undefined) return;
@@ -515,7 +515,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     const keepsReplies = code !== "left" && !this.#isOver(outbox.to);
     for (const pending of outbox.clear()) {
       if (pending.token !== undefined) this.#fail(now, pending.token, code);
-      if (pending.about === 0 || !keepsReplies) continue;
+      if (!isReply(pending) || !keepsReplies) continue;
       const reply = { ...pending, token: undefined };
       outbox.add(code === "timeout" ? this.#failureFor(reply, "its answer could not be delivered") : reply);
     }

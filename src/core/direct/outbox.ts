@@ -40,6 +40,11 @@ export function keyOf({ id, epoch }: Pick<PeerProcess, "id" | "epoch">): string 
   return epochKey({ origin: id, epoch });
 }
 
+/** Whether it replies to a question. The `about` of a plain message belongs to the straight way. */
+export function isReply({ kind, about }: Pick<Pending, "kind" | "about">): boolean {
+  return about !== 0 && kind !== "message";
+}
+
 /** The size of all payloads. */
 export function bytesOf({ contents }: Pending): number {
   return contents.reduce((bytes, { payload }) => bytes + payload.length, 0);
@@ -137,7 +142,7 @@ export class Outbox {
   }
 
   #count(pending: Pending, sign: 1 | -1): void {
-    const load = pending.about === 0 ? this.requests : this.replies;
+    const load = isReply(pending) ? this.replies : this.requests;
     load.count += sign;
     load.bytes += sign * bytesOf(pending);
   }

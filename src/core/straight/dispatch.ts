@@ -5,8 +5,8 @@
  * An unretained batch goes only to those that read it.
  */
 import type { Batch } from "../batch.js";
-import type { DirectRequest } from "../direct/direct.js";
 import type { Timers } from "../timers.js";
+import type { Detours } from "./detours.js";
 import type { Partner } from "./partner.js";
 import type { Partners } from "./partners.js";
 import { type Parcel, parcelBytesOf } from "./send-queue.js";
@@ -28,11 +28,11 @@ const reliefMs = 10_000;
 /** What the dispatch needs of the other parts. */
 export interface DispatchSources {
   readonly timers: Timers;
+  readonly detours: Detours;
   /** The most copies that a publisher sends on a tree. */
   readonly neighborsMax: number;
   isSuspect(partner: Partner): boolean;
   isObserver(partner: Partner): boolean;
-  sendDirect(now: number, request: DirectRequest): void;
 }
 
 /** The publishing side of the straight way. */
@@ -43,10 +43,11 @@ export class Dispatch {
   readonly #sources: DispatchSources;
   /** Parcels for which only one reader was asked, oldest first. */
   readonly #awaited = new Set<Parcel>();
-  /** By the token of the direct message. Tokens of the application are positive. */
-  readonly #detours = new Map<number, readonly [Partner, Parcel]>();
-  #lastToken = 0;
+  /** Readers that may be far behind, and since when. Before that, they were free to be lazy with receipts. */
+  readonly #behind = new Map<Partner, number>();
   #lastNumber = 0;
+  /** The bytes of all copies since the last awaited parcel. */
+  #untimedBytes = 0;
   /** The reader that sent the last awaited receipt: it is alive and quick. */
   #quickest: Partner | undefined;
   #treesUntil = Number.NEGATIVE_INFINITY;
@@ -58,12 +59,15 @@ export class Dispatch {
 
   /** False while a healthy reader is far behind. One that stops reading is not waited for again. */
   hasRoom(now: number): boolean {
-    for (const partner of this.#partners.known()) {
-      if (partner.queue.bytes < backlogBytes || partner.isLagging) continue;
-      partner.isLagging = now >= partner.waitingSince + readingMs;
-      if (partner.isLagging) continue;
-      this.#sources.timers.setBy("check-partners", partner.waitingSince + readingMs);
-      return false;
+    for (const [partner, since] of this.#behind) {
+      const deadline = Math.max(since, partner.waitingSince) + readingMs;
+      const isBehind = partner.queue.bytes >= backlogBytes;
+      if (isBehind && now >= deadline) partner.isLagging = true;
+      if (!isBehind || partner.isLagging) this.#behind.delete(partner);
+      else {
+        this.#sources.timers.setBy("check-partners", deadline);
+        return false;
+      }
     }
     return true;
   }
@@ -81,17 +85,21 @@ export class Dispatch {
     return true;
   }
 
-  /** Sends a batch. `isAwaited`: one reader must confirm it at once. @returns the number of its readers */
-  send(now: number, batch: Batch, isRetained: boolean, isAwaited: boolean): number {
+  /** Sends a batch. `wantsReceipt`: one reader must confirm it at once. @returns the number of its readers */
+  send(now: number, batch: Batch, isRetained: boolean, wantsReceipt: boolean): number {
     const { timers } = this.#sources;
     const { topics } = batch;
     const present = this.#partners.present(now);
-    const readers = isRetained ? present : present.filter((one) => one.reach === "unreachable" || one.reads(topics));
+    const readers = isRetained ? present : present.filter((one) => one.reads(topics));
     let audience = this.#partners.ownMark;
     for (const reader of readers) {
       if (reader.link === undefined) this.#partners.connect(now, reader);
       if (reader.reach === "fine") audience = (audience + reader.mark) | 0;
     }
+    // Only a prompt receipt shows whether the uplink is full.
+    if (isRetained && this.#isTreeCheaper(readers.length)) this.#untimedBytes += batch.payloadBytes * readers.length;
+    const isAwaited = wantsReceipt || this.#untimedBytes > tardyMinBytes;
+    if (isAwaited) this.#untimedBytes = 0;
     const parcel: Parcel = {
       number: ++this.#lastNumber,
       batch,
@@ -111,6 +119,7 @@ export class Dispatch {
       }
       const isDue = reader === parcel.asked || !isRetained || reader.reads(topics);
       if (reader.add(now, parcel, isDue)) timers.setBy("write-held", now + holdMs);
+      if (reader.queue.bytes >= backlogBytes && !this.#behind.has(reader)) this.#behind.set(reader, now);
       if (reader.link === undefined) this.#partners.connect(now, reader);
     }
     if (!isRetained) for (const absent of this.#partners.absent) if (absent.reads(topics)) absent.lose(parcel);
@@ -121,25 +130,12 @@ export class Dispatch {
     return readers.length;
   }
 
-  /** Sends an unretained parcel as a direct message, which release 0.2 reads, and which a neighbor can forward. */
+  /** Sends an unretained parcel to a reader that can't get it straight. */
   detour(now: number, reader: Partner, parcel: Parcel): void {
-    const { messages: contents, publishedAt } = parcel.batch;
-    const token = --this.#lastToken;
-    reader.detoured++;
-    this.#detours.set(token, [reader, parcel]);
-    this.#sources.sendDirect(now, { token, to: reader.process.id, kind: "message", about: 0, contents, publishedAt });
-  }
-
-  /** The outcome of a direct message. @returns false if it is not one of {@link detour} */
-  detourEnded(now: number, token: number, hasArrived: boolean): boolean {
-    const [reader, parcel] = this.#detours.get(token) ?? [];
-    if (reader === undefined || parcel === undefined) return false;
-    this.#detours.delete(token);
-    reader.detoured--;
-    if (hasArrived) this.#settle(parcel);
-    else reader.lose(parcel);
-    reader.write(now);
-    return true;
+    this.#sources.detours.send(now, reader, parcel, (hasArrived) => {
+      if (hasArrived) this.#settle(parcel);
+      else this.unwanted(parcel);
+    });
   }
 
   /** The first receipt for a parcel has come. */
@@ -148,12 +144,12 @@ export class Dispatch {
       if (by !== this.#quickest && !this.#sources.isObserver(by)) this.#quickest = by;
       const isTardy =
         now - parcel.publishedAt > tardyMs && (by.queue.bytes + parcel.bytes) * parcel.readers > tardyMinBytes;
-      if (isTardy && parcel.readers > 2 * this.#sources.neighborsMax) this.#treesUntil = now + reliefMs;
+      if (isTardy && this.#isTreeCheaper(parcel.readers)) this.#treesUntil = now + reliefMs;
     }
     this.#settle(parcel);
   }
 
-  /** One of its possible readers does not subscribe to a parcel. */
+  /** One of its possible readers does not subscribe to a parcel, or is gone. */
   unwanted(parcel: Parcel): void {
     if (--parcel.readers === 0) this.#settle(parcel);
   }
@@ -175,7 +171,11 @@ export class Dispatch {
     for (const parcel of this.#awaited) parcel.asked = undefined;
     this.#awaited.clear();
     this.writeHeld(now);
-    for (const partner of this.#partners.known()) if (partner.queue.size > 0) partner.sendReceipt("receipt");
+    for (const partner of this.#partners.known()) partner.askForReceipt();
+  }
+
+  #isTreeCheaper(readers: number): boolean {
+    return readers > 2 * this.#sources.neighborsMax;
   }
 
   #settle(parcel: Parcel): void {

@@ -4,10 +4,11 @@
  * Parcels and interests stay due until they are confirmed, and are written again on the next link. So it does not
  * matter to this part when a link ends.
  */
-import { lastOfBatch } from "../batch.js";
+import { type Batch, lastOfBatch, unretainedSeqMin } from "../batch.js";
 import type { PeerProcess } from "../direct/outbox.js";
 import type { StandingLink, StandingLinks } from "../links/standing-links.js";
 import type { Dropped, InterestPage, Straight, StraightReceipt } from "../message.js";
+import type { Gap } from "../peer-events.js";
 import { hashOf } from "../sync/versions.js";
 import { Interest, type OwnInterest } from "./interest.js";
 import { type Parcel, parcelBytesOf, SendQueue } from "./send-queue.js";
@@ -15,7 +16,7 @@ import { type Parcel, parcelBytesOf, SendQueue } from "./send-queue.js";
 /**
  * - `fine`: it confirms in time.
  * - `stalled`: a confirmation is overdue, so its neighbors announce new batches to it.
- * - `unreachable`: that has lasted, so trees carry the batches.
+ * - `unreachable`: that has lasted, though nobody suspects it. So trees and detours carry the batches.
  * - `legacy`: it runs release 0.2.
  */
 export type Reach = "fine" | "stalled" | "unreachable" | "legacy";
@@ -32,7 +33,7 @@ export interface PartnerSources {
 }
 
 /** Batches that a peer does not read are held up to this size. */
-export const heldMaxBytes = 65_536;
+const heldMaxBytes = 65_536;
 /** Limit for written parcels without a receipt. */
 const windowMaxBytes = 4_194_304;
 /** A receipt goes out unasked after this many bytes. */
@@ -50,16 +51,20 @@ export class Partner {
   readonly queue = new SendQueue();
   link: StandingLink | undefined = undefined;
   reach: Reach = "fine";
-  /** Whether it is alive or suspect, or a neighbor. */
+  /** Whether it has shown that it knows the straight way. */
+  isCapable = false;
+  /** Whether it is alive or suspect, or a neighbor, and when it last was. */
   isPresent = true;
+  presentAt = 0;
   /** Undefined until it has told its interest. */
   interest: Interest | undefined = undefined;
   /** Whether it is told the changes of this peer's interest, and the version that it has confirmed. */
   isWatching = false;
   confirmedVersion = 0;
-  /** Since when it has left something unconfirmed, and when it last confirmed something. */
+  /** The last version of which a detour has warned it. */
+  warnedVersion = 0;
+  /** Since when it has left something unconfirmed. */
   waitingSince = never;
-  confirmedAt = -never;
   /** Since when this peer owes it a receipt. */
   owesSince = never;
   /** Whether it has fallen too far behind to be waited for. */
@@ -75,17 +80,22 @@ export class Partner {
   readonly #sources: PartnerSources;
   #isAsking = false;
   #interestVersion = 0;
+  #outdatedBelow = 0;
   #newInterest: Interest | undefined;
   /** Parcels up to this number are not held, and the last number that was added. */
   #dueUpTo = 0;
   #lastNumber = 0;
+  /** The last parcel behind which it was asked for a receipt. */
+  #askedUpTo = 0;
   /** The last parcel that came from it, and the bytes since the last receipt. */
   #heard = 0;
   #heardBytes = 0;
   /** Unretained messages for it that were confirmed or dropped, and those from it that came or were reported. */
   #settledCount = 0;
   #takenCount = 0;
-  #takenSeq = 0;
+  /** The last number among those from it, and the one up to which every loss was reported. */
+  #takenSeq = unretainedSeqMin - 1;
+  #reportedSeq = unretainedSeqMin - 1;
   /** A loss that it may not know of, and whether the current link has carried that. */
   #dropped: Dropped | undefined;
   #isDropWritten = false;
@@ -113,7 +123,7 @@ export class Partner {
 
   /** Whether it may subscribe to one of these topics. */
   reads(topics: readonly string[]): boolean {
-    return this.interest?.hasAny(topics) ?? true;
+    return this.#interestVersion < this.#outdatedBelow || (this.interest?.hasAny(topics) ?? true);
   }
 
   /** Uses this link from now on, and writes on it all that is unconfirmed. */
@@ -121,7 +131,9 @@ export class Partner {
     this.link = link;
     this.queue.rewind();
     this.#isDropWritten = false;
+    this.#askedUpTo = 0;
     if (link === undefined) return;
+    this.isCapable = true;
     if (this.#lacksInterest) this.tellInterest(now, this.#sources.interest.whole());
     if (this.#isAsking || this.#heard > 0) this.sendReceipt(this.#isAsking ? "interest" : "nothing");
     this.write(now);
@@ -137,14 +149,23 @@ export class Partner {
     this.wait(now);
   }
 
+  /** Asks for the receipt of all written parcels, once. */
+  askForReceipt(): void {
+    const upTo = (this.queue.next?.number ?? this.#lastNumber + 1) - 1;
+    if (this.queue.writtenBytes === 0 || upTo <= this.#askedUpTo) return;
+    this.#askedUpTo = upTo;
+    this.sendReceipt("receipt");
+  }
+
   /** Adds a parcel. Unless `isDue`, it is held. @returns whether it is held */
   add(now: number, parcel: Parcel, isDue: boolean): boolean {
     const { queue } = this;
     if (this.interest === undefined) this.askForInterest(now);
-    if (queue.size === 0) this.isLagging = false;
+    // Receipts are lazy, so under steady traffic the queue is never empty.
+    if (this.reach === "fine" && queue.bytes < 2 * receiptBytes) this.isLagging = false;
     queue.add(parcel);
     this.#lastNumber = parcel.number;
-    while (queue.bytes > queueMaxBytes && queue.size > 1) this.dropFirst();
+    while (queue.bytes > queueMaxBytes && queue.size > 1) this.#dropFirst();
     if (!isDue && queue.bytes - queue.writtenBytes < heldMaxBytes) return true;
     this.release(now);
     return false;
@@ -159,10 +180,10 @@ export class Partner {
   }
 
   /** Writes the parcels that are due, as far as the link takes them. */
-  write(now: number, windowBytes = windowMaxBytes): void {
+  write(now: number): void {
     const { link, queue } = this;
     if (link === undefined || this.detoured > 0) return;
-    while (!link.isCongested && queue.writtenBytes < windowBytes) {
+    while (!link.isCongested && queue.writtenBytes < windowMaxBytes) {
       if (this.#dropped !== undefined && !this.#isDropWritten) {
         this.#isDropWritten = true;
         this.#sources.links.sendStraight(link, this.#dropped);
@@ -190,7 +211,7 @@ export class Partner {
   }
 
   /** Gives up the oldest parcel. Gossip repairs a retained one. */
-  dropFirst(): void {
+  #dropFirst(): void {
     // A dropped parcel frees the window, so only a congested link or a receipt limits the writing from here on.
     const parcel = this.queue.shift();
     this.isLagging = true;
@@ -200,7 +221,10 @@ export class Partner {
   /** An unretained parcel will not be sent again. The partner works out whether it has come. */
   lose({ number, batch }: Parcel): void {
     this.#settledCount += batch.count;
-    this.#dropped = { type: "dropped", number, count: this.#settledCount, seq: lastOfBatch(batch) };
+    // Detours may end in any order.
+    const isLast = number > (this.#dropped?.number ?? 0);
+    const last = isLast ? { number, seq: lastOfBatch(batch) } : this.#dropped!;
+    this.#dropped = { ...last, type: "dropped", count: this.#settledCount };
     this.#isDropWritten = false;
   }
 
@@ -245,6 +269,13 @@ export class Partner {
     this.sendReceipt("nothing");
   }
 
+  /** Its interest has a version that no link has brought. Until one does, it counts as reading everything. */
+  outdateInterest(now: number, version: number): void {
+    if (version <= this.#interestVersion) return;
+    this.#outdatedBelow = Math.max(this.#outdatedBelow, version);
+    this.askForInterest(now);
+  }
+
   /** Starts the wait for a confirmation, unless one is under way. */
   wait(now: number): void {
     if (this.waitingSince !== never) return;
@@ -262,15 +293,15 @@ export class Partner {
 
   /** A parcel has come. @returns false if it had come before */
   take(now: number, { number, batch, isRetained, wantsReceipt }: Straight): boolean {
-    const isNew = number > this.#heard;
+    let isNew = number > this.#heard;
     if (isNew) {
       this.#heard = number;
       if (isRetained) {
         this.retainedAt = now;
         this.retainedSeq = lastOfBatch(batch);
       } else {
-        this.#takenCount += batch.count;
-        this.#takenSeq = lastOfBatch(batch);
+        isNew = this.takeUnretained(batch);
+        if (isNew) this.#reportedSeq = this.#takenSeq;
       }
     }
     this.#heardBytes += parcelBytesOf(batch);
@@ -282,14 +313,25 @@ export class Partner {
     return isNew;
   }
 
-  /** It has dropped parcels for this peer. @returns how many messages are lost, and the number of the last one before */
-  takeDrop({ number, count, seq }: Dropped): { readonly count: number; readonly after: number } {
-    const lost = { count: number > this.#heard ? Math.max(0, count - this.#takenCount) : 0, after: this.#takenSeq };
+  /** An unretained batch has come, straight or by a detour. @returns false if it, or a later one, had come before */
+  takeUnretained(batch: Batch): boolean {
+    if (batch.seq <= this.#takenSeq) return false;
+    this.#takenCount += batch.count;
+    this.#takenSeq = lastOfBatch(batch);
+    return true;
+  }
+
+  /** It has dropped parcels for this peer. @returns the messages of them that have not come */
+  takeDrop({ number, count: all, seq: last }: Dropped): Gap | undefined {
+    const first = this.#reportedSeq + 1;
+    const count = number > this.#heard ? Math.min(all - this.#takenCount, last - first + 1) : 0;
     this.#heard = Math.max(this.#heard, number);
-    this.#takenCount += lost.count;
-    this.#takenSeq = Math.max(this.#takenSeq, seq);
+    // If later detours have overtaken this frame, they hide losses until the next one.
+    if (last >= this.#takenSeq) this.#takenSeq = this.#reportedSeq = last;
     this.sendReceipt("nothing");
-    return lost;
+    if (count <= 0) return undefined;
+    this.#takenCount += count;
+    return { origin: this.process.id, epoch: this.process.epoch, first, last, count };
   }
 
   sendReceipt(wants: StraightReceipt["wants"]): void {
@@ -310,9 +352,8 @@ export class Partner {
   }
 
   #progressed(now: number): void {
-    this.confirmedAt = now;
     this.reach = "fine";
-    this.dials = 0;
+    this.dials = this.dialAt = 0;
     this.waitingSince = never;
     if (this.isAwaited) this.wait(now);
     this.write(now);

@@ -27,7 +27,7 @@ const dialsMax = 32;
 /** The pause before the second dial to a partner. It doubles until the partner confirms something. */
 const redialMinMs = 100;
 const redialMaxMs = 30_000;
-/** Limit for the partners that count as dead. One that returns is told what it has lost. */
+/** Limit for the partners that count as dead. One that returns is told its loss, so the longest absent go first. */
 const absentMax = 256;
 /** A process that speaks counts as present for this long, even if the directory does not say so yet. */
 const vouchedMs = 10_000;
@@ -99,6 +99,14 @@ export class Partners extends Conversations<Dial> {
     partner.heardAt = now;
     if (partner.reach === "legacy") partner.reach = "fine";
     if (partner.link === undefined || partner.link.link < standing.link) partner.attach(now, standing);
+    return partner;
+  }
+
+  /** The partner from which a detour has come. */
+  sender(process: PeerProcess): Partner {
+    if (this.find(process) === undefined) this.outdate();
+    const partner = this.#of(process);
+    partner.isCapable = true;
     return partner;
   }
 
@@ -179,8 +187,9 @@ export class Partners extends Conversations<Dial> {
     for (const neighbor of neighbors()) {
       const partner = this.#of({ ...neighbor.contact, epoch: neighbor.epoch });
       present.add(partner);
-      const isLegacy = !isCapable(neighbor, straightCapability) && partner.link === undefined;
-      if (isLegacy) partner.reach = "legacy";
+      partner.isCapable ||= isCapable(neighbor, straightCapability);
+      if (!partner.isCapable) partner.reach = "legacy";
+      else if (partner.reach === "legacy") partner.reach = "fine";
     }
     this.#validUntil = Number.POSITIVE_INFINITY;
     this.#absent = [];
@@ -192,7 +201,9 @@ export class Partners extends Conversations<Dial> {
         present.add(partner);
         this.#validUntil = Math.min(this.#validUntil, partner.heardAt + vouchedMs);
       }
-      const isOver = record !== undefined && (record.hasLeft || record.epoch > partner.process.epoch);
+      const { epoch } = partner.process;
+      const isOver = record !== undefined && (record.epoch === epoch ? record.hasLeft : record.epoch > epoch);
+      if (partner.isPresent) partner.presentAt = now;
       if (partner.isPresent !== present.has(partner) || (partner.reach === "legacy" && partner.queue.size > 0))
         changed.push(partner);
       partner.isPresent = present.has(partner);
@@ -200,6 +211,7 @@ export class Partners extends Conversations<Dial> {
       if (isOver && partner.link === undefined) this.#byProcess.delete(key);
       else this.#absent.push(partner);
     }
+    if (this.#absent.length > absentMax) this.#absent.sort((a, b) => a.presentAt - b.presentAt);
     for (const { process } of this.#absent.splice(0, this.#absent.length - absentMax))
       this.#byProcess.delete(keyOf(process));
     this.#present = [...present];

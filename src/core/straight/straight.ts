@@ -5,15 +5,16 @@
  * Gossip is the safety net. If a reader stops confirming, the others announce what it lacks, and then trees take over.
  * `dispatch.ts` publishes, `partner.ts` holds what is due to one process, and `partners.ts` finds the links.
  */
-import { type Batch, lastOfBatch, type MessageId, unretainedSeqMin } from "../batch.js";
+import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
 import type { PeerId } from "../identity.js";
 import type { StandingLink } from "../links/standing-links.js";
-import type { Hello, Straight, StraightMessage } from "../message.js";
+import type { Direct, Hello, Straight, StraightMessage } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { Gap, PeerSelf } from "../peer-events.js";
-import { Dispatch, type DispatchSources, holdMs } from "./dispatch.js";
+import { type DetourSources, Detours } from "./detours.js";
+import { Dispatch, holdMs } from "./dispatch.js";
 import { OwnInterest } from "./interest.js";
 import type { Partner } from "./partner.js";
 import { Partners, type PartnersSources } from "./partners.js";
@@ -38,7 +39,7 @@ export type StraightTimer = "write-held" | "ask-all-readers" | "tell-interest" |
 /** What the straight way needs of the other parts. */
 export interface StraightSources
   extends Pick<PartnersSources, "links" | "members" | "neighbors">,
-    Pick<DispatchSources, "sendDirect"> {
+    Pick<DetourSources, "sendDirect"> {
   isSuspect(id: PeerId): boolean;
   isDirectoryKnown(): boolean;
 }
@@ -70,10 +71,13 @@ export class StraightWay {
   readonly #sources: StraightSources;
   readonly #io: PartIo<StraightEvent>;
   readonly #dispatch: Dispatch;
+  readonly #detours: Detours;
   readonly #interest = new OwnInterest();
   /** A partner that confirms nothing for this long is stalled. After twice the time it is unreachable. */
   readonly #stalledMs: number;
   #rounds: Round[] = [];
+  /** Callers of {@link tellAll} whose round has not begun. */
+  readonly #untold: (() => void)[] = [];
   readonly #early = new Map<StandingLink, StraightMessage[]>();
   #earlyBytes = 0;
   #hasLeft = false;
@@ -96,10 +100,14 @@ export class StraightWay {
       },
       io,
     );
+    this.#detours = new Detours({
+      sendDirect: sources.sendDirect,
+      isListed: ({ process }) => sources.members.get(process.id)?.epoch === process.epoch,
+    });
     this.#dispatch = new Dispatch(this.partners, {
       timers: io.timers,
       neighborsMax: config.overlay.activeViewMax,
-      sendDirect: sources.sendDirect,
+      detours: this.#detours,
       isSuspect: ({ process }) => sources.isSuspect(process.id),
       isObserver: ({ process }) => isObserver(sources.members.get(process.id) ?? { tags: {} }),
     });
@@ -141,12 +149,13 @@ export class StraightWay {
   publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
     const readers = this.#dispatch.send(now, batch, false, isAwaited);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
+    if (this.#dispatch.confirmed.length > 0) this.#io.timers.setBy("check-partners", now);
     return readers;
   }
 
-  /** See {@link Dispatch.detourEnded}. */
+  /** See {@link Detours.ended}. */
   detourEnded(now: number, token: number, hasArrived: boolean): boolean {
-    const isDetour = this.#dispatch.detourEnded(now, token, hasArrived);
+    const isDetour = this.#detours.ended(now, token, hasArrived);
     // The direct messages are in the middle of their work.
     if (isDetour) this.#io.timers.setBy("check-partners", now);
     return isDetour;
@@ -185,9 +194,8 @@ export class StraightWay {
 
   /** Calls back when all living peers know this peer's interest, or send it everything. */
   tellAll(now: number, end: () => void): void {
-    const partners = this.partners.present(now);
-    for (const partner of partners) if (!partner.isWatching) partner.tellInterest(now, this.#interest.whole());
-    this.#beginRound(now, partners, Number.POSITIVE_INFINITY, end);
+    this.#untold.push(end);
+    this.#io.timers.setBy("check-partners", now);
   }
 
   /** Calls back when the batches have come that publishers hold for this peer. */
@@ -196,14 +204,17 @@ export class StraightWay {
     this.#beginRound(now, publishers, now + collectMaxMs, end);
   }
 
-  /** See `IsComing`. The message is the next on a link that works, so it is held or under way. */
+  /** See `IsComing`. The message is still to come on a link that works, so it is held or under way. */
   isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = Number.NEGATIVE_INFINITY): boolean {
     const partner = this.partners.find({ id: origin, epoch });
     if (partner?.link === undefined || !partner.isPresent || partner.retainedSeq === 0) return false;
-    return seq === partner.retainedSeq + 1 && now < Math.max(partner.retainedAt, knownSince) + 3 * holdMs;
+    const since = seq === partner.retainedSeq + 1 ? Math.max(partner.retainedAt, knownSince) : partner.retainedAt;
+    return seq > partner.retainedSeq && now < since + 3 * holdMs;
   }
 
   receive(now: number, standing: StandingLink, message: StraightMessage): void {
+    // Without a secret, anybody can greet in this peer's name.
+    if (standing.hello.self.id === this.#self.contact.id) return;
     if (this.#hasLeft || this.#postpones(standing, message)) return;
     const partner = this.partners.speaker(now, standing);
     const { id: origin, epoch } = partner.process;
@@ -224,9 +235,8 @@ export class StraightWay {
         partner.heardInterest(now, message);
         break;
       case "dropped": {
-        const { count, after } = partner.takeDrop(message);
-        const first = Math.max(after + 1, unretainedSeqMin);
-        if (count > 0) this.#io.emit(now, { type: "gap", gap: { origin, epoch, first, last: message.seq, count } });
+        const gap = partner.takeDrop(message);
+        if (gap !== undefined) this.#io.emit(now, { type: "gap", gap });
         break;
       }
       case "spread":
@@ -234,6 +244,14 @@ export class StraightWay {
         break;
     }
     this.#report(now, partner.queue.bytes < queuedBytes);
+  }
+
+  /** A direct message has come in place of a frame of the straight way. */
+  takeDetour(now: number, message: Direct): void {
+    const { origin: id, epoch, address } = message.batch;
+    const batch = this.#detours.take(now, this.partners.sender({ id, epoch, address }), message);
+    if (batch !== undefined) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
+    this.#checkBy(now);
   }
 
   // Other inputs
@@ -321,6 +339,20 @@ export class StraightWay {
     }
   }
 
+  /** One round serves all that wait. A peer that is still joining does not know whom to tell. */
+  #tellUntold(now: number): void {
+    if (!this.#sources.isDirectoryKnown()) {
+      this.#checkBy(now + 1);
+      return;
+    }
+    const ends = this.#untold.splice(0);
+    const partners = this.partners.present(now);
+    for (const partner of partners) if (!partner.isWatching) partner.tellInterest(now, this.#interest.whole());
+    this.#beginRound(now, partners, Number.POSITIVE_INFINITY, () => {
+      for (const end of ends) end();
+    });
+  }
+
   /** All rounds of one turn share the next version. */
   #beginRound(now: number, partners: readonly Partner[], deadline: number, end: Round["end"]): void {
     if (partners.every(({ reach }) => reach === "legacy")) {
@@ -342,9 +374,7 @@ export class StraightWay {
     if (hasMoreRoom) this.#io.emit(now, { type: "readers-have-room" });
     if (this.#rounds.length === 0) return;
     for (const round of this.#rounds.splice(0)) {
-      round.partners = round.partners.filter(
-        (one) => one.isPresent && one.confirmedVersion < round.version && !getsAll(one),
-      );
+      round.partners = round.partners.filter((one) => one.isPresent && !isTold(one, round.version));
       if (round.partners.length === 0 || now >= round.deadline) round.end(now);
       else {
         this.#rounds.push(round);
@@ -365,10 +395,15 @@ export class StraightWay {
       for (const message of this.#takeEarly(standing)) this.receive(now, standing, message);
     }
     this.partners.present(now);
+    if (this.#untold.length > 0) this.#tellUntold(now);
     for (const partner of this.partners.known()) {
       if (now >= partner.owesSince + receiptDelayMs) partner.sendReceipt("nothing");
       if (!partner.isPresent || !partner.isAwaited) partner.waitingSince = Number.POSITIVE_INFINITY;
       else if (this.partners.isUndialed(partner)) partner.waitingSince = now;
+      else {
+        partner.wait(now);
+        if (partner.link === undefined) this.partners.connect(now, partner);
+      }
       if (now >= partner.waitingSince + this.#stalledMs) this.#overdue(now, partner);
       this.#checkBy(Math.min(partner.owesSince + receiptDelayMs, partner.waitingSince + this.#stalledMs));
     }
@@ -383,31 +418,41 @@ export class StraightWay {
       this.#spread(now, partner);
       return;
     }
-    partner.reach = "unreachable";
-    // After a split, TCP may wait as long again before it resends. A new link is quicker.
-    if (partner.link !== undefined) this.#sources.links.doubt(partner.link);
-    this.#giveUp(now, partner);
-    partner.attach(now, undefined);
+    // A suspect is soon dead or back. Its queue waits for that, as no other way would reach it either.
+    if (this.#sources.isSuspect(partner.process.id)) this.#dropLink(now, partner);
+    else {
+      partner.reach = "unreachable";
+      this.#giveUp(now, partner);
+      const { version } = this.#interest;
+      if (partner.isWatching && !isTold(partner, version)) this.#detours.warn(now, partner, version);
+    }
     partner.askForInterest(now);
     this.partners.connect(now, partner);
   }
 
+  /** After a split, TCP may wait as long again before it resends. A new link is quicker. */
+  #dropLink(now: number, partner: Partner): void {
+    if (partner.link !== undefined) this.#sources.links.doubt(partner.link);
+    partner.attach(now, undefined);
+  }
+
   /** Empties the queue of a partner that has ended, or can't be reached straight. */
   #giveUp(now: number, partner: Partner): void {
-    const { queue, isPresent, interest, process, retainedAt, retainedSeq } = partner;
+    const { queue, isPresent, process, retainedAt, retainedSeq } = partner;
     if (isPresent) this.#spread(now, partner);
-    else if (partner.link !== undefined && now - retainedAt < idleMs) {
+    else if (now - retainedAt < idleMs) {
       this.#io.emit(now, { type: "incomplete", origin: process.id, epoch: process.epoch, seq: 1, count: retainedSeq });
     }
-    // Without its interest, no unretained parcel was written. So none can arrive twice.
-    for (const parcel of interest === undefined ? queue.takeUnwritten(({ isRetained }) => !isRetained) : []) {
+    this.#dropLink(now, partner);
+    while (queue.size > 0) {
+      const parcel = queue.shift();
+      if (parcel.isRetained) continue;
       if (isPresent) this.#dispatch.detour(now, partner, parcel);
       else {
         partner.lose(parcel);
         this.#dispatch.unwanted(parcel);
       }
     }
-    while (queue.size > 0) partner.dropFirst();
     this.#io.timers.setBy("check-partners", now);
   }
 
@@ -426,9 +471,10 @@ export class StraightWay {
   }
 }
 
-/** Whether unretained messages between it and this peer go as direct messages, whatever the interest. */
-function getsAll({ reach }: Partner): boolean {
-  return reach === "legacy" || reach === "unreachable";
+/** Whether a partner sends all that a version of this peer's interest names. One that never had a link sends everything. */
+function isTold({ reach, isCapable, confirmedVersion, warnedVersion }: Partner, version: number): boolean {
+  if (reach === "legacy" || (reach === "unreachable" && !isCapable)) return true;
+  return Math.max(confirmedVersion, warnedVersion) >= version;
 }
 
 function earlyBytesOf(message: StraightMessage): number {
