@@ -7,24 +7,31 @@ import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { at, scenario } from "../../src/sim/scenario/scenario.js";
 import { batch, idOf } from "../core/batches.js";
 
-test.each([3, 8])("a burst that outruns links and histories reaches all of %i peers", (peers) => {
-  const run = new ScenarioRun(
-    scenario({
-      peers,
-      forMs: 12_000,
-      network: { latency: { kind: "constant", ms: 1 }, lossRate: 0, bandwidth: { linkBytesPerS: 20_000_000 } },
-      workload: { everyMs: 0, bytes: 0, from: "one" },
-      config: { history: { retainedPerOriginMax: 20, reorderMax: 32 } },
-      steps: [
-        at(10_000, { do: "slow", who: { peers: [2] }, msPerInput: 2, forMs: 1_500 }),
-        at(10_000, { do: "publish", who: { peers: [1] }, messages: 300, bytes: 40_000 }),
-      ],
-    }),
-  );
-  run.toEnd();
-  expect(run.report().violations).toEqual([]);
-  for (const { core } of run.lives.slice(1)) expect(core.counters).toMatchObject({ delivered: 300, gaps: 0 });
-});
+test.each([
+  [3, 0],
+  [8, 0],
+  [8, 40],
+])(
+  "a burst that outruns links and histories reaches all of %i peers (straight up to %i)",
+  (peers, straightPeersMax) => {
+    const run = new ScenarioRun(
+      scenario({
+        peers,
+        forMs: 12_000,
+        network: { latency: { kind: "constant", ms: 1 }, lossRate: 0, bandwidth: { linkBytesPerS: 20_000_000 } },
+        workload: { everyMs: 0, bytes: 0, from: "one" },
+        config: { history: { retainedPerOriginMax: 20, reorderMax: 32 }, broadcast: { straightPeersMax } },
+        steps: [
+          at(10_000, { do: "slow", who: { peers: [2] }, msPerInput: 2, forMs: 1_500 }),
+          at(10_000, { do: "publish", who: { peers: [1] }, messages: 300, bytes: 40_000 }),
+        ],
+      }),
+    );
+    run.toEnd();
+    expect(run.report().violations).toEqual([]);
+    for (const { core } of run.lives.slice(1)) expect(core.counters).toMatchObject({ delivered: 300, gaps: 0 });
+  },
+);
 
 test("the reserve is limited in bytes and time, and is not for later processes", () => {
   const timers = new Timers();

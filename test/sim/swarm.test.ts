@@ -17,7 +17,9 @@ describe("the swarm", () => {
   });
 
   test.each([30_013_560, 30_002_475])("loses no last message in silence when histories are full (%i)", (number) => {
-    expect(runScenario(swarmScenario(number)).violations).toEqual([]);
+    const drawn = swarmScenario(number);
+    const config = { ...drawn.config, broadcast: { straightPeersMax: 0 } };
+    expect(runScenario({ ...drawn, config }).violations).toEqual([]);
   });
 
   test("gives a peer time to refute if packet loss makes it suspect at the very end", () => {

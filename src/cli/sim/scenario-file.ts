@@ -81,6 +81,7 @@ const file = z.strictObject({
       messagesMax: count,
       atOnceMax: count,
       shareEveryMs: ms,
+      unretainedEveryMs: ms,
     })
     .partial()
     .optional(),

@@ -35,6 +35,7 @@ export function checkScenario(scenario: Scenario): void {
   if (workload.atOnceMax !== undefined) whole("workload.atOnceMax", workload.atOnceMax, 1, burstMax);
   if (workload.messagesMax !== undefined) whole("workload.messagesMax", workload.messagesMax, 0, burstMax);
   if (workload.shareEveryMs !== undefined) whole("workload.shareEveryMs", workload.shareEveryMs, 0, longestMs);
+  whole("workload.unretainedEveryMs", workload.unretainedEveryMs ?? 0, 0, longestMs);
   for (const [index, step] of steps.entries()) {
     const place = `steps[${index}] (${step.do})`;
     whole(`${place}.atMs`, step.atMs, 0, longestMs);

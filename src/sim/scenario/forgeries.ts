@@ -3,7 +3,7 @@
  * a mark instead, and the check of a signature looks for that mark. A run then shows whether the core checks every
  * statement before it believes it.
  */
-import { NewBatch } from "../../core/batch.js";
+import { NewBatch, unretainedSeqMin } from "../../core/batch.js";
 import type { Contact } from "../../core/identity.js";
 import type { Message } from "../../core/message.js";
 import type { Random } from "../../core/random.js";
@@ -39,13 +39,21 @@ export interface Victim extends Contact {
 /** Sequence numbers that a number-grabber claims. */
 const grabbed = 1_000;
 
-/** A message with one of the victim's next numbers, on its tree or as a repair. */
+/** A message with one of the victim's next numbers, on its tree, as a repair, or straight. */
 export function forgedMessage({ id, epoch, address, published }: Victim, random: Random, ahead = 1): Message {
-  const head = { origin: id, epoch, seq: published + ahead, publishedAt: epoch, address };
+  const way = random.below(4);
+  const isRetained = way < 3;
+  const head = {
+    origin: id,
+    epoch,
+    seq: (isRetained ? published : 2 * unretainedSeqMin) + ahead,
+    publishedAt: epoch,
+    address,
+  };
   const batch = new NewBatch(head, [{ topic: forgeryMark, payload: new Uint8Array(8) }]);
-  return random.below(2) === 0
-    ? { type: "gossip", tree: id, round: 1, batch }
-    : { type: "repair", ageMs: 0, round: 1, batch };
+  if (way === 0) return { type: "gossip", tree: id, round: 1, batch };
+  if (way === 1) return { type: "repair", ageMs: 0, round: 1, batch };
+  return { type: "straight", number: 2 ** 30, heard: 0, ageMs: 0, audience: 0, isRetained, wantsReceipt: false, batch };
 }
 
 /** The victim's record with the impostor's address, as news, as a goodbye, or as the record of a peer that has ended. */

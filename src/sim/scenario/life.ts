@@ -5,11 +5,11 @@
 
 import { ClassicBridge } from "../../classic/bridge.js";
 import type { Address } from "../../core/address.js";
-import type { Envelope } from "../../core/batch.js";
+import type { Batch, Envelope } from "../../core/batch.js";
 import type { PeerConfig } from "../../core/config.js";
 import type { Effects } from "../../core/effects.js";
 import type { PeerId } from "../../core/identity.js";
-import type { Message } from "../../core/message.js";
+import type { Channel, Message } from "../../core/message.js";
 import { PeerCore } from "../../core/peer.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, sample } from "../../core/random.js";
@@ -43,8 +43,12 @@ export interface LifeStart {
 export interface LifeOwner {
   arrived(life: Life, envelope: Envelope, round: number): void;
   ordered(life: Life, envelope: Envelope): void;
+  unretained?(life: Life, batch: Batch): void;
   told(life: Life, event: PeerEvent): void;
 }
+
+/** The topic of all retained messages. */
+export const workloadTopic = "t";
 
 /** Accusations of a false accuser in each turn. */
 const falseAccusations = 3;
@@ -80,7 +84,9 @@ export class Life {
   #wrongs = 0;
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #secondDials: SecondDials;
-  readonly #links = new Set<number>();
+  /** For each connection, the channel that leads to a neighbor, and the one that the core has last written on. */
+  readonly #links = new Map<number, number>();
+  readonly #writing = new Map<number, number>();
   /** What a replayer has sent, and will send again. */
   readonly #recorded: Message[] = [];
   readonly #random: Random;
@@ -113,23 +119,29 @@ export class Life {
             if (this.#isKept(message)) return;
             if (second.hello === undefined && message.type === "hello") second.hello = message;
             if (this.misdeed === "replayer") this.#record(message);
-            if (isNeighborly(message)) this.#links.add(link);
+            if (message.type === "channel") this.#follow(link, message);
+            else if (isNeighborly(message)) {
+              // The latest come last: a connection outlives a channel that the other side closes.
+              if (this.misdeed !== undefined) this.#links.delete(link);
+              this.#links.set(link, this.#writing.get(link) ?? 0);
+            }
             effects.send(link, message);
           },
           end: (link) => effects.end(link),
           close: (link) => {
-            this.#links.delete(link);
+            this.#forget(link);
             effects.close(link);
           },
           notify: (event) => effects.notify(event),
           arrived: ({ messages }, round) => {
             for (const message of messages) owner.arrived(this, message, round);
           },
+          unretained: (batch) => owner.unretained?.(this, batch),
           ordered: ({ messages }) => {
             for (const message of messages) owner.ordered(this, message);
           },
         });
-        return new ShiftedCore(core, aheadMs, (link) => this.#links.delete(link), second);
+        return new ShiftedCore(core, aheadMs, (link) => this.#forget(link), second);
       },
       (event) => owner.told(this, event),
     );
@@ -215,7 +227,7 @@ export class Life {
 
   /** Publishes a batch with one message for each size. */
   publish(token: number, bytes: readonly number[]): void {
-    const contents = bytes.map((length) => ({ topic: "t", payload: new Uint8Array(length) }));
+    const contents = bytes.map((length) => ({ topic: workloadTopic, payload: new Uint8Array(length) }));
     this.call((core, now) => core.publish(now, { token, contents, allowAlone: true }));
   }
 
@@ -232,10 +244,26 @@ export class Life {
     this.#say({ type: "news", records: [], ended: [], accusations }, 8);
   }
 
+  #follow(link: number, { action, number }: Channel): void {
+    if (action === "use") this.#writing.set(link, number);
+    else if (action === "close" && this.#links.get(link) === number) this.#links.delete(link);
+  }
+
+  #forget(link: number): void {
+    this.#links.delete(link);
+    this.#writing.delete(link);
+  }
+
+  /** Says something to the neighbors, behind the back of the core. */
   #say(message: Message, most: number): void {
-    const links = [...this.#links].slice(0, most);
+    const links = [...this.#links].slice(-most);
     this.process.call(() => {
-      for (const link of links) this.#effects!.send(link, message);
+      for (const [link, number] of links) {
+        const current = this.#writing.get(link) ?? 0;
+        if (number !== current) this.#effects!.send(link, { type: "channel", action: "use", number });
+        this.#effects!.send(link, message);
+        if (number !== current) this.#effects!.send(link, { type: "channel", action: "use", number: current });
+      }
     });
   }
 

@@ -37,6 +37,8 @@ export interface Workload {
   readonly atOnceMax?: number;
   /** Time between two changes of a shared map, or questions, of all peers together. Default: none. */
   readonly shareEveryMs?: number;
+  /** Time between two changes of a subscription, or messages with `retain: false`, of all peers together. Default: none. */
+  readonly unretainedEveryMs?: number;
 }
 
 /** Selects peers: a random number of them, a random share, or by their numbers, counted from 1 in order of starting. */

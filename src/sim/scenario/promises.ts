@@ -56,6 +56,8 @@ export interface JudgeWorld {
     /** The first broken promise about shared maps and questions. */
     violation(at: number, honest: readonly Life[], calmSince: number): Violation | undefined;
   };
+  /** The same about unretained messages, and the first thing that a subscriber still waits for. */
+  readonly unretained?: Record<"violation" | "unsettled", (honest: readonly Life[]) => Violation | undefined>;
   write(line: TraceLine): void;
 }
 
@@ -82,6 +84,8 @@ const partsGraceMs = 60_000;
 const deafenedGraceMs = 120_000;
 /** With packet loss, three unanswered probes in a row can happen. The suspect refutes when the news reaches it. */
 const suspectGraceMs = 20_000;
+/** A loss of unretained messages is told on a link, and the pause between two dials grows to half a minute. */
+const redialGraceMs = 20_000;
 
 /** Checks a run, and collects violations. */
 export class Judge {
@@ -93,6 +97,8 @@ export class Judge {
   readonly #publishedAt = new Map<string, TraceLine>();
   /** How long after the calm the judge first saw a running peer under suspicion. */
   #suspectAfterMs: number | undefined;
+  /** How long after the calm it last saw the peers disagree. */
+  #disagreedAfterMs = 0;
 
   /** @param promises - the promises to check. Default: all */
   constructor(world: JudgeWorld, config: PeerConfig, promises?: readonly PromiseName[]) {
@@ -171,6 +177,9 @@ export class Judge {
       this.#suspectAfterMs ??= overdueMs;
       graceMs += this.#suspectAfterMs;
     }
+    if (graceMs > 0 || isInParts) this.#disagreedAfterMs = overdueMs;
+    if (this.#world.unretained?.unsettled(honest) !== undefined)
+      graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + redialGraceMs);
     return Math.max(graceMs, isInParts ? partsGraceMs : 0);
   }
 
@@ -186,6 +195,8 @@ export class Judge {
     const { at, now, calmSince, sharing } = this.#world;
     const unshared = sharing.violation(at, honest, calmSince - now + at);
     if (unshared !== undefined) this.#note(unshared);
+    const unretained = this.#world.unretained?.violation(honest);
+    if (unretained !== undefined) this.#note(unretained);
   }
 
   #hasMisdeed(misdeed: Life["misdeed"]): boolean {

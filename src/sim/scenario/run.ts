@@ -18,6 +18,7 @@ import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./prom
 import { type Scenario, type Step, scenario } from "./scenario.js";
 import { Sharing } from "./sharing.js";
 import { fieldsOf, type TraceLine, type TraceWriter } from "./trace-lines.js";
+import { Unretained } from "./unretained.js";
 
 /** The spread of a published message. */
 export interface Coverage {
@@ -93,6 +94,8 @@ export class ScenarioRun implements JudgeWorld {
   readonly #judge: Judge;
   /** Shared maps, and questions between peers. */
   readonly sharing: Sharing;
+  /** Subscriptions, and messages with `retain: false`. */
+  readonly unretained: Unretained;
   readonly #population: Population;
   /** The spread of each message, in order of publication. */
   readonly #coverage: Coverage[] = [];
@@ -111,6 +114,7 @@ export class ScenarioRun implements JudgeWorld {
       this.#trace(life.number, "arrived", { origin: envelope.origin, epoch: envelope.epoch, seq: envelope.seq, round });
     },
     ordered: (life, envelope) => this.#judge.ordered(life, envelope),
+    unretained: (life, batch) => this.unretained.arrived(life, batch),
     told: (life, event) => this.#told(life, event),
   };
   readonly #faults: Faults;
@@ -119,6 +123,7 @@ export class ScenarioRun implements JudgeWorld {
   #joinAt = 0;
   #publishAt: number;
   #shareAt: number;
+  #unretainedAt: number;
   #misdeedAt = misdeedEveryMs;
   #token = 0;
   #flooded = 0;
@@ -148,6 +153,8 @@ export class ScenarioRun implements JudgeWorld {
       ...(departed === undefined ? {} : { departed: told(departed) }),
     });
     this.sharing = new Sharing(randomSeed, this);
+    this.unretained = new Unretained(randomSeed, this);
+    this.#unretainedAt = scenario.workload.unretainedEveryMs || Number.POSITIVE_INFINITY;
     this.#judge = new Judge(this, this.#config, options.promises);
     this.#steps = scenario.steps;
     this.#endAt = scenario.forMs + scenario.calmMs;
@@ -282,7 +289,7 @@ export class ScenarioRun implements JudgeWorld {
     const step = this.#steps[0]?.atMs ?? Number.POSITIVE_INFINITY;
     const join = this.#joinsLeft > 0 ? this.#joinAt : Number.POSITIVE_INFINITY;
     const end = this.at < this.scenario.forMs ? this.scenario.forMs : Number.POSITIVE_INFINITY;
-    return Math.min(step, join, end, this.#publishAt, this.#shareAt, this.#faults.nextEnd);
+    return Math.min(step, join, end, this.#publishAt, this.#shareAt, this.#unretainedAt, this.#faults.nextEnd);
   }
 
   #doDue(): void {
@@ -305,6 +312,7 @@ export class ScenarioRun implements JudgeWorld {
     if (this.#publishAt <= this.at) this.#talk();
     this.sharing.answer();
     if (this.#shareAt <= this.at) this.#share();
+    if (this.#unretainedAt <= this.at) this.#actUnretained();
     if (this.#misdeedAt <= this.at) {
       this.#misdeedAt += misdeedEveryMs;
       const others = this.lives.filter(({ isUp }) => isUp);
@@ -332,6 +340,12 @@ export class ScenarioRun implements JudgeWorld {
     this.#shareAt += this.scenario.workload.shareEveryMs!;
     const running = this.#population.running();
     if (running.length > 0 && this.at < this.scenario.forMs) this.write(this.sharing.speak(this.at, running));
+  }
+
+  #actUnretained(): void {
+    this.#unretainedAt += this.scenario.workload.unretainedEveryMs!;
+    const running = this.#population.running();
+    if (running.length > 0 && this.at < this.scenario.forMs) this.unretained.act(running);
   }
 
   #publish(life: Life, bytes: number, count = 1): void {
@@ -388,8 +402,10 @@ export class ScenarioRun implements JudgeWorld {
   }
 
   #told(life: Life, event: PeerEvent): void {
-    this.#judge.told(life, event);
-    this.sharing.told(life, event);
+    if (!this.unretained.told(life, event)) {
+      this.#judge.told(life, event);
+      this.sharing.told(life, event);
+    }
     if (this.#options.trace === undefined) return;
     if (event.type === "published" || event.type === "publish-failed") return;
     this.#trace(life.number, event.type, fieldsOf(event));

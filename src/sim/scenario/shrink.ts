@@ -54,6 +54,8 @@ const simplifications: readonly ((scenario: Scenario) => Scenario | undefined)[]
   (one) => (one.seeds > 1 ? { ...one, seeds: 1 } : undefined),
   (one) => (one.workload.everyMs > 0 ? { ...one, workload: { ...one.workload, everyMs: 0 } } : undefined),
   (one) => (one.workload.shareEveryMs ? { ...one, workload: { ...one.workload, shareEveryMs: 0 } } : undefined),
+  (one) =>
+    one.workload.unretainedEveryMs ? { ...one, workload: { ...one.workload, unretainedEveryMs: 0 } } : undefined,
   (one) => (one.workload.bytes > 0 ? { ...one, workload: { ...one.workload, bytes: 0 } } : undefined),
   (one) => (one.network.lossRate > 0 ? { ...one, network: { ...one.network, lossRate: 0 } } : undefined),
   (one) => {

@@ -25,6 +25,7 @@ import {
   loss,
   type NetworkModel,
   partition,
+  publish,
   redial,
   restart,
   type Scenario,
@@ -33,6 +34,7 @@ import {
   share,
   slow,
   suspend,
+  these,
 } from "./scenario.js";
 
 /** Limits for random scenarios. */
@@ -103,6 +105,10 @@ export function swarmScenario(randomSeed: number, { peersMax = 24, without = [] 
     const atMs = 1_000 + random.below(forMs - 1_000);
     for (const fault of kind(random)) if (fault.do !== "corrupt" || corruptLeft-- > 0) steps.push(at(atMs, fault));
   }
+  const ways = seededRandom(randomSeed * 31 + 7);
+  // Near the size of the network, deaths and joins change the way, and peers disagree about it.
+  const straightPeersMax = oneOf(ways, [undefined, 0, peers - 1 + ways.below(3)]);
+  if (peers > 2 && ways.below(3) === 0) steps.push(...deathInMidSend(ways, peers, forMs));
   return scenario({
     name: `swarm ${randomSeed}`,
     randomSeed,
@@ -118,18 +124,34 @@ export function swarmScenario(randomSeed: number, { peersMax = 24, without = [] 
       atOnceMax: 9,
       // A generator of its own keeps the rest of the scenario as it was before this option existed.
       shareEveryMs: oneOf(seededRandom(randomSeed), [0, 50, 200, 1_000]),
+      unretainedEveryMs: oneOf(ways, [0, 100, 500]),
     },
-    config: oneOf(random, [
-      {},
-      {},
-      { history: { retainedMax: 50, retainedPerOriginMax: 20 } },
-      { history: { retainedMaxAgeMs: 5_000 } },
-      { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
-    ]),
+    config: {
+      ...(straightPeersMax === undefined ? {} : { broadcast: { straightPeersMax } }),
+      ...oneOf(random, [
+        {},
+        {},
+        { history: { retainedMax: 50, retainedPerOriginMax: 20 } },
+        { history: { retainedMaxAgeMs: 5_000 } },
+        { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
+      ]),
+    },
     steps: steps.filter(
       (step) => !(without.includes(step.do) || (step.do === "corrupt" && without.includes(step.misdeed))),
     ),
   });
+}
+
+/** A publisher dies when its readers have a burst, and it still holds that for the others. */
+function deathInMidSend(random: Random, peers: number, forMs: number): Step[] {
+  const who = these(1 + random.below(peers));
+  const atMs = 3_000 + random.below(forMs - 4_000);
+  return [
+    // The first message makes it learn the interests.
+    at(atMs - 1_000, publish(who, 1, 64)),
+    at(atMs, publish(who, 1 + random.below(10), drawBytes(random))),
+    at(atMs + 1 + random.below(250), crash(who)),
+  ];
 }
 
 function drawNetwork(random: Random): NetworkModel {
