@@ -41,6 +41,8 @@ export interface LifeStart {
 
 /** Receives the events of a life. */
 export interface LifeOwner {
+  /** Whether peers subscribe to the workload from their start. Otherwise publishers hold its batches for a while. */
+  readsWorkload?(): boolean;
   arrived(life: Life, envelope: Envelope, round: number): void;
   ordered(life: Life, envelope: Envelope): void;
   unretained?(life: Life, batch: Batch): void;
@@ -146,6 +148,7 @@ export class Life {
       (event) => owner.told(this, event),
     );
     this.call((core, now) => core.start(now, { seeds, peers: entrances }));
+    if (owner.readsWorkload?.()) this.call((core, now) => core.straight.subscribed(now, workloadTopic));
   }
 
   /** Whether the process runs, frozen or not. */

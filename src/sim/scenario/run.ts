@@ -114,6 +114,7 @@ export class ScenarioRun implements JudgeWorld {
       this.#trace(life.number, "arrived", { origin: envelope.origin, epoch: envelope.epoch, seq: envelope.seq, round });
     },
     ordered: (life, envelope) => this.#judge.ordered(life, envelope),
+    readsWorkload: () => !this.scenario.workload.unretainedEveryMs,
     unretained: (life, batch) => this.unretained.arrived(life, batch),
     told: (life, event) => this.#told(life, event),
   };
