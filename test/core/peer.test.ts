@@ -3,6 +3,7 @@ import { seededRuns } from "../seeded.js";
 import { PeerWorld, type TestPeer } from "./peer-world.js";
 
 const runs = process.env.HEARSAY_LONG ? 300 : 3;
+const trees = { broadcast: { straightPeersMax: 0 } };
 
 describe("a peer", () => {
   test("joins through any other, and links are two-way", () => {
@@ -176,7 +177,7 @@ describe("a peer", () => {
   });
 
   test("a large payload crosses each link once at most, and reaches everybody", () => {
-    const world = new PeerWorld(9);
+    const world = new PeerWorld(9, trees);
     // A minute: all have found their neighbors by then. Before that, links still change, and some runs have a copy or two.
     world.grow(15, 60_000);
     // The first message of all is a flood, and shapes the tree.
@@ -191,7 +192,9 @@ describe("a peer", () => {
   });
 
   seededRuns("keeps its promises through crashes, partitions, freezes, losses and late joins", runs, (randomSeed) => {
-    const world = new PeerWorld(randomSeed, {}, { lossRate: randomSeed % 3 === 0 ? 0.02 : 0 });
+    const world = new PeerWorld(randomSeed, randomSeed % 2 === 0 ? trees : {}, {
+      lossRate: randomSeed % 3 === 0 ? 0.02 : 0,
+    });
     const { random, network } = world;
     world.grow(8 + random.below(12));
     const others = () => world.peers.map(({ process }) => process.address);

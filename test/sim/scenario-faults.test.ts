@@ -39,6 +39,7 @@ function lastMs(parts: ScenarioParts): number {
   return Math.max(...report.coverage.flatMap(({ reachedMs }) => reachedMs));
 }
 
+const onTrees: ScenarioParts = { ...quiet, config: { broadcast: { straightPeersMax: 0 } } };
 const burst = at(10_000, publish(these(1), 10, 20_000));
 
 describe("a scenario's bandwidth", () => {
@@ -56,8 +57,8 @@ describe("a scenario's bandwidth", () => {
     // More than may be under way at a time: some wait for their turn. The first, small one is flooded, and so grows the tree.
     const steps = Array.from({ length: 10 }, (_, index) => at(10_000 + 2 * index, publish(these(1), 20, 20_000)));
     const first = at(9_000, publish(these(1), 1, 10));
-    const { duplicates } = runScenario(scenario({ ...quiet, steps: [first] }));
-    const report = runScenario(scenario({ ...quiet, steps: [first, ...steps] }));
+    const { duplicates } = runScenario(scenario({ ...onTrees, steps: [first] }));
+    const report = runScenario(scenario({ ...onTrees, steps: [first, ...steps] }));
     expect(report.violations).toEqual([]);
     expect(report.coverage).toHaveLength(201);
     for (const one of report.coverage) expect(Math.max(...one.reachedMs)).toBeLessThan(500);
@@ -76,7 +77,10 @@ describe("a scenario's bandwidth", () => {
     const workload = { everyMs: 50, bytes: 20_000, from: "one" } as const;
     let [copies, delivered] = [0, 0];
     for (const randomSeed of [21, 22, 23, 24, 25]) {
-      const report = runScenario(scenario({ randomSeed, peers: 10, forMs: 20_000, calmMs: 10_000, network, workload }));
+      const config = randomSeed < 24 ? onTrees.config! : {};
+      const report = runScenario(
+        scenario({ randomSeed, config, peers: 10, forMs: 20_000, calmMs: 10_000, network, workload }),
+      );
       expect(report.violations).toEqual([]);
       expect(report.coverage.length).toBeGreaterThan(380);
       for (const one of report.coverage) expect(one.reachedMs).toHaveLength(one.peers);
@@ -115,7 +119,7 @@ describe("a scenario's bandwidth", () => {
       }
       return message;
     };
-    runScenario(scenario({ ...quiet, steps: [at(10_000, publish(these(1), 10, 500))] }), { recheck });
+    runScenario(scenario({ ...onTrees, steps: [at(10_000, publish(these(1), 10, 500))] }), { recheck });
     expect(sizes.length).toBeGreaterThan(40);
     for (const size of sizes) expect(size).toBeLessThan(90);
     for (const size of sizes) expect(size).toBeGreaterThan(40);

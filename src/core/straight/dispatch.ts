@@ -10,6 +10,7 @@ import type { Detours } from "./detours.js";
 import type { Partner } from "./partner.js";
 import type { Partners } from "./partners.js";
 import { type Parcel, parcelBytesOf } from "./send-queue.js";
+import { Uplink } from "./uplink.js";
 
 /** How long a batch is held for a peer that does not read it. */
 export const holdMs = 250;
@@ -20,10 +21,6 @@ const backlogBytes = 8_388_608;
 const readingMs = 500;
 /** A batch whose copies are larger than this takes a tree, on which the publisher sends fewer. */
 const copiesMaxBytes = 4_194_304;
-/** The uplink is full if a receipt takes this long behind this many bytes. Trees then carry all for a while. */
-const tardyMs = 500;
-const tardyMinBytes = 524_288;
-const reliefMs = 10_000;
 
 /** What the dispatch needs of the other parts. */
 export interface DispatchSources {
@@ -46,15 +43,14 @@ export class Dispatch {
   /** Readers that may be far behind, and since when. Before that, they were free to be lazy with receipts. */
   readonly #behind = new Map<Partner, number>();
   #lastNumber = 0;
-  /** The bytes of all copies since the last awaited parcel. */
-  #untimedBytes = 0;
   /** The reader that sent the last awaited receipt: it is alive and quick. */
   #quickest: Partner | undefined;
-  #treesUntil = Number.NEGATIVE_INFINITY;
+  readonly #uplink: Uplink;
 
   constructor(partners: Partners, sources: DispatchSources) {
     this.#partners = partners;
     this.#sources = sources;
+    this.#uplink = new Uplink(sources.neighborsMax);
   }
 
   /** False while a healthy reader is far behind. One that stops reading is not waited for again. */
@@ -75,7 +71,7 @@ export class Dispatch {
   /** Whether a retained batch of a small network should go straight. */
   suits(now: number, { payloadBytes }: Batch): boolean {
     const readers = this.#partners.present(now);
-    if (readers.length === 0 || now < this.#treesUntil) return false;
+    if (readers.length === 0 || !this.#uplink.takes(now, payloadBytes * readers.length)) return false;
     if (readers.length > this.#sources.neighborsMax && payloadBytes * readers.length > copiesMaxBytes) return false;
     for (const reader of readers) {
       // A tree would lead through a frozen peer, and delay those behind it.
@@ -96,10 +92,7 @@ export class Dispatch {
       if (reader.link === undefined) this.#partners.connect(now, reader);
       if (reader.reach === "fine") audience = (audience + reader.mark) | 0;
     }
-    // Only a prompt receipt shows whether the uplink is full.
-    if (isRetained && this.#isTreeCheaper(readers.length)) this.#untimedBytes += batch.payloadBytes * readers.length;
-    const isAwaited = wantsReceipt || this.#untimedBytes > tardyMinBytes;
-    if (isAwaited) this.#untimedBytes = 0;
+    const isAwaited = wantsReceipt || (isRetained && this.#uplink.needsReceipt(batch.payloadBytes * readers.length));
     const parcel: Parcel = {
       number: ++this.#lastNumber,
       batch,
@@ -140,12 +133,8 @@ export class Dispatch {
 
   /** The first receipt for a parcel has come. */
   received(now: number, parcel: Parcel, by: Partner): void {
-    if (parcel.isAwaited) {
-      if (by !== this.#quickest && !this.#sources.isObserver(by)) this.#quickest = by;
-      const isTardy =
-        now - parcel.publishedAt > tardyMs && (by.queue.bytes + parcel.bytes) * parcel.readers > tardyMinBytes;
-      if (isTardy && this.#isTreeCheaper(parcel.readers)) this.#treesUntil = now + reliefMs;
-    }
+    if (parcel.isAwaited && by !== this.#quickest && !this.#sources.isObserver(by)) this.#quickest = by;
+    this.#uplink.carried(now, parcel, by.queue.bytes);
     this.#settle(parcel);
   }
 
@@ -172,10 +161,6 @@ export class Dispatch {
     this.#awaited.clear();
     this.writeHeld(now);
     for (const partner of this.#partners.known()) partner.askForReceipt();
-  }
-
-  #isTreeCheaper(readers: number): boolean {
-    return readers > 2 * this.#sources.neighborsMax;
   }
 
   #settle(parcel: Parcel): void {

@@ -130,6 +130,8 @@ export class Partner {
   attach(now: number, link: StandingLink | undefined): void {
     this.link = link;
     this.queue.rewind();
+    // Gossip repairs these. If a full uplink has caused the stall, second copies would keep it full.
+    if (this.reach === "stalled") this.queue.takeUnwritten(({ isRetained }) => isRetained);
     this.#isDropWritten = false;
     this.#askedUpTo = 0;
     if (link === undefined) return;

@@ -412,28 +412,19 @@ export class StraightWay {
 
   #overdue(now: number, partner: Partner): void {
     partner.waitingSince = now;
-    if (partner.reach === "fine") {
-      partner.reach = "stalled";
+    // A suspect is soon dead or back. Its queue waits for that, as no other way would reach it either.
+    if (partner.reach === "fine" || this.#sources.isSuspect(partner.process.id)) {
+      if (partner.reach === "fine") partner.reach = "stalled";
       partner.isLagging = true;
       this.#spread(now, partner);
       return;
     }
-    // A suspect is soon dead or back. Its queue waits for that, as no other way would reach it either.
-    if (this.#sources.isSuspect(partner.process.id)) this.#dropLink(now, partner);
-    else {
-      partner.reach = "unreachable";
-      this.#giveUp(now, partner);
-      const { version } = this.#interest;
-      if (partner.isWatching && !isTold(partner, version)) this.#detours.warn(now, partner, version);
-    }
+    partner.reach = "unreachable";
+    this.#giveUp(now, partner);
+    const { version } = this.#interest;
+    if (partner.isWatching && !isTold(partner, version)) this.#detours.warn(now, partner, version);
     partner.askForInterest(now);
     this.partners.connect(now, partner);
-  }
-
-  /** After a split, TCP may wait as long again before it resends. A new link is quicker. */
-  #dropLink(now: number, partner: Partner): void {
-    if (partner.link !== undefined) this.#sources.links.doubt(partner.link);
-    partner.attach(now, undefined);
   }
 
   /** Empties the queue of a partner that has ended, or can't be reached straight. */
@@ -443,7 +434,9 @@ export class StraightWay {
     else if (now - retainedAt < idleMs) {
       this.#io.emit(now, { type: "incomplete", origin: process.id, epoch: process.epoch, seq: 1, count: retainedSeq });
     }
-    this.#dropLink(now, partner);
+    // After a split, TCP may wait as long again before it resends. A new link is quicker.
+    if (partner.link !== undefined) this.#sources.links.doubt(partner.link);
+    partner.attach(now, undefined);
     while (queue.size > 0) {
       const parcel = queue.shift();
       if (parcel.isRetained) continue;
