@@ -374,13 +374,19 @@ export class StraightWay {
     if (hasMoreRoom) this.#io.emit(now, { type: "readers-have-room" });
     if (this.#rounds.length === 0) return;
     for (const round of this.#rounds.splice(0)) {
-      round.partners = round.partners.filter((one) => one.isPresent && !isTold(one, round.version));
+      round.partners = round.partners.filter((one) => !isTold(one, round.version) && this.#seemsAlive(one));
       if (round.partners.length === 0 || now >= round.deadline) round.end(now);
       else {
         this.#rounds.push(round);
         this.#checkBy(round.deadline);
       }
     }
+  }
+
+  /** A peer without neighbors buries nobody, so its suspects may stay forever. */
+  #seemsAlive({ isPresent, reach, process }: Partner): boolean {
+    if (!isPresent || reach === "fine") return isPresent;
+    return this.#sources.neighbors().length > 0 || !this.#sources.isSuspect(process.id);
   }
 
   #checkBy(at: number): void {

@@ -121,6 +121,14 @@ describe("subscription.ready()", () => {
     expect(await stateOf(ready)).toBeUndefined();
   });
 
+  test("does not hang at the last peer", async () => {
+    const { world, reader } = await settled(4);
+    world.network.partition([[reader.address]]);
+    const ready = world.read(reader).subscription.ready();
+    await world.run(20_000);
+    expect(await stateOf(ready)).toBeUndefined();
+  });
+
   test("of a peer that is still joining waits for the network", async () => {
     const { world, publisher } = await settled(9, trees);
     const { got, subscription } = world.read(world.add());
