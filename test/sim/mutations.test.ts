@@ -33,15 +33,24 @@ function planted({ file, from, to }: Mutation, index: number): string {
   return copy;
 }
 
-async function search(copy: string, promise: string): Promise<{ number: number; promise: string } | undefined> {
-  const { stdout } = await run(process.execPath, ["test/sim/mutations/search.mjs", copy, promise, String(runsMax)]);
+async function search(
+  copy: string,
+  { promise, foundBy }: Mutation,
+): Promise<{ number: number; promise: string } | undefined> {
+  const { stdout } = await run(process.execPath, [
+    "test/sim/mutations/search.mjs",
+    copy,
+    promise,
+    String(runsMax),
+    String(foundBy),
+  ]);
   return stdout === "" ? undefined : (JSON.parse(stdout) as { number: number; promise: string });
 }
 
 describe("the swarm finds", () => {
   for (const [index, mutation] of mutations.entries()) {
     test.runIf(isLong || mutation.isShort === true)(`that ${mutation.name}`, { timeout: 300_000 }, async () => {
-      expect(await search(planted(mutation, index), mutation.promise), "found").toBeDefined();
+      expect(await search(planted(mutation, index), mutation), "found").toBeDefined();
     });
   }
 });

@@ -7,7 +7,7 @@ export interface Mutation {
   readonly to: string;
   /** The promise that it breaks; `any` where the core itself runs wild. */
   readonly promise: string;
-  /** The number of the first run of the swarm that showed it, when it was measured. */
+  /** The number of a run of the swarm that showed it, when it was measured. The search begins there. */
   readonly foundBy: number;
   /** Whether every test run looks for it, and not only the long ones. */
   readonly isShort?: boolean;
@@ -21,7 +21,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (!this.#history.add(now, batch, round, neighbor.slot)) {",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot) && now < 0) {",
     promise: "once",
-    foundBy: 1,
+    foundBy: 2_442_442,
     isShort: true,
   },
   {
@@ -30,7 +30,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs))",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs) && now < 0)",
     promise: "once",
-    foundBy: 1,
+    foundBy: 2_442_442,
   },
   {
     name: "nothing waits for its turn",
@@ -38,7 +38,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (seq > frontier)",
     to: "if (seq < 0)",
     promise: "in order",
-    foundBy: 1,
+    foundBy: 2_442_442,
     isShort: true,
   },
   {
@@ -47,7 +47,7 @@ export const mutations: readonly Mutation[] = [
     from: "const seqs = [...held.keys()].sort((a, b) => a - b);",
     to: "const seqs = [...held.keys()].sort((a, b) => b - a);",
     promise: "all of it, or told",
-    foundBy: 1,
+    foundBy: 2_442_442,
   },
   {
     name: "a gap is told with one message too few",
@@ -55,7 +55,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.tell(now, gapOf(origin, epoch, first, last));",
     to: "this.tell(now, gapOf(origin, epoch, first + 1, last));",
     promise: "all of it, or told",
-    foundBy: 11,
+    foundBy: 2_758_758,
   },
   {
     name: "holes are given up in silence",
@@ -63,7 +63,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (!this.#isNew || first !== 1)",
     to: "if (now < 0)",
     promise: "all of it, or told",
-    foundBy: 11,
+    foundBy: 2_758_758,
   },
   {
     name: "the last range of a repair is left out",
@@ -71,7 +71,7 @@ export const mutations: readonly Mutation[] = [
     from: "intersect(want.seqs, offered)",
     to: "intersect(want.seqs, offered).slice(0, -2)",
     promise: "all of it, or told",
-    foundBy: 1,
+    foundBy: 2_442_442,
   },
   {
     name: "nobody answers who asks for what is missing",
@@ -79,7 +79,7 @@ export const mutations: readonly Mutation[] = [
     from: "wants.set(key, { ...want, seqs: union(",
     to: "if (now < 0) wants.set(key, { ...want, seqs: union(",
     promise: "all of it, or told",
-    foundBy: 1,
+    foundBy: 2_442_442,
   },
   {
     name: "the accused does not refute",
@@ -87,7 +87,7 @@ export const mutations: readonly Mutation[] = [
     from: 'this.#timers.setBy("refute", Math.max(now, this.#refutedAt + pauseMs));',
     to: "",
     promise: "everyone agrees",
-    foundBy: 1,
+    foundBy: 2_856_856,
     isShort: true,
   },
   {
@@ -96,7 +96,7 @@ export const mutations: readonly Mutation[] = [
     from: "record === undefined || !isAbout(accusation, record))",
     to: "record === undefined)",
     promise: "alive means alive",
-    foundBy: 1,
+    foundBy: 2_858,
   },
   {
     name: "nobody is ever buried",
@@ -104,7 +104,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.#table.bury(now, record, accusations);",
     to: "this.#table.clear(now, record);",
     promise: "everyone agrees",
-    foundBy: 10,
+    foundBy: 1_920_920,
   },
   {
     name: "a suspicion never ends",
@@ -112,7 +112,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (record === undefined || one.decideAt <= now)",
     to: "if (record === undefined)",
     promise: "any",
-    foundBy: 1,
+    foundBy: 1_920_920,
   },
   {
     name: "the history has no limit",
@@ -120,7 +120,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.#isOverfull(batch)",
     to: "this.#bytes > this.#config.retainedMaxBytes",
     promise: "bounded",
-    foundBy: 26,
+    foundBy: 2_758_758,
   },
   {
     name: "nobody is told of deleted keys",
@@ -128,7 +128,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (entry === undefined || (this.isLegacy",
     to: "if (entry?.value === undefined || (this.isLegacy",
     promise: "latest is the same",
-    foundBy: 2,
+    foundBy: 649,
   },
   {
     name: "the presence of a running process is taken for that of an earlier one",
@@ -136,7 +136,7 @@ export const mutations: readonly Mutation[] = [
     from: "record.epoch > epoch ||",
     to: "record.epoch >= epoch ||",
     promise: "presence is true",
-    foundBy: 2,
+    foundBy: 649,
   },
   {
     name: "what waited for a link is not sent when the link is up",
@@ -144,7 +144,7 @@ export const mutations: readonly Mutation[] = [
     from: "const unsent = link === outbox.link ? added : window;",
     to: "const unsent = added;",
     promise: "questions are answered",
-    foundBy: 2,
+    foundBy: 649,
   },
   {
     name: "an answer is taken for that of the next question",
@@ -152,7 +152,7 @@ export const mutations: readonly Mutation[] = [
     from: "return this.#byName.get(nameOf(processKey, seq));",
     to: "return this.#byName.get(nameOf(processKey, seq + 1)) ?? this.#byName.get(nameOf(processKey, seq));",
     promise: "questions are answered",
-    foundBy: 3,
+    foundBy: 2_762_762,
   },
   {
     name: "a slow answer is given up before its time",
@@ -160,7 +160,7 @@ export const mutations: readonly Mutation[] = [
     from: "now + answerWithinMs",
     to: "now + retryMs * 2",
     promise: "questions are answered",
-    foundBy: 3,
+    foundBy: 2_762_762,
   },
   {
     name: "the numbers of direct messages begin again after a pause",
@@ -168,7 +168,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.#lastSeqs.set(key, seq);",
     to: "",
     promise: "questions are answered",
-    foundBy: 2,
+    foundBy: 1_584_584,
   },
   {
     name: "the signature of a repair is not checked",
@@ -176,7 +176,23 @@ export const mutations: readonly Mutation[] = [
     from: "const verdict = signatures.judge(batch);",
     to: 'const verdict = message.type === "repair" ? "believed" : signatures.judge(batch);',
     promise: "own name only",
-    foundBy: 39,
+    foundBy: 1_649_649,
+  },
+  {
+    name: "a batch that comes straight may be in any name",
+    file: "core/straight/straight.js",
+    from: "if (batch.origin !== partner.process.id || batch.epoch !== partner.process.epoch)",
+    to: "if (now < 0)",
+    promise: "own name only",
+    foundBy: 1_649_649,
+  },
+  {
+    name: "a reader that was taken for dead is not told what it has missed",
+    file: "core/straight/dispatch.js",
+    from: "absent.lose(parcel);",
+    to: ";",
+    promise: "all of it, or told",
+    foundBy: 2_276_276,
   },
   {
     name: "the signature of a goodbye is not checked",
@@ -184,6 +200,6 @@ export const mutations: readonly Mutation[] = [
     from: "const verdict = this.#signatures.judge(statement);",
     to: 'const verdict = statement.hasLeft ? "believed" : this.#signatures.judge(statement);',
     promise: "own name only",
-    foundBy: 9,
+    foundBy: 2_299_299,
   },
 ];

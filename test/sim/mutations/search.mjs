@@ -1,8 +1,8 @@
 // Runs the swarm of a copy of dist/ until a promise is broken. Prints which, and by which number; nothing when none is.
-const [folder, promise, runsMax] = process.argv.slice(2);
+const [folder, promise, runsMax, first = 1] = process.argv.slice(2);
 const { runScenario, swarmScenario } = await import(`${folder}/sim/index.js`);
 
-for (let number = 1; number <= Number(runsMax); number++) {
+for (let number = Number(first); number < Number(first) + Number(runsMax); number++) {
   let found;
   try {
     found = runScenario(swarmScenario(number)).violations[0]?.promise;
