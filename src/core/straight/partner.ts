@@ -102,7 +102,7 @@ export class Partner {
 
   constructor(process: PeerProcess, sources: PartnerSources) {
     this.process = process;
-    this.mark = hashOf(process.id, process.epoch, []).lower | 0;
+    this.mark = hashOf(this.process.id, this.process.epoch, []).lower | 0;
     this.#sources = sources;
   }
 

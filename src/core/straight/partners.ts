@@ -167,8 +167,8 @@ export class Partners extends Conversations<Dial> {
     this.connect(now, partner);
   }
 
-  #isLegacy({ process }: Partner, { self, epoch, capabilities }: Hello): boolean {
-    return self.id === process.id && epoch === process.epoch && (capabilities & straightCapability) === 0;
+  #isLegacy({ process: dialed }: Partner, { self, epoch, capabilities }: Hello): boolean {
+    return self.id === dialed.id && epoch === dialed.epoch && (capabilities & straightCapability) === 0;
   }
 
   #of({ id, address, epoch }: PeerProcess): Partner {

@@ -102,14 +102,14 @@ export class StraightWay {
     );
     this.#detours = new Detours({
       sendDirect: sources.sendDirect,
-      isListed: ({ process }) => sources.members.get(process.id)?.epoch === process.epoch,
+      isListed: (partner) => sources.members.get(partner.process.id)?.epoch === partner.process.epoch,
     });
     this.#dispatch = new Dispatch(this.partners, {
       timers: io.timers,
       neighborsMax: config.overlay.activeViewMax,
       detours: this.#detours,
-      isSuspect: ({ process }) => sources.isSuspect(process.id),
-      isObserver: ({ process }) => isObserver(sources.members.get(process.id) ?? { tags: {} }),
+      isSuspect: (partner) => sources.isSuspect(partner.process.id),
+      isObserver: (partner) => isObserver(sources.members.get(partner.process.id) ?? { tags: {} }),
     });
   }
 
@@ -384,9 +384,10 @@ export class StraightWay {
   }
 
   /** A peer without neighbors buries nobody, so its suspects may stay forever. */
-  #seemsAlive({ isPresent, reach, process }: Partner): boolean {
+  #seemsAlive(partner: Partner): boolean {
+    const { isPresent, reach } = partner;
     if (!isPresent || reach === "fine") return isPresent;
-    return this.#sources.neighbors().length > 0 || !this.#sources.isSuspect(process.id);
+    return this.#sources.neighbors().length > 0 || !this.#sources.isSuspect(partner.process.id);
   }
 
   #checkBy(at: number): void {
@@ -435,10 +436,16 @@ export class StraightWay {
 
   /** Empties the queue of a partner that has ended, or can't be reached straight. */
   #giveUp(now: number, partner: Partner): void {
-    const { queue, isPresent, process, retainedAt, retainedSeq } = partner;
+    const { queue, isPresent, retainedAt, retainedSeq } = partner;
     if (isPresent) this.#spread(now, partner);
     else if (now - retainedAt < idleMs) {
-      this.#io.emit(now, { type: "incomplete", origin: process.id, epoch: process.epoch, seq: 1, count: retainedSeq });
+      this.#io.emit(now, {
+        type: "incomplete",
+        origin: partner.process.id,
+        epoch: partner.process.epoch,
+        seq: 1,
+        count: retainedSeq,
+      });
     }
     // After a split, TCP may wait as long again before it resends. A new link is quicker.
     if (partner.link !== undefined) this.#sources.links.doubt(partner.link);

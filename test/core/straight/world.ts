@@ -1,7 +1,8 @@
 /** Peers with the public API in virtual time, with a record of all frames and of all checks of a batch's signature. */
 import { setImmediate } from "node:timers/promises";
-import type { PublishOptions, SubscribeOptions } from "../../../src/api/call-options.js";
+import type { PublishOptions } from "../../../src/api/call-options.js";
 import type { Peer } from "../../../src/api/peer.js";
+import type { SubscribeOptions } from "../../../src/api/subscription.js";
 import type { Address } from "../../../src/core/address.js";
 import { type PeerTuning, peerConfig } from "../../../src/core/config.js";
 import type { Gap } from "../../../src/core/peer-events.js";
