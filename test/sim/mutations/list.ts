@@ -21,7 +21,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (!this.#history.add(now, batch, round, neighbor.slot)) {",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot) && now < 0) {",
     promise: "once",
-    foundBy: 2_442_442,
+    foundBy: 2_442,
     isShort: true,
   },
   {
@@ -30,7 +30,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs))",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs) && now < 0)",
     promise: "once",
-    foundBy: 2_442_442,
+    foundBy: 2_442,
   },
   {
     name: "nothing waits for its turn",
@@ -38,7 +38,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (seq > frontier)",
     to: "if (seq < 0)",
     promise: "in order",
-    foundBy: 2_442_442,
+    foundBy: 2_442,
     isShort: true,
   },
   {
@@ -47,7 +47,7 @@ export const mutations: readonly Mutation[] = [
     from: "const seqs = [...held.keys()].sort((a, b) => a - b);",
     to: "const seqs = [...held.keys()].sort((a, b) => b - a);",
     promise: "all of it, or told",
-    foundBy: 2_442_442,
+    foundBy: 2_442,
   },
   {
     name: "a gap is told with one message too few",
@@ -55,7 +55,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.tell(now, gapOf(origin, epoch, first, last));",
     to: "this.tell(now, gapOf(origin, epoch, first + 1, last));",
     promise: "all of it, or told",
-    foundBy: 2_758_758,
+    foundBy: 2_758,
   },
   {
     name: "holes are given up in silence",
@@ -63,7 +63,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (!this.#isNew || first !== 1)",
     to: "if (now < 0)",
     promise: "all of it, or told",
-    foundBy: 2_758_758,
+    foundBy: 2_758,
   },
   {
     name: "the last range of a repair is left out",
@@ -71,7 +71,7 @@ export const mutations: readonly Mutation[] = [
     from: "intersect(want.seqs, offered)",
     to: "intersect(want.seqs, offered).slice(0, -2)",
     promise: "all of it, or told",
-    foundBy: 2_442_442,
+    foundBy: 2_442,
   },
   {
     name: "nobody answers who asks for what is missing",
@@ -79,7 +79,7 @@ export const mutations: readonly Mutation[] = [
     from: "wants.set(key, { ...want, seqs: union(",
     to: "if (now < 0) wants.set(key, { ...want, seqs: union(",
     promise: "all of it, or told",
-    foundBy: 2_442_442,
+    foundBy: 2_442,
   },
   {
     name: "the accused does not refute",
@@ -87,7 +87,7 @@ export const mutations: readonly Mutation[] = [
     from: 'this.#timers.setBy("refute", Math.max(now, this.#refutedAt + pauseMs));',
     to: "",
     promise: "everyone agrees",
-    foundBy: 2_856_856,
+    foundBy: 2_856,
     isShort: true,
   },
   {
@@ -104,7 +104,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.#table.bury(now, record, accusations);",
     to: "this.#table.clear(now, record);",
     promise: "everyone agrees",
-    foundBy: 1_920_920,
+    foundBy: 1_920,
   },
   {
     name: "a suspicion never ends",
@@ -112,7 +112,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (record === undefined || one.decideAt <= now)",
     to: "if (record === undefined)",
     promise: "any",
-    foundBy: 1_920_920,
+    foundBy: 1_920,
   },
   {
     name: "the history has no limit",
@@ -120,7 +120,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.#isOverfull(batch)",
     to: "this.#bytes > this.#config.retainedMaxBytes",
     promise: "bounded",
-    foundBy: 2_758_758,
+    foundBy: 2_758,
   },
   {
     name: "nobody is told of deleted keys",
@@ -152,7 +152,7 @@ export const mutations: readonly Mutation[] = [
     from: "return this.#byName.get(nameOf(processKey, seq));",
     to: "return this.#byName.get(nameOf(processKey, seq + 1)) ?? this.#byName.get(nameOf(processKey, seq));",
     promise: "questions are answered",
-    foundBy: 2_762_762,
+    foundBy: 2_762,
   },
   {
     name: "a slow answer is given up before its time",
@@ -160,7 +160,7 @@ export const mutations: readonly Mutation[] = [
     from: "now + answerWithinMs",
     to: "now + retryMs * 2",
     promise: "questions are answered",
-    foundBy: 2_762_762,
+    foundBy: 2_762,
   },
   {
     name: "the numbers of direct messages begin again after a pause",
@@ -168,7 +168,7 @@ export const mutations: readonly Mutation[] = [
     from: "this.#lastSeqs.set(key, seq);",
     to: "",
     promise: "questions are answered",
-    foundBy: 1_584_584,
+    foundBy: 1_584,
   },
   {
     name: "the signature of a repair is not checked",
@@ -176,7 +176,7 @@ export const mutations: readonly Mutation[] = [
     from: "const verdict = signatures.judge(batch);",
     to: 'const verdict = message.type === "repair" ? "believed" : signatures.judge(batch);',
     promise: "own name only",
-    foundBy: 1_649_649,
+    foundBy: 1_649,
   },
   {
     name: "a batch that comes straight may be in any name",
@@ -184,7 +184,7 @@ export const mutations: readonly Mutation[] = [
     from: "if (batch.origin !== partner.process.id || batch.epoch !== partner.process.epoch)",
     to: "if (now < 0)",
     promise: "own name only",
-    foundBy: 1_649_649,
+    foundBy: 1_649,
   },
   {
     name: "a reader that was taken for dead is not told what it has missed",
@@ -192,7 +192,7 @@ export const mutations: readonly Mutation[] = [
     from: "absent.lose(parcel);",
     to: ";",
     promise: "all of it, or told",
-    foundBy: 2_276_276,
+    foundBy: 2_276,
   },
   {
     name: "the signature of a goodbye is not checked",
@@ -200,6 +200,6 @@ export const mutations: readonly Mutation[] = [
     from: "const verdict = this.#signatures.judge(statement);",
     to: 'const verdict = statement.hasLeft ? "believed" : this.#signatures.judge(statement);',
     promise: "own name only",
-    foundBy: 2_299_299,
+    foundBy: 2_299,
   },
 ];
