@@ -7,6 +7,7 @@ import {
   cut,
   freeze,
   partition,
+  publish,
   type Step,
   scenario,
   share,
@@ -14,6 +15,9 @@ import {
 } from "../../src/sim/scenario/scenario.js";
 import { Chronicle } from "../../web/playground/chronicle.js";
 import { ClassicTwin } from "../../web/playground/classic-twin.js";
+import { flightFields, linkFields } from "../../web/playground/frames.js";
+import { onTrees } from "../../web/playground/scenes.js";
+import { LiveStage } from "../../web/playground/stage.js";
 
 /** A run of eight, as far as this time, with what the playground makes of it. */
 function played(steps: readonly Step[], until: number): { chronicle: Chronicle; twin: ClassicTwin } {
@@ -44,6 +48,32 @@ function statusesOf(chronicle: Chronicle): number[] {
 }
 
 describe("what the playground makes of a run", () => {
+  const twoMessages = {
+    peers: 12,
+    workload: { everyMs: 0 },
+    network: { latency: { kind: "constant", ms: 10 } },
+    steps: [at(3_000, publish(these(1), 1, 64)), at(4_000, publish(these(1), 1, 64))],
+  } as const;
+
+  test("a straight message has a line and a flight to every peer, and takes one latency", () => {
+    const stage = new LiveStage(scenario(twoMessages));
+    stage.to(3_900);
+    stage.takeFlights();
+    stage.to(4_500);
+    const { chronicle } = stage;
+    expect(chronicle.last).toMatchObject({ isStraight: true, reached: 12, sent: 11, lastHop: 1 });
+    expect(chronicle.links().filter((carries, i) => i % linkFields === 2 && carries !== 0)).toHaveLength(11);
+    expect(stage.takeFlights().filter((kind, i) => i % flightFields === 4 && kind === 0)).toHaveLength(11);
+    expect(chronicle.reachedMs.at(-1)).toBe(10);
+  });
+
+  test("a small network can be shown on trees", () => {
+    const stage = new LiveStage(scenario({ ...twoMessages, ...onTrees }));
+    stage.to(4_500);
+    expect(stage.chronicle.last).toMatchObject({ isStraight: false, reached: 12 });
+    expect(stage.chronicle.last!.lastHop).toBeGreaterThan(1);
+  });
+
   test("a partition with a length ends, in both networks", () => {
     const steps = [at(10_000, partition(these(1, 2), 5_000))];
     const during = played(steps, 14_000);

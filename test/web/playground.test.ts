@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { scenarioFragment, scenarioOfFragment } from "../../src/sim/scenario/fragment.js";
 import { runScenario } from "../../src/sim/scenario/run.js";
 import { at, count, crash, heal, partition, scenario, share, these } from "../../src/sim/scenario/scenario.js";
-import { statuses } from "../../web/playground/frames.js";
+import { linkFields, statuses } from "../../web/playground/frames.js";
 import { ofScene, scenes } from "../../web/playground/scenes.js";
 import { LiveStage, TraceStage } from "../../web/playground/stage.js";
 import { type Running, until, Workshop } from "../cli/running.js";
@@ -106,7 +106,9 @@ function seen({ chronicle }: LiveStage | TraceStage): unknown {
   const { size, published, delivered, deaths, falseDeaths } = chronicle;
   const [states, hadMs, sides] = [new Uint8Array(size), new Float32Array(size), new Uint8Array(size)];
   chronicle.statusesInto(states, hadMs, sides);
-  return [[...states], [...hadMs], [...sides], chronicle.links().length, published, delivered, deaths, falseDeaths];
+  // A trace has no frames, so it knows only the links between neighbors.
+  const links = chronicle.links().filter((use, i) => i % linkFields === 2 && use !== 2);
+  return [[...states], [...hadMs], [...sides], links.length, published, delivered, deaths, falseDeaths];
 }
 
 describe.skipIf(!hasBrowser())("the page, in a browser", () => {

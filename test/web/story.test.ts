@@ -35,6 +35,12 @@ describe("what the story says is true", () => {
     }
   });
 
+  test("several peers are behind the one that is killed, and all get the news", () => {
+    const { behind, reached } = outcome(4, steps[3]!.acts[0]!.marked!);
+    expect(behind).toBeGreaterThan(2);
+    expect(reached).toBe(19);
+  });
+
   test("the moments of the story have addresses, and what is none is left out", () => {
     expect(placeOf("#6.1.3")).toEqual({ step: 6, choices: [1, 3] });
     expect(fragmentOf({ step: 6, choices: [1, 3] })).toBe("#6.1.3");

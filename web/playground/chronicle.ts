@@ -50,6 +50,8 @@ export class Chronicle {
   readonly #peers: Seen[] = [];
   readonly #numbers = new Map<string, number>();
   readonly #links = new Map<number, Link>();
+  /** The peers that were sent the last message straight, without being neighbors of its publisher. */
+  readonly #farReaders = new Set<number>();
   readonly #falsely = new Set<number>();
   readonly #flooders = new Set<number>();
   readonly #known = new Set<number>();
@@ -88,11 +90,17 @@ export class Chronicle {
   }
 
   /** Notes that one peer has sent a published message to another. */
-  sent(from: number, to: number, key: string): void {
+  sent(from: number, to: number, key: string, isStraight = false): void {
     const spread = this.recent.findLast((one) => one.key === key);
-    if (spread !== undefined) spread.sent++;
+    if (spread === undefined) return;
+    spread.sent++;
+    spread.isStraight ||= isStraight;
     const link = this.#links.get(linkKey(from, to));
-    if (link === undefined || spread === undefined || link.carried === key) return;
+    if (link === undefined && isStraight && spread === this.last) {
+      this.#farReaders.add(to);
+      this.linksTurn++;
+    }
+    if (link === undefined || link.carried === key) return;
     link.carried = key;
     if (spread === this.last) this.linksTurn++;
   }
@@ -120,15 +128,20 @@ export class Chronicle {
     }
   }
 
-  /** All links, with the `linkFields` of each. */
+  /** All links between neighbors, and those on which the last message went straight, with the `linkFields` of each. */
   links(): Int32Array {
-    const all = new Int32Array(this.#links.size * 3);
+    const all = new Int32Array((this.#links.size + this.#farReaders.size) * 3);
     const last = this.last?.key;
     let i = 0;
     for (const { a, b, carried } of this.#links.values()) {
       all[i++] = a;
       all[i++] = b;
       all[i++] = last !== undefined && carried === last ? 1 : 0;
+    }
+    for (const reader of this.#farReaders) {
+      all[i++] = this.last!.by;
+      all[i++] = reader;
+      all[i++] = 2;
     }
     return all;
   }
@@ -244,7 +257,17 @@ export class Chronicle {
     this.published++;
     this.expected += this.up;
     const key = `${id}/${epoch}/${seq}`;
-    this.recent.push({ key, publishedAt: at, by: peer.number, peers: this.up, reached: 0, sent: 0, lastHop: 0 });
+    this.recent.push({
+      key,
+      publishedAt: at,
+      by: peer.number,
+      peers: this.up,
+      reached: 0,
+      sent: 0,
+      lastHop: 0,
+      isStraight: false,
+    });
+    this.#farReaders.clear();
     if (this.recent.length > recentMax) this.recent.shift();
     this.reachedMs.length = 0;
     for (const one of this.#peers) one.hadMs = -1;
@@ -284,6 +307,8 @@ export class Chronicle {
   }
 
   #dropLinks(number: number): void {
+    if (number === this.last?.by) this.#farReaders.clear();
+    else this.#farReaders.delete(number);
     for (const [key, { a, b }] of this.#links) if (a === number || b === number) this.#links.delete(key);
     this.linksTurn++;
   }

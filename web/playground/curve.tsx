@@ -56,7 +56,8 @@ export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly la
       </svg>
       <figcaption>
         {wordsOf(last, reached)}
-        {latencyMs === undefined ? "" : ". Dashed: what theory expects"}
+        {last.isStraight ? ". It was sent straight to each peer" : ""}
+        {latencyMs === undefined ? "" : ". Dashed: what theory expects of gossip"}
       </figcaption>
     </figure>
   );

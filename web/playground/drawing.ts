@@ -170,7 +170,7 @@ export class Drawing {
       pen.lineWidth = isCarrying ? (many ? 1 : 1.8) : many ? 0.5 : 1;
       pen.beginPath();
       for (let i = 0; i < this.#linked.length; i += linkFields) {
-        if ((this.#linked[i + 2] === 1) !== isCarrying) continue;
+        if ((this.#linked[i + 2] !== 0) !== isCarrying) continue;
         const a = this.placeOf(this.#linked[i]!);
         const b = this.placeOf(this.#linked[i + 1]!);
         if (a === undefined || b === undefined) continue;

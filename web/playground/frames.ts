@@ -13,7 +13,10 @@ export const flightKinds = ["gossip", "tree", "probe", "other"] as const;
 /** A frame has five numbers for each message on its way: from, to, sent at, arrives at, kind. */
 export const flightFields = 5;
 
-/** A frame has three numbers for each link: its two ends, and 1 if the last message went over it. */
+/**
+ * A frame has three numbers for each link: its two ends, and its use. 0: unused; 1: the last message went over it;
+ * 2: that message went straight, and the ends are not neighbors.
+ */
 export const linkFields = 3;
 
 /** How far a message has spread. */
@@ -27,6 +30,8 @@ export interface MessageSpread {
   /** How often it was sent. 0 if unknown. */
   readonly sent: number;
   readonly lastHop: number;
+  /** Whether its publisher sent it to each peer itself. False if unknown. */
+  readonly isStraight: boolean;
 }
 
 /** Counts since the start. Undefined where a trace does not tell. */

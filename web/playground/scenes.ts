@@ -5,7 +5,9 @@ import {
   crash,
   freeze,
   heal,
+  join,
   type LatencyModel,
+  leave,
   partition,
   type Scenario,
   type ScenarioParts,
@@ -24,6 +26,9 @@ export interface Scene {
   readonly parts: ScenarioParts;
 }
 
+/** Makes a small network use trees, like a large one. */
+export const onTrees = { config: { broadcast: { straightPeersMax: 0 } } };
+
 const calm = { calmMs: 20_000 };
 const besideClassic = "beside-classic";
 
@@ -36,7 +41,29 @@ export const scenes: readonly Scene[] = [
       "At first each peer passes a message on to all its neighbors, so most peers get it several times. This is a flood. " +
       "A peer that gets a second copy asks the sender to stop. The links that are still in use form a tree: the thick " +
       "lines. Watch the number of copies fall.",
-    parts: { peers: 60, joinEveryMs: 20, workload: { everyMs: 3_000, from: "one" }, forMs: 60_000, ...calm },
+    parts: {
+      peers: 60,
+      joinEveryMs: 20,
+      workload: { everyMs: 3_000, from: "one" },
+      forMs: 60_000,
+      ...calm,
+      ...onTrees,
+    },
+  },
+  {
+    name: "straight",
+    title: "Straight to the reader",
+    story:
+      "In a network of up to 40 peers, a publisher sends its message to every peer itself: one hop, and one copy for " +
+      "each. The thin lines join neighbors, which repair what gets lost. At 15 s forty more peers start, and messages " +
+      "take a tree. At 35 s forty peers leave, and messages go straight again.",
+    parts: {
+      peers: 12,
+      workload: { everyMs: 2_000 },
+      steps: [at(15_000, join(40)), at(35_000, leave(count(40)))],
+      forMs: 50_000,
+      ...calm,
+    },
   },
   {
     name: "join-storm",

@@ -158,7 +158,7 @@ export class LiveStage implements Stage {
         const { type } = message;
         if ("batch" in message) {
           for (const { origin, epoch, seq } of message.batch.messages) {
-            chronicle.sent(sender, receiver, `${origin}/${epoch}/${seq}`);
+            chronicle.sent(sender, receiver, `${origin}/${epoch}/${seq}`, type === "straight");
           }
         }
         this.#flights.push(sender, receiver, sentAt, at, kindOf(type));
@@ -178,7 +178,7 @@ function underWay(flights: readonly number[], at: number): number[] {
 }
 
 function kindOf(type: string): number {
-  if (type === "gossip" || type === "repair") return 0;
+  if (type === "gossip" || type === "straight" || type === "repair") return 0;
   if (type === "ihave" || type === "graft" || type === "prune") return 1;
   return type === "probe" || type === "ack" ? 2 : 3;
 }

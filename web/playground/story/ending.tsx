@@ -4,7 +4,8 @@ import { ofScene, scenes } from "../scenes.js";
 const questions: readonly (readonly [question: string, answer: string])[] = [
   [
     "Why does the sender not tell everybody itself?",
-    "It would have to know all others, and send each of them a copy. If it broke down halfway, the rest would never hear the news.",
+    "It would have to know all others, and send each of them a copy. If it broke down halfway, the rest would never hear the news. " +
+      "With up to 40 peers the copies are cheap, so there Hearsay does tell everybody, and gossip only repairs. This story showed how larger networks work.",
   ],
   [
     "What does a tree save, and what does it risk?",
@@ -22,6 +23,7 @@ const questions: readonly (readonly [question: string, answer: string])[] = [
 ];
 
 const invitations: Readonly<Record<string, string>> = {
+  straight: "See a small network tell everybody straight",
   "mass-crash": "Kill 60 of 120 peers at once",
   "slow-peer": "Stop peers for a while, and see them come back",
   "join-storm": "Start 200 peers within a second",

@@ -18,7 +18,7 @@ import {
   scenario,
   these,
 } from "../../../src/sim/scenario/scenario.js";
-import { ofScene, scenes } from "../scenes.js";
+import { ofScene, onTrees, scenes } from "../scenes.js";
 import type { Pace } from "./pace.js";
 
 /** The results of an act, for the text about it. */
@@ -95,7 +95,7 @@ const plumtree = { name: "Plumtree, 2007", address: "https://doi.org/10.1109/SRD
 
 /** A scenario in which peers publish only what the story makes them publish. */
 function quiet(parts: ScenarioParts): Scenario {
-  return scenario({ name: "story", joinEveryMs: 20, workload: { everyMs: 0 }, forMs: 60_000, ...parts });
+  return scenario({ name: "story", joinEveryMs: 20, workload: { everyMs: 0 }, forMs: 60_000, ...onTrees, ...parts });
 }
 
 /** All steps but the last one, which is `ending.tsx`. */
@@ -125,7 +125,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "Neighbors pass it on",
-    scenario: quiet({ peers: 20, randomSeed: 9 }),
+    scenario: quiet({ peers: 20, randomSeed: 22 }),
     fromMs: 2_000,
     layout: "ring",
     figures: "copies",
@@ -149,7 +149,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "No more wasted copies",
-    scenario: quiet({ peers: 20, randomSeed: 9, steps: [says(1, 2_000)] }),
+    scenario: quiet({ peers: 20, randomSeed: 22, steps: [says(1, 2_000)] }),
     fromMs: 2_400,
     layout: "ring",
     figures: "copies",
@@ -174,7 +174,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "A tree can break",
-    scenario: quiet({ peers: 20, randomSeed: 9, steps: [says(1, 2_000)] }),
+    scenario: quiet({ peers: 20, randomSeed: 22, steps: [says(1, 2_000)] }),
     fromMs: 2_400,
     layout: "last-tree",
     figures: "reached",
@@ -278,7 +278,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "The older way",
-    scenario: { ...ofScene(scenes.find(({ name }) => name === "beside-classic")!, 1), steps: [] },
+    scenario: { ...ofScene(scenes.find(({ name }) => name === "beside-classic")!, 1), ...onTrees, steps: [] },
     fromMs: 11_900,
     layout: "ring",
     figures: "coverage",
