@@ -106,6 +106,7 @@ function networkOf(peers: number, edges: readonly Edge[], messages: MessagePath[
     })),
     cuts: [],
     isPartitioned: false,
+    sendsStraight: false,
     messages,
   };
 }
@@ -150,6 +151,7 @@ function pagesOf(peers: number): PeerPages {
     directory: () => entries,
     neighbors: () => [],
     trees: () => [],
+    sendsStraight: () => false,
     kept: () => ({ messages: 0, bytes: 0 }),
     marks: () => [],
     maps: {

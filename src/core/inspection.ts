@@ -8,8 +8,8 @@ import { isInUse, type Tree } from "./broadcast/trees.js";
 import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
 import { type EpochView, firstHand } from "./history/history.js";
-import type { Contact, PeerId } from "./identity.js";
-import type { Entry, Ranges } from "./message.js";
+import { type Contact, isCapable, type PeerId } from "./identity.js";
+import { type Entry, type Ranges, straightCapability } from "./message.js";
 import type { PeerParts } from "./peer-parts.js";
 import type { Accusation } from "./record.js";
 
@@ -65,6 +65,21 @@ export class Inspection {
       contact,
       link: this.#parts.links.connectionOf(link)!,
     }));
+  }
+
+  /**
+   * Whether this peer sends its messages to every peer itself, as far as it knows the others. Very large batches and a
+   * full uplink take trees even then.
+   */
+  get sendsStraight(): boolean {
+    const { straight, overlay, directory, isDirectoryKnown } = this.#parts;
+    if (!straight.isSmall || !isDirectoryKnown) return false;
+    if (!overlay.neighbors.every((one) => isCapable(one, straightCapability))) return false;
+    for (const { isPresent, reach, process: other } of straight.partners.known()) {
+      const isSuspect = directory.table.statusOf(other.id) === "suspect";
+      if (isPresent && (reach === "legacy" || (reach === "unreachable" && !isSuspect))) return false;
+    }
+    return true;
   }
 
   trees(now: number): TreeState[] {

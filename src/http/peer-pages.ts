@@ -58,6 +58,7 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf: NameOf): PeerPages
       const trees = watch.inspection.trees(now()).map((tree) => treeOf(tree, peer.id, find, nameOf));
       return trees.sort((a, b) => (b.activeAt ?? 0) - (a.activeAt ?? 0));
     },
+    sendsStraight: () => watch.inspection.sendsStraight,
     kept: () => watch.inspection.kept,
     marks() {
       const find = finder();

@@ -97,8 +97,8 @@ const readings: readonly Route[] = [
     query: peerQuerySchema,
     answer: schemas.neighborsSchema,
     run({ backing, query }) {
-      const { who, neighbors } = peerOf(backing.subject, query.peer);
-      return { observer: who, neighbors: neighbors() };
+      const { who, sendsStraight, neighbors } = peerOf(backing.subject, query.peer);
+      return { observer: who, sendsStraight: sendsStraight(), neighbors: neighbors() };
     },
   }),
   route({
@@ -109,8 +109,8 @@ const readings: readonly Route[] = [
     query: peerQuerySchema,
     answer: schemas.treesSchema,
     run({ backing, query }) {
-      const { who, trees } = peerOf(backing.subject, query.peer);
-      return { observer: who, trees: trees() };
+      const { who, sendsStraight, trees } = peerOf(backing.subject, query.peer);
+      return { observer: who, sendsStraight: sendsStraight(), trees: trees() };
     },
   }),
   route({

@@ -34,6 +34,8 @@ export interface PeerPages {
   directory(): DirectoryEntryAnswer[];
   neighbors(): NeighborAnswer[];
   trees(): TreeAnswer[];
+  /** Whether it sends its messages to every peer itself, and not on a tree. */
+  sendsStraight(): boolean;
   /** Number of messages in the history, and their size. */
   kept(): { readonly messages: number; readonly bytes: number };
   /** Sorted by origin and epoch. */

@@ -137,6 +137,17 @@ describe("hearsay top", () => {
       historyBytes: 300,
     } as const;
     const entry = { ...someone, dialect: "native", status: "alive", epoch: 1, incarnation: 1, since: 1 } as const;
+    const link = {
+      dialect: "native" as const,
+      security: "plain" as const,
+      secret: null,
+      since: 1,
+      rttMs: 3,
+      isCongested: false,
+      queuedBytes: 0,
+      eager: [],
+      lazy: [],
+    };
     const state: TopState = {
       url: "http://127.0.0.1:1/",
       failure: undefined,
@@ -161,7 +172,7 @@ describe("hearsay top", () => {
         },
         counters,
         rates: ratesOf(counters, { ...counters, at: 1_000, delivered: 10 }),
-        neighbors: { observer: someone, neighbors: [] },
+        neighbors: { observer: someone, sendsStraight: true, neighbors: [{ ...someone, ...link }] },
         directory: {
           observer: someone,
           counts: counters.directory,
@@ -188,6 +199,7 @@ describe("hearsay top", () => {
     }
     const text = renderTop(state, { columns: 100, rows: 24 }, pc.createColors(false)).join("\n");
     expect(text).toContain("30 delivered (20.0/s)");
+    expect(text).toMatch(/3 ms +straight/);
     expect(text).toContain("… and ");
   });
 });

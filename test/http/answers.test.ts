@@ -6,7 +6,8 @@ let peer: PeerScene;
 let seed: Scene;
 let network: NetworkScene;
 beforeAll(async () => {
-  [peer, seed, network] = await Promise.all([peerScene(), seedScene(), networkScene(4)]);
+  const config = { broadcast: { straightPeersMax: 0 } };
+  [peer, seed, network] = await Promise.all([peerScene({}, { config }), seedScene(), networkScene(4, {}, config)]);
 });
 afterAll(async () => {
   await Promise.all([peer?.close(), seed?.close(), network?.close()]);
@@ -99,7 +100,8 @@ describe("what is answered", () => {
     expect(own).toMatchObject({ missing: 0, kept: own.last, contiguous: own.last });
     const counters = await json(await peer.get("/api/v1/counters"));
     expect(counters).toMatchObject({ kind: "peer", published: own.last, neighbors: 1 });
-    const { trees } = await json(await peer.get("/api/v1/trees"));
+    const { trees, sendsStraight } = await json(await peer.get("/api/v1/trees"));
+    expect(sendsStraight).toBe(false);
     expect(trees[0]).toMatchObject({ isInUse: true, eager: [{ id: second.peer.id }], lazy: [] });
     const { neighbors: links } = await json(await peer.get("/api/v1/neighbors"));
     expect(links).toMatchObject([{ id: second.peer.id, isCongested: false, eager: [trees[0].root.id], lazy: [] }]);
@@ -155,6 +157,7 @@ describe("what is answered", () => {
       } while ((way?.delivered ?? 0) < others);
       eager = answer.links.filter(({ kind }) => kind === "eager");
     } while (eager.length < others);
+    expect(answer).toMatchObject({ sendsStraight: false });
     expect(eager.every(({ roots }) => roots.length > 0)).toBe(true);
     expect(way.hops[0]).toMatchObject({ peer: "p2", from: null, round: 0 });
     for (const { peer: name, from, round } of way.hops.slice(1)) {
@@ -166,6 +169,26 @@ describe("what is answered", () => {
     expect((await get("/api/v1/neighbors?peer=p99")).status).toBe(404);
     expect((await post("/api/v1/peers/s1/kill")).status).toBe(404);
     expect((await post("/api/v1/partition", { groups: [["p1"], ["p1"]] })).status).toBe(400);
+  });
+
+  test("a small network says that it sends straight, and all hops begin at the publisher", async ({
+    onTestFinished,
+  }) => {
+    // With seven others, some are not neighbors of the publisher.
+    const { get, post, close } = await networkScene(8);
+    onTestFinished(close);
+    const read = async (path: string) => json(await get(`/api/v1/${path}`));
+    await expect.poll(() => read("directory?peer=p2")).toMatchObject({ counts: { alive: 8 } });
+    const hopsOfNext = async () => {
+      const { id } = await json(await post("/api/v1/publish", { text: "way", peer: "p2" }));
+      await expect.poll(async () => (await read("network")).messages[0]).toMatchObject({ id, delivered: 7 });
+      return (await read("network")).messages[0].hops.slice(1);
+    };
+    // The first message makes the publisher dial. Until those links stand, a neighbor's repair may be quicker.
+    await expect.poll(hopsOfNext).toMatchObject(Array(7).fill({ from: "p2", round: 1 }));
+    expect(await read("network")).toMatchObject({ sendsStraight: true });
+    expect(await read("trees?peer=p2")).toMatchObject({ sendsStraight: true, trees: [] });
+    expect(await read("neighbors?peer=p2")).toMatchObject({ sendsStraight: true });
   });
 
   test("a network is not ready while its peers are not linked", async () => {

@@ -1,6 +1,7 @@
 /** Endpoints of real peers, seeds and networks, for tests. */
 import { LocalNetwork } from "../../src/cli/up/local-network.js";
 import { NetworkSubject } from "../../src/cli/up/subject.js";
+import type { PeerTuning } from "../../src/core/config.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { SeedSubject } from "../../src/http/seed-subject.js";
 import { type Endpoint, type EndpointOptions, startEndpoint } from "../../src/http/server.js";
@@ -27,11 +28,14 @@ export interface PeerScene extends Scene {
   readonly second: StartedPeer;
 }
 
-export async function peerScene(options: Options = {}, security: SecurityOptions = {}): Promise<PeerScene> {
+export async function peerScene(
+  options: Options = {},
+  common: SecurityOptions & { readonly config?: PeerTuning } = {},
+): Promise<PeerScene> {
   const listen = { host: "127.0.0.1" };
-  const first = await startPeer({ ...security, listen, tags: { role: "worker", zone: "a" } });
+  const first = await startPeer({ ...common, listen, tags: { role: "worker", zone: "a" } });
   await first.join();
-  const second = await startPeer({ ...security, listen, peers: [first.peer.address] });
+  const second = await startPeer({ ...common, listen, peers: [first.peer.address] });
   await second.join();
   await first.peer.ready();
   const scene = await sceneOf(peerSubject(first, { isJoined: () => true }), options, async () => {
@@ -59,8 +63,12 @@ export interface NetworkScene extends Scene {
   readonly network: LocalNetwork;
 }
 
-export async function networkScene(peers: number, options: Options = {}): Promise<NetworkScene> {
-  const network = await LocalNetwork.start({ seeds: 1, peers, dialect: "native", livenessMs: 200 });
+export async function networkScene(
+  peers: number,
+  options: Options = {},
+  config: PeerTuning = {},
+): Promise<NetworkScene> {
+  const network = await LocalNetwork.start({ seeds: 1, peers, dialect: "native", livenessMs: 200, config });
   while (!network.connected) await new Promise((resolve) => setTimeout(resolve, 10));
   const subject = new NetworkSubject(network, { dialect: "native", onAdded: () => {} });
   const scene = await sceneOf(subject, options, () => network.close());

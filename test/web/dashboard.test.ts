@@ -57,6 +57,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     expect(await page.textContent(".caption")).toMatch(
       new RegExp(`^${peers} peers, 2 seeds, \\d+ links, all connected`),
     );
+    await page.waitForSelector('.legend:has-text("messages go straight")');
     // Those for the graph, not only the one for messages.
     expect(await page.locator(".canvas canvas").count()).toBeGreaterThan(1);
     await page.waitForSelector('.directory [data-peer="p8"][data-status="alive"]');
@@ -79,6 +80,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
 
   test("shows a killed peer as dead", async () => {
     await page.click('.directory [data-peer="p5"] button');
+    await page.getByRole("heading", { name: "Sends straight" }).waitFor();
     await page.getByRole("button", { name: "Kill", exact: true }).click();
     await page.waitForSelector('.panel .status[data-status="dead"]');
     await page.waitForSelector('.totals [data-status="dead"]');

@@ -36,6 +36,7 @@ const network = (peers: NetworkPeer[], links: NetworkAnswer["links"], change: Pa
     seeds: [],
     cuts: [],
     isPartitioned: false,
+    sendsStraight: false,
     messages: [],
   } as const;
   return pictureOfNetwork({ ...rest, seeds: [], cuts: [], messages: [], peers, links, ...change });
@@ -88,7 +89,11 @@ describe("the picture of one peer", () => {
   });
   const self = { isReady: true, notReady: [] as string[] } as SelfAnswer;
   const seen = (neighbors: NeighborAnswer[], entries: DirectoryEntryAnswer[]) =>
-    pictureOfPeer(self, { observer: { id: "me", name: null, address: "me:1" }, neighbors }, entries);
+    pictureOfPeer(
+      self,
+      { observer: { id: "me", name: null, address: "me:1" }, sendsStraight: false, neighbors },
+      entries,
+    );
 
   test("has everybody that its directory knows, and its own links", () => {
     const entries = [entry("a", "alive"), entry("b", "dead"), entry("me", "alive"), entry("n", "suspect")];

@@ -5,7 +5,7 @@ import { isEnded, type PointStatus, piecesOf } from "../graph/picture.js";
 import { StatusIcon, statusWords } from "../graph/status-icon.js";
 import { theme } from "../graph/theme.js";
 import { onHop } from "./hops.js";
-import { messages, network, picture, selected, self, traced } from "./state.js";
+import { messages, network, picture, selected, self, sendsStraight, traced } from "./state.js";
 import { some } from "./words.js";
 
 const legend: readonly (PointStatus | "seed")[] = [
@@ -112,7 +112,7 @@ function Legend() {
   const kinds = new Set(lines.map(({ kind, isCut }) => (isCut ? "cut" : kind)));
   const words = {
     eager: "eager link",
-    lazy: "lazy link",
+    lazy: sendsStraight.value ? "neighbors" : "lazy link",
     classic: "classic link",
     registered: "registered",
     cut: "cut",
@@ -136,6 +136,7 @@ function Legend() {
             {words[kind]}
           </li>
         ))}
+      {sendsStraight.value ? <li>messages go straight to their readers</li> : null}
     </ul>
   );
 }

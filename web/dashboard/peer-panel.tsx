@@ -257,7 +257,7 @@ interface NeighborsProps {
 }
 
 function Neighbors({ details, of, deeds }: NeighborsProps) {
-  const { neighbors } = details.neighbors;
+  const { neighbors, sendsStraight } = details.neighbors;
   if (neighbors.length === 0) return <p class="empty">It has no neighbors.</p>;
   const isNetwork = self.value?.kind === "network";
   return (
@@ -286,7 +286,7 @@ function Neighbors({ details, of, deeds }: NeighborsProps) {
               </td>
               <td>{took(neighbor.rttMs)}</td>
               <td class={neighbor.isCongested ? "bad" : ""}>{bytes(neighbor.queuedBytes)}</td>
-              <td>{treesText(neighbor)}</td>
+              <td>{treesText(neighbor, sendsStraight)}</td>
               {isNetwork ? (
                 <td>
                   <Deed
@@ -305,15 +305,24 @@ function Neighbors({ details, of, deeds }: NeighborsProps) {
   );
 }
 
-function treesText({ eager, lazy, dialect }: NeighborAnswer): string {
-  return dialect === "classic" ? "classic" : `${eager.length} + ${lazy.length}`;
+function treesText({ eager, lazy, dialect }: NeighborAnswer, sendsStraight: boolean): string {
+  if (dialect === "classic") return "classic";
+  return sendsStraight && eager.length + lazy.length === 0 ? "none" : `${eager.length} + ${lazy.length}`;
 }
 
-function Trees({ trees }: TreesAnswer) {
+function Trees({ trees, sendsStraight }: TreesAnswer) {
   const used = trees.filter(({ isInUse }) => isInUse);
   return (
     <>
-      <h3>{used.length === 0 ? "No trees in use" : `${some(used.length, "tree")} in use`}</h3>
+      {sendsStraight ? (
+        <>
+          <h3>Sends straight</h3>
+          <p class="empty">This network is small, so the peer sends its messages to every peer itself.</p>
+        </>
+      ) : null}
+      {sendsStraight && used.length === 0 ? null : (
+        <h3>{used.length === 0 ? "No trees in use" : `${some(used.length, "tree")} in use`}</h3>
+      )}
       {used.length === 0 ? null : (
         <table class="small" aria-label="Trees">
           <thead>

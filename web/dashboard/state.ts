@@ -58,6 +58,8 @@ export const self = signal<SelfAnswer | undefined>(undefined);
 export const network = signal<NetworkAnswer | undefined>(undefined);
 /** The neighbors, if the endpoint belongs to a single peer. */
 export const neighbors = signal<NeighborsAnswer | undefined>(undefined);
+/** Whether publishers send to every peer themselves, so that messages do not follow the links. */
+export const sendsStraight = computed(() => (network.value ?? neighbors.value)?.sendsStraight === true);
 /** The reports of all peers. */
 export const overview = signal<OverviewAnswer | undefined>(undefined);
 /** The previous value of {@link overview}, to compute rates. */

@@ -93,7 +93,11 @@ function tablesOf({ self, directory, neighbors, registrations, network }: Snapsh
     const rows = neighbors.neighbors.map(({ address, dialect, rttMs, eager, lazy, queuedBytes, isCongested }) => [
       address,
       rttMs === null ? "-" : `${rttMs} ms`,
-      dialect === "classic" ? "classic" : `${eager.length}/${lazy.length}`,
+      dialect === "classic"
+        ? "classic"
+        : neighbors.sendsStraight && eager.length + lazy.length === 0
+          ? "straight"
+          : `${eager.length}/${lazy.length}`,
       queuedBytes === null ? "-" : String(queuedBytes),
       isCongested ? "too slow" : "",
     ]);

@@ -28,7 +28,7 @@ export interface PeerCounts {
 /** The arrival of a message at one peer. */
 export interface Hop {
   readonly peer: string;
-  /** The neighbor that sent it. Null at the origin, and where the dialect does not tell. */
+  /** The peer that sent it. Null at the origin, and where the dialect does not tell. */
   readonly from: string | null;
   /** Hops from the origin. Null where the dialect does not tell. */
   readonly round: number | null;

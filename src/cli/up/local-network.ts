@@ -2,7 +2,9 @@
  * Runs a whole network in this process: seeds and peers on 127.0.0.1, each with its own sockets. Knows all links and
  * deliveries.
  */
+
 import { type Address, joinAddress, splitAddress } from "../../core/address.js";
+import type { PeerTuning } from "../../core/config.js";
 import type { Dialect } from "../../core/effects.js";
 import type { PeerId } from "../../core/identity.js";
 import type { SeedEvent } from "../../core/seed/seed.js";
@@ -35,6 +37,8 @@ export interface LocalNetworkOptions {
   readonly dialect: NetworkDialect;
   /** Milliseconds between two probes of a neighbor. Default: the dialect's. */
   readonly livenessMs?: number | undefined;
+  /** Tunables of the native peers. */
+  readonly config?: PeerTuning;
   /** Folder for all logs. Default: no logs. */
   readonly logDir?: string | undefined;
   /** Repeats all random choices, but not the timing of sockets. */
@@ -154,6 +158,7 @@ export class LocalNetwork {
       port: this.#port(),
       seeds: this.#seeds.map(({ address }) => address),
       livenessMs: this.#options.livenessMs,
+      config: this.#options.config,
       logDir: this.#options.logDir,
       randomSeed: this.#randomSeed(),
       wires: this.faults.wires,

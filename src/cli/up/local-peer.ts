@@ -37,7 +37,7 @@ export type LocalPeerEvent =
       readonly body: string;
       readonly own: boolean;
       readonly at: number;
-      /** Hops from the origin, and the neighbor that sent it. Undefined if the dialect does not tell. */
+      /** Hops from the origin, and the peer that sent it. Undefined if the dialect does not tell. */
       readonly round: number | undefined;
       readonly from: Address | undefined;
     }
@@ -56,6 +56,8 @@ export interface LocalPeerOptions {
   readonly seeds: readonly Address[];
   /** Milliseconds between two probes of a neighbor. Undefined: the dialect's default. */
   readonly livenessMs: number | undefined;
+  /** Tunables of a native peer. */
+  readonly config: PeerTuning | undefined;
   /** Folder for the log. Undefined: no log. */
   readonly logDir: string | undefined;
   readonly randomSeed: number | undefined;
@@ -98,7 +100,7 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
       seeds,
       listen: { port, host: loopback },
       classic: true,
-      config: paceOf(options.livenessMs),
+      config: { ...paceOf(options.livenessMs), ...options.config },
       ...(randomSeed === undefined ? {} : { randomSeed }),
     },
     {

@@ -266,6 +266,7 @@ function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, messagesM
   const ended = peers.filter(({ endedAt }) => endedAt !== undefined).length;
   let omitted = Math.max(0, ended - endedMax);
   const shown = peers.filter(({ endedAt }) => endedAt === undefined || omitted-- <= 0);
+  const natives = network.running.peers.flatMap(({ peer }) => peer.native ?? []);
   return {
     at: now(),
     network: network.running.seeds[0]?.seed.network ?? "",
@@ -275,6 +276,7 @@ function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, messagesM
     links: linksOf(network, peers),
     cuts: faults.cuts,
     isPartitioned: faults.isPartitioned,
+    sendsStraight: natives.length > 0 && natives.every(({ watch }) => watch.inspection.sendsStraight),
     messages: network.latestMessages(messagesMax).map(pathOf),
   };
 }

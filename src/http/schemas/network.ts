@@ -91,6 +91,9 @@ export const networkSchema = z
     links: z.array(networkLinkSchema),
     cuts: z.array(z.object({ a: z.string(), b: z.string() })).describe("paths that were cut one by one"),
     isPartitioned: z.boolean(),
+    sendsStraight: z
+      .boolean()
+      .describe("true: all native peers send straight to each other, so hops need not follow the links"),
     messages: z.array(messagePathSchema).describe("the latest messages, newest first"),
   })
   .meta({ id: "Network" });

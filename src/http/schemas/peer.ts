@@ -110,9 +110,13 @@ export const neighborSchema = z
   })
   .meta({ id: "Neighbor" });
 
+const sendsStraight = z
+  .boolean()
+  .describe("true: the network is small, so this peer sends its messages to every peer itself, and not on a tree");
+
 /** `GET /api/v1/neighbors`. */
 export const neighborsSchema = z
-  .object({ observer: someoneSchema, neighbors: z.array(neighborSchema) })
+  .object({ observer: someoneSchema, sendsStraight, neighbors: z.array(neighborSchema) })
   .meta({ id: "Neighbors" });
 
 /** One peer's place in one broadcast tree. */
@@ -130,7 +134,9 @@ export const treeSchema = z
   .meta({ id: "Tree" });
 
 /** `GET /api/v1/trees`. */
-export const treesSchema = z.object({ observer: someoneSchema, trees: z.array(treeSchema) }).meta({ id: "Trees" });
+export const treesSchema = z
+  .object({ observer: someoneSchema, sendsStraight, trees: z.array(treeSchema) })
+  .meta({ id: "Trees" });
 
 /** The history of one process of a publisher. */
 export const markSchema = z
