@@ -110,8 +110,14 @@ export class FirstCopy {
     const sources = [...this.#neighbors.values()];
     const nearest = Math.min(...sources.map(({ offer }) => offer?.distance ?? 0));
     if (this.#hasSearched && nearest > 0) this.#catchUp();
-    const isIdle = this.#hasSearched && sources.length > 0 && this.#ahead === undefined;
-    const distance = isIdle ? Math.min(distanceMax, nearest + 1) : 1;
+    const isIdle = this.#hasSearched && this.#ahead === undefined;
+    // A change of neighbors only halts the count. If it began again, steady changes would keep all peers from its end.
+    const halted = Math.min(this.#distance, distanceMax - 1);
+    let distance = isIdle ? (sources.length > 0 ? distanceMax : halted) : 1;
+    for (const [neighbor, { offer }] of this.#neighbors) {
+      const withoutOffer = isCapable(neighbor, copiesCapability) ? halted : 1;
+      distance = Math.min(distance, offer === undefined ? withoutOffer : offer.distance + 1);
+    }
     for (const [neighbor, source] of this.#neighbors) {
       const { offer, asked, isCopying } = source;
       if (offer === undefined || isCopying) continue;
