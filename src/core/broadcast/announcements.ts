@@ -16,7 +16,7 @@ import type { Timers } from "../timers.js";
 
 /** The longest wait of an announcement while no message is missing. */
 export const calmMs = 8_000;
-/** The longest wait of an announcement after a message was missing here, or a neighbor was lost. */
+/** The longest wait of an announcement right after a message was missing here, or a neighbor was lost. */
 const restlessMs = 250;
 /** How long announcements stay frequent after a missing message or a lost neighbor. */
 const unrestMs = 10_000;
@@ -99,7 +99,7 @@ export class Announcements {
       waiting.count += count;
       if (before === 0) {
         waiting.since = now;
-        this.#flushBy(waiting, now + (isHasty ? this.#restlessMs : calmMs));
+        this.#flushBy(waiting, now + (isHasty ? this.#restlessMs(now) : calmMs));
       }
       if (before < this.#batchCount && waiting.count >= this.#batchCount) {
         this.#flushBy(waiting, waiting.since + pauseMs);
@@ -130,14 +130,14 @@ export class Announcements {
 
   /** A message was missing, or a neighbor was lost: announce often for a while, beginning with all that waits now. */
   unrest(now: number): void {
-    const wasCalm = now >= this.#unrestUntil;
     this.#unrestUntil = now + unrestMs;
-    if (!wasCalm) return;
-    for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#restlessMs);
+    for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#restlessMs(now));
   }
 
-  get #restlessMs(): number {
-    return this.#pace.atMost(restlessMs);
+  /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
+  #restlessMs(now: number): number {
+    const sinceMs = now < this.#unrestUntil ? now - (this.#unrestUntil - unrestMs) : 0;
+    return Math.max(this.#pace.atMost(restlessMs), Math.floor(sinceMs / 4));
   }
 
   /** The neighbors that must get their announcements now. The caller must {@link take} these. */

@@ -92,7 +92,8 @@ export class Broadcast {
     this.#trees.neighborDown(now, neighbor);
     this.#announcements.unrest(now);
     // Ask for messages that were under way. Neighbors answer an `ihave`, even an empty one, with what it lacks.
-    this.#inquiriesLeft = inquiriesMax + 1;
+    // Without any tree, nothing depended on that neighbor, so once is enough.
+    this.#inquiriesLeft = this.trees.length === 0 ? 1 : inquiriesMax + 1;
     this.#inquire(now);
   }
 
