@@ -35,7 +35,7 @@ export class Pace {
 /** A peer counts as still if nothing has changed for this long. */
 const stillAfterMs = 30_000;
 /** Pauses are this many times longer while a peer is still. */
-const stillFactor = 4;
+export const stillFactor = 4;
 
 /** Whether anything has changed lately. If not, directories, histories and views need fewer comparisons. */
 export class Stillness {

@@ -32,7 +32,10 @@ export interface Gap {
   readonly first: number;
   /** The last missing number. */
   readonly last: number;
-  /** Number of missing messages: `last - first + 1`. 0 if messages may be lost, and no peer knows how many. */
+  /**
+   * Number of missing messages: `last - first + 1`, or for `retain: false` those of them that were meant for this peer.
+   * 0 if messages may be lost, and no peer knows how many.
+   */
   readonly count: number;
 }
 

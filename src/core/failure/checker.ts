@@ -19,7 +19,7 @@ import type { Keepalive } from "../links/keepalive.js";
 import type { LocalHealth } from "../local-health.js";
 import type { Hello, Message, Summary } from "../message.js";
 import type { Stillness } from "../pace.js";
-import { Budget } from "../pace.js";
+import { Budget, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
 import type { Evidence, PeerRecord } from "../record.js";
@@ -169,6 +169,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (state === "asked" || message.type !== "hello") {
       this.close(check);
       if (state === "asked" && message.type === "summary") {
+        if (link < 0) this.#relax(now, message);
         this.io.emit(now, { type: "compared", record, theirs: message });
       }
     } else if (message.self.id !== record.id || message.network !== this.#hello.network) {
@@ -296,6 +297,13 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       if (members.isPresent(record.id) && !isWatched) return record;
     }
     return undefined;
+  }
+
+  /** A network with standing links is small, so many neighbors watch each peer. While all agree, few sweeps suffice. */
+  #relax(now: number, { lower, upper }: Summary): void {
+    const own = this.#sources.members.summary;
+    if (lower !== own.lower || upper !== own.upper || now - this.#missedAt < troubleMs) return;
+    this.io.timers.set("sweep", now + nearly(this.io.random, this.#config.sweepIntervalMs * stillFactor));
   }
 
   #sweepPauseMs(now: number): number {
