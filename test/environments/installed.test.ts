@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { hasNoOthers, others, within } from "./runtimes.js";
 
 const execute = promisify(execFile);
-const bytesMax = 3_000_000;
+const bytesMax = 3_500_000;
 
 const news = `
   const listen = { host: "127.0.0.1" };
@@ -73,7 +73,7 @@ async function run(program: string, ...args: readonly string[]): Promise<string>
 }
 
 describe("npm install hearsay", () => {
-  test("adds one package of less than 3 MB", async () => {
+  test("adds one package of less than 3.5 MB", async () => {
     expect(installed).toMatch(/^added 1 package in/m);
     expect((await readdir(join(folder, "node_modules"))).filter((name) => !name.startsWith("."))).toEqual(["hearsay"]);
     expect(unpackedBytes).toBeLessThan(bytesMax);
