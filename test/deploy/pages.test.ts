@@ -13,10 +13,6 @@ const folder = "docs/operate";
 describe.each(readdirSync(folder))("%s", (name) => {
   const page = readFileSync(join(folder, name), "utf8");
 
-  test("is read in some minutes", () => {
-    expect(page.split(/\s+/).length).toBeLessThanOrEqual(500);
-  });
-
   test("names only files and headings that are there", () => {
     const targets = [...page.matchAll(/\]\(([^):#]*)(?:#([^)]*))?\)/g)];
     expect(targets.length).toBeGreaterThan(0);

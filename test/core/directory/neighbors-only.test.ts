@@ -9,15 +9,18 @@ test("a directory of neighbors alone: a peer knows those it has links to, and ju
   const known = () => new Set(peer!.peers({ where: { isSelf: false, status: "alive" } }).map(({ id }) => id));
   expect(known()).toEqual(linked());
   expect(linked().size).toBeLessThan(7);
-  const victim = network.peers.find(({ id }) => linked().has(id))!;
+  // After a death links change, and the other side may have said goodbye already.
+  const neighbor = () =>
+    network.peers.find((one) => linked().has(one.id) && one.neighbors().some(({ id }) => id === peer!.id))!;
+  const victim = neighbor();
   const death = peer!.once("dead");
   network.crash(victim);
   expect((await network.until(death)).peer.id).toBe(victim.id);
-  const leaver = network.peers.find(({ id }) => linked().has(id))!;
+  const leaver = neighbor();
   const goodbye = peer!.once("leave");
   await network.until(leaver.close());
   expect((await network.until(goodbye)).peer.id).toBe(leaver.id);
-  const other = network.peers.find(({ id }) => linked().has(id))!;
+  const other = neighbor();
   const update = peer!.once("update");
   other.setTags({ role: "worker" });
   expect((await network.until(update)).peer).toMatchObject({ id: other.id, tags: { role: "worker" } });

@@ -125,7 +125,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "Neighbors pass it on",
-    scenario: quiet({ peers: 20, randomSeed: 22 }),
+    scenario: quiet({ peers: 20, randomSeed: 24 }),
     fromMs: 2_000,
     layout: "ring",
     figures: "copies",
@@ -149,7 +149,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "No more wasted copies",
-    scenario: quiet({ peers: 20, randomSeed: 22, steps: [says(1, 2_000)] }),
+    scenario: quiet({ peers: 20, randomSeed: 24, steps: [says(1, 2_000)] }),
     fromMs: 2_400,
     layout: "ring",
     figures: "copies",
@@ -174,7 +174,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "A tree can break",
-    scenario: quiet({ peers: 20, randomSeed: 22, steps: [says(1, 2_000)] }),
+    scenario: quiet({ peers: 20, randomSeed: 24, steps: [says(1, 2_000)] }),
     fromMs: 2_400,
     layout: "last-tree",
     figures: "reached",
