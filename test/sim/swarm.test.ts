@@ -22,6 +22,13 @@ describe("the swarm", () => {
     expect(runScenario({ ...drawn, config }).violations).toEqual([]);
   });
 
+  test.each([
+    ["tells a newcomer of expired messages if a thawed peer brings earlier ones", 10_238],
+    ["lets a new network catch up while its neighbors keep changing", 10_306],
+  ])("%s", (_what, number) => {
+    expect(runScenario(swarmScenario(number)).violations).toEqual([]);
+  });
+
   test("gives a peer time to refute if packet loss makes it suspect at the very end", () => {
     expect(runScenario(swarmScenario(12_004_594, { peersMax: 8 })).violations).toEqual([]);
   });

@@ -148,7 +148,11 @@ export class CatchUp {
     // Only the first search counts: a peer with few neighbors searches again and again.
     this.#hasSearched ||= !this.#parts.isSearching();
     const isWaiting = this.#past.size > 0 || !this.#hasSearched || neighbors.length === 0;
-    const distance = isWaiting ? 0 : 1 + Math.min(...neighbors.map((one) => this.#distances.get(one) ?? -1));
+    // Waits and new neighbors only halt the count. If it began again, steady changes would keep all peers from its end.
+    const halted = this.#isListed ? 0 : this.#distance;
+    const distance = isWaiting
+      ? halted
+      : 1 + Math.min(...neighbors.map((one) => this.#distances.get(one) ?? halted - 1));
     if (distance >= distanceMax || (this.#isListed && this.#past.size === 0)) this.#finish(now);
     else if (distance !== this.#distance) {
       this.#distance = distance;

@@ -203,6 +203,9 @@ export class Gaps {
     for (let i = 0; i < holes.length; i += 2) {
       const first = holes[i]!;
       const last = holes[i + 1]!;
+      // Excused numbers need no event only while nothing before them is delivered, so they wait for the lower holes.
+      const isLowest = first <= this.#history.frontier(origin, epoch) + 1;
+      if (!isLowest && intersect([first, last], this.settled({ origin, epoch })).length > 0) continue;
       this.#history.skip(now, origin, epoch, [first, last]);
       this.tell(now, gapOf(origin, epoch, first, last));
     }

@@ -71,7 +71,7 @@ export class Dispatch {
   /** Whether a retained batch of a small network should go straight. */
   suits(now: number, { payloadBytes }: Batch): boolean {
     const readers = this.#partners.present(now);
-    if (readers.length === 0 || !this.#uplink.takes(now, payloadBytes * readers.length)) return false;
+    if (readers.length === 0 || !this.#uplink.takes(now, payloadBytes, readers.length)) return false;
     if (readers.length > this.#sources.neighborsMax && payloadBytes * readers.length > copiesMaxBytes) return false;
     for (const reader of readers) {
       // A tree would lead through a frozen peer, and delay those behind it.
@@ -104,7 +104,10 @@ export class Dispatch {
       asked: isAwaited ? this.#whomToAsk(readers, batch, isRetained) : undefined,
       readers: readers.length,
       isConfirmed: false,
+      uplinkPlace: 0,
+      underWayBytes: 0,
     };
+    if (isRetained) this.#uplink.sent(now, parcel);
     for (const reader of readers) {
       if (reader.reach === "legacy" || reader.reach === "unreachable") {
         if (!isRetained) this.detour(now, reader, parcel);

@@ -18,6 +18,9 @@ export interface Parcel {
   /** Number of peers that it goes to, or may go to. */
   readers: number;
   isConfirmed: boolean;
+  /** The bytes of all copies up to its own, and those of them that had no receipt then: see `uplink.ts`. */
+  uplinkPlace: number;
+  underWayBytes: number;
 }
 
 /** The size by which a batch counts in queues and windows. */

@@ -12,6 +12,11 @@ const measureMs = 250;
 const reliefMs = 10_000;
 const reliefMaxMs = 300_000;
 
+/** Until receipts have shown a quicker uplink, a burst takes a tree beyond this many bytes of unconfirmed copies. */
+const trustedMinBytes = 4_194_304;
+/** After a prompt receipt, the uplink is trusted with this many times the bytes that were under way. */
+const trustFactor = 4;
+
 /** The uplink of one publisher. */
 export class Uplink {
   readonly #neighborsMax: number;
@@ -21,13 +26,22 @@ export class Uplink {
   #relief: { readonly since: number; readonly bytesPerMs: number; until: number; spareBytes: number } | undefined;
   /** The bytes of all copies since the last prompt receipt was asked for. */
   #untimedBytes = 0;
+  /** The bytes of all retained copies so far, and up to the last one with a receipt. */
+  #sentBytes = 0;
+  #carriedBytes = 0;
+  #sentAt = Number.NEGATIVE_INFINITY;
+  #trustedBytes = trustedMinBytes;
 
   constructor(neighborsMax: number) {
     this.#neighborsMax = neighborsMax;
   }
 
-  /** Whether copies of this size may go out. */
-  takes(now: number, bytes: number): boolean {
+  /** Whether a copy of this size may go out to each reader. */
+  takes(now: number, payloadBytes: number, readers: number): boolean {
+    const bytes = payloadBytes * readers;
+    // Receipts never come from readers that have died.
+    if (now - this.#sentAt > reliefMs) this.#carriedBytes = this.#sentBytes;
+    if (readers > this.#neighborsMax && this.#sentBytes - this.#carriedBytes > this.#trustedBytes) return false;
     const relief = this.#relief;
     if (relief === undefined) return true;
     if (now >= Math.min(relief.until, relief.since + reliefMaxMs)) {
@@ -50,8 +64,18 @@ export class Uplink {
     return true;
   }
 
+  sent(now: number, parcel: Parcel): void {
+    this.#sentAt = now;
+    this.#sentBytes += parcel.bytes * parcel.readers;
+    parcel.uplinkPlace = this.#sentBytes;
+    parcel.underWayBytes = this.#sentBytes - this.#carriedBytes;
+  }
+
   /** A parcel has its first receipt, from a reader with `queuedBytes` behind it. */
-  carried(now: number, { bytes, readers, isAwaited, publishedAt }: Parcel, queuedBytes: number): void {
+  carried(now: number, parcel: Parcel, queuedBytes: number): void {
+    const { bytes, readers, isAwaited, publishedAt, uplinkPlace, underWayBytes } = parcel;
+    this.#carriedBytes = Math.max(this.#carriedBytes, uplinkPlace);
+    if (now - publishedAt <= tardyMs) this.#trustedBytes = Math.max(this.#trustedBytes, trustFactor * underWayBytes);
     if (this.#tardy !== undefined) this.#tardy.bytes += bytes * readers;
     if (!isAwaited) return;
     if (now - publishedAt <= tardyMs || (queuedBytes + bytes) * readers <= tardyMinBytes || readers <= 2) {

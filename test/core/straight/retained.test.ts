@@ -227,6 +227,21 @@ describe("the safety net", () => {
     for (const { got } of readers) expect(got).toEqual(upTo(100));
   });
 
+  test("a first large burst takes a tree, and goes straight once the uplink has proved quick", async () => {
+    const { world, publisher } = await settled(16);
+    const { got } = world.read(world.peers[5]!);
+    const gossipOfBurst = async () => {
+      const before = world.count(["gossip"]);
+      const all = upTo(15).map(() => world.publish(publisher, "news", { bytes: 60_000 }));
+      await world.run(3_000);
+      await Promise.all(all);
+      return world.count(["gossip"]) - before;
+    };
+    expect(await gossipOfBurst()).toBeGreaterThan(0);
+    expect(await gossipOfBurst()).toBe(0);
+    expect(got).toEqual(upTo(30));
+  });
+
   test("a burst loses nothing when its large payloads take a tree", async () => {
     const { world, publisher } = await settled(8, { history: { retainedPerOriginMax: 20, reorderMax: 32 } });
     const readers = world.peers.slice(5).map((peer) => world.read(peer));
