@@ -87,6 +87,9 @@ const suspectGraceMs = 20_000;
 /** A loss of unretained messages is told on a link, and the pause between two dials grows to half a minute. */
 const redialGraceMs = 20_000;
 
+/** The time from the return of a peer until all have reported what only it knew to be lost. */
+const askingGraceMs = 10_000;
+
 /** Checks a run, and collects violations. */
 export class Judge {
   readonly violations: Violation[] = [];
@@ -180,6 +183,11 @@ export class Judge {
     if (graceMs > 0 || isInParts) this.#disagreedAfterMs = overdueMs;
     if (this.#world.unretained?.unsettled(honest) !== undefined)
       graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + redialGraceMs);
+    // A peer that returns late brings news of losses, and others first ask their neighbors for these messages.
+    if (this.#disagreedAfterMs > 0)
+      graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + askingGraceMs);
+    // A newcomer waits for a message that nobody has until the hole is given up, which may outlast the calm.
+    if (this.#notCaughtUp(honest) !== undefined) graceMs = Math.max(graceMs, this.#config.reconcile.holeAfterMs);
     return Math.max(graceMs, isInParts ? partsGraceMs : 0);
   }
 
@@ -321,7 +329,9 @@ export class Judge {
       const has = (life: Life) => life.had.get(key)?.has(seq);
       if (!isDropped(key, seq) || !honest.some(has)) continue;
       const publishedAt = now - at + published.at - jumpedMs;
-      const life = honest.find((one) => one.startedAt < publishedAt && !has(one) && !isGap(one, key, seq));
+      const life = honest.find(
+        (one) => one.startedAt < publishedAt && !has(one) && !isGap(one, key, seq) && !this.#awaits(one, key, seq),
+      );
       if (life === undefined) continue;
       const lacking = this.#line(life, "lacks", { origin, epoch: Number(epoch), seq });
       const message = `peer ${life.number} has neither #${seq} of ${key} nor a word of it, and nobody keeps it`;
@@ -330,10 +340,22 @@ export class Judge {
     }
   }
 
+  /** Whether a message lies in a hole whose time is not over. If only a distant peer had it, that outlasts the calm. */
+  #awaits({ core, process: { core: clock } }: Life, key: LifeKey, seq: number): boolean {
+    const epoch = core.inspection.inventory().find((one) => lifeKeyOf(one) === key);
+    if (epoch === undefined || seq <= epoch.contiguous || seq > epoch.last) return false;
+    return this.#world.now + clock.aheadMs - epoch.heardAt < this.#config.reconcile.holeAfterMs + askingGraceMs;
+  }
+
   /** Every peer catches up. A neighbor that lists messages and never sends them can delay that beyond a run. */
+  #notCaughtUp(honest: readonly Life[]): Life | undefined {
+    if (this.#hasMisdeed("number-grabber") || this.#hasMisdeed("silent-relay")) return undefined;
+    return honest.find(({ core }) => !core.isCaughtUp);
+  }
+
   #catchingUp(honest: readonly Life[]): void {
-    const life = honest.find(({ core }) => !core.isCaughtUp);
-    if (life === undefined || this.#hasMisdeed("number-grabber") || this.#hasMisdeed("silent-relay")) return;
+    const life = this.#notCaughtUp(honest);
+    if (life === undefined) return;
     const lines = [this.#line(life, "running", { since: life.startedAt }), this.#neighbors(life)] as const;
     this.#note({ promise: "all of it, or told", message: `peer ${life.number} has never caught up`, lines });
   }
