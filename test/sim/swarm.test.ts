@@ -25,6 +25,7 @@ describe("the swarm", () => {
   test.each([
     ["tells a newcomer of expired messages if a thawed peer brings earlier ones", 10_238],
     ["lets a new network catch up while its neighbors keep changing", 10_306],
+    ["delivers the last unretained messages of a peer that has left once", 40_596],
   ])("%s", (_what, number) => {
     expect(runScenario(swarmScenario(number)).violations).toEqual([]);
   });

@@ -32,6 +32,9 @@ const absentMax = 256;
 /** A process that speaks counts as present for this long, even if the directory does not say so yet. */
 const vouchedMs = 10_000;
 
+/** A process that has ended is remembered this long: second copies of its last batches may be under way. */
+const endedMs = 60_000;
+
 /** All partners of one peer. */
 export class Partners extends Conversations<Dial> {
   readonly #self: HelloSelf;
@@ -208,7 +211,7 @@ export class Partners extends Conversations<Dial> {
         changed.push(partner);
       partner.isPresent = present.has(partner);
       if (partner.isPresent) continue;
-      if (isOver && partner.link === undefined) this.#byProcess.delete(key);
+      if (isOver && partner.link === undefined && now - partner.presentAt > endedMs) this.#byProcess.delete(key);
       else this.#absent.push(partner);
     }
     if (this.#absent.length > absentMax) this.#absent.sort((a, b) => a.presentAt - b.presentAt);
