@@ -90,8 +90,8 @@ describe("measures of a graph", () => {
 
 describe("experiments in small networks", () => {
   test("hyparview: one part, five links each, paths as short as those of a random graph; it heals", () => {
-    // With so few peers, the paths are 0 to 10 % longer than in a random graph, depending on the seed.
-    const rows = measure("hyparview", { peers: [80], kinds: ["graph", "50%"], randomSeed: 5 });
+    // With so few peers, the paths are 0 to 10 % longer than in a random graph, depending on the seed: take a median.
+    const rows = measure("hyparview", { peers: [80], kinds: ["graph", "50%"], runs: 7 });
     const value = (figure: string) => rows.get(figure)!.median;
     expect(value("in-largest-part")).toBe(1);
     expect(value("degree")).toBeGreaterThan(4.7);
