@@ -12,8 +12,8 @@ const limits = { testTimeout: 150_000, hookTimeout: 150_000, expect: { poll: { t
 const patient = ["test/net/{hostile,hostile-bounds,promises*,twenty-peers}.test.ts"];
 /** No processes or signals of their own. They may share what they import, which takes them half their time. */
 const pure = [
-  "test/{api,classic,core,house,http,sim,wire}/**/*.test.ts",
-  "test/net/{create-peer,directory-query,identity,native-links,peer-journal,seed-native,seeds-file,write-pace}.test.ts",
+  "test/{api,classic,core,house,http,seed,sim,wire}/**/*.test.ts",
+  "test/{net,observe,runtime,storage}/{create-peer,directory-query,identity,native-links,peer-journal,seed-native,seeds-file}.test.ts",
   "test/{docs,house}.test.ts",
   "test/lab/{experiments,stalls,svg}.test.ts",
   "test/web/{chronicle,directory-rows,event-text,incidents,labels,messages,picture,timeline}.test.ts",

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { chromium, type Page } from "playwright-core";
 import { type Row, row } from "../lab/experiments/rows.js";
-import { fileServer, readServedFiles } from "../src/cli/playground/files.js";
+import { fileServer, readServedFiles } from "../src/cli/commands/playground/files.js";
 import { scenarioFragment } from "../src/sim/scenario/fragment.js";
 import { scenario } from "../src/sim/scenario/scenario.js";
 import { columns } from "./figures.js";

@@ -4,9 +4,9 @@
  */
 import { Command, CommanderError, Option } from "commander";
 import { exitFine } from "../src/cli/exit-codes.js";
-import { printFailure } from "../src/cli/output.js";
+import { countsValue, countValue } from "../src/cli/options/values.js";
 import { refusalOf } from "../src/cli/refusal.js";
-import { countsValue, countValue } from "../src/cli/values.js";
+import { printFailure } from "../src/cli/terminal/output.js";
 import { type LabOptions, runExperiment } from "./run.js";
 
 const program = new Command("npm run lab --")

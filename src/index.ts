@@ -21,7 +21,7 @@ export { printMessageId, type ReceivedMessage } from "./api/received-message.js"
 export type { Answer, Answers, MissingAnswer, Responder } from "./api/requests.js";
 export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/shared-maps.js";
 export type { SubscribeOptions, Subscription } from "./api/subscription.js";
-export { type ClassicPeerEvent, PeerError } from "./classic/peer.js";
+export { type ClassicPeerEvent, PeerError } from "./classic/classic-peer-core.js";
 export { type Address, joinAddress, parseAddress, splitAddress } from "./core/address.js";
 export type { DeathReport, Gossip } from "./core/classic.js";
 export type { PeerTuning, PresetName } from "./core/config.js";
@@ -29,13 +29,12 @@ export type { Dialect } from "./core/effects.js";
 export type { PeerId } from "./core/identity.js";
 export type { Gap, NeighborState, PeerCounters, PeerEvent } from "./core/peer-events.js";
 export type { PeerState, PeerStatus, Tags } from "./core/record.js";
-export type { SeedEvent } from "./core/seed/seed.js";
-export { createPeer, type PeerOptions } from "./net/create-peer.js";
 export { IdentityError, ListenError, SeedsFileError } from "./net/errors.js";
-export { ClassicPeer, type ClassicPeerOptions } from "./net/peer.js";
 export type { SecurityOptions, TlsOptions } from "./net/security/security-options.js";
-export { type CreateSeedOptions, createSeed, Seed, type SeedOptions } from "./net/seed.js";
-export { parseSeeds, readSeedsFile } from "./net/seeds-file.js";
+export { ClassicPeer, type ClassicPeerOptions } from "./runtime/classic-peer.js";
+export { createPeer, type PeerOptions } from "./runtime/create-peer.js";
+export { type CreateSeedOptions, createSeed, Seed, type SeedOptions } from "./runtime/create-seed.js";
+export type { SeedEvent } from "./seed/seed-core.js";
 export { SimulationError } from "./sim/errors.js";
 export {
   createTestNetwork,
@@ -44,3 +43,4 @@ export {
   type TestPeerOptions,
   type UntilOptions,
 } from "./sim/test-network.js";
+export { parseSeeds, readSeedsFile } from "./storage/seeds-file.js";

@@ -86,7 +86,11 @@ describe("each rule catches a planted violation", () => {
 
   test("experiments: tests, benches and the network are out of reach", () => {
     const found = labArrowsHold([
-      planted("lab/a.ts", 'import { b } from "../test/b.js";', 'import { Output } from "../src/cli/output.js";'),
+      planted(
+        "lab/a.ts",
+        'import { b } from "../test/b.js";',
+        'import { Output } from "../src/cli/terminal/output.js";',
+      ),
       planted(
         "lab/experiments/c.ts",
         'import "../../src/net/d.js";',

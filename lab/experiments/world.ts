@@ -7,10 +7,10 @@ import type { ClassicMessage } from "../../src/core/classic.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
-import { PeerCore } from "../../src/core/peer.js";
+import { PeerCore } from "../../src/core/peer-core.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../src/core/seed/seed.js";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../src/seed/seed-core.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 

@@ -5,7 +5,7 @@
 import { type ClassicPeerConfig as ClassicNow, classicPeerDefaults as classicNow } from "../core/classic.js";
 import { type PeerConfig as PeerNow, peerDefaults as peerNow, presets as presetsNow } from "../core/config.js";
 import { type RetiredTuning, retiredOfClassicPeer, retiredOfPeer, retiredOfSeed } from "../core/retired-tunables.js";
-import { type SeedConfig as SeedNow, seedDefaults as seedNow } from "../core/seed/seed.js";
+import { type SeedConfig as SeedNow, seedDefaults as seedNow } from "../seed/seed-core.js";
 
 /** How a peer behaves. The optional settings are deprecated. */
 export type PeerConfig = PeerNow & RetiredTuning;

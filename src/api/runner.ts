@@ -1,7 +1,7 @@
 /** What the public API needs from the program that runs a core: the real driver, or a virtual process. */
 import type { Address } from "../core/address.js";
 import type { Entry } from "../core/message.js";
-import type { PeerCore } from "../core/peer.js";
+import type { PeerCore } from "../core/peer-core.js";
 
 /** The part of a core that the API uses. */
 export type PeerRequests = Pick<

@@ -7,8 +7,8 @@
 import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.js";
 import type { Core, DownReason, Effects, LinkId } from "../core/effects.js";
-import { Exchanges } from "../core/exchange.js";
 import type { Random } from "../core/random.js";
+import { Exchanges } from "./exchange.js";
 import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
 import { Registrations, type RegistrationsEvent } from "./registrations.js";
 

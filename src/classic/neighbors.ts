@@ -10,8 +10,8 @@
  */
 import type { Address } from "../core/address.js";
 import { type ClassicPeerConfig, classicTimestamp, type DeathReport, ipField } from "../core/classic.js";
-import type { Exchanges, Outcome } from "../core/exchange.js";
 import { nearly, type Random, sample } from "../core/random.js";
+import type { Exchanges, Outcome } from "./exchange.js";
 
 /** Unanswered tests in a row after which a neighbor is dead: the original's 3. */
 const silencesMax = 3;

@@ -7,8 +7,8 @@
  */
 import type { Address } from "../core/address.js";
 import type { ClassicPeerConfig } from "../core/classic.js";
-import type { Exchanges, Failure, Outcome } from "../core/exchange.js";
 import { nearly, type Random, sample } from "../core/random.js";
+import type { Exchanges, Failure, Outcome } from "./exchange.js";
 
 /** Maximum number of addresses remembered from one seed's list. */
 const listMax = 10_000;

@@ -2,9 +2,9 @@
 /** Entry of the command line: runs one command, and turns any error into one line and an exit code. */
 import { CommanderError } from "commander";
 import { exitFailed, exitFine } from "./exit-codes.js";
-import { printFailure } from "./output.js";
 import { makeProgram } from "./program.js";
 import { refusalOf } from "./refusal.js";
+import { printFailure } from "./terminal/output.js";
 
 const words = process.argv.slice(2);
 const color = !words.includes("--no-color");

@@ -3,15 +3,14 @@ import { readFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import type { Address } from "../core/address.js";
 import { presetNames } from "../core/config.js";
-import { defaultNetwork } from "../net/network-name.js";
+import { defaultNetwork } from "../runtime/network-name.js";
+import type { LatestCommandOptions } from "./commands/latest.js";
+import type { PeerCommandOptions } from "./commands/peer/peer-options.js";
+import { playgroundCommand } from "./commands/playground/command.js";
+import type { SeedCommandOptions } from "./commands/seed.js";
+import { checkSimOptions, replayCommand, simCommand } from "./commands/sim/commands.js";
+import type { UpCommandOptions } from "./commands/up/run-up.js";
 import { usageFailure } from "./failure.js";
-import type { LatestCommandOptions } from "./latest.js";
-import { logLevels, type OutputOptions, writeNow } from "./output.js";
-import type { PeerCommandOptions } from "./peer-options.js";
-import { playgroundCommand } from "./playground/command.js";
-import type { SeedCommandOptions } from "./seed.js";
-import { checkSimOptions, replayCommand, simCommand } from "./sim/commands.js";
-import type { UpCommandOptions } from "./up/run.js";
 import {
   addressValue,
   addressValues,
@@ -27,7 +26,8 @@ import {
   tagValues,
   topicValue,
   topicValues,
-} from "./values.js";
+} from "./options/values.js";
+import { logLevels, type OutputOptions, writeNow } from "./terminal/output.js";
 
 const day = 86_400_000;
 const messagesMax = 1_000_000;
@@ -60,45 +60,45 @@ export function makeProgram(done: (exitCode: number) => void): Command {
     });
   // A command is loaded when it runs, so that help and errors about options come at once.
   const seed = async (_options: unknown, called: Command) => {
-    const { runSeed } = await import("./seed.js");
+    const { runSeed } = await import("./commands/seed.js");
     done(await runSeed(optionsOf<SeedCommandOptions>(called)));
   };
   const peer = async (_options: unknown, called: Command) => {
-    const { runPeer } = await import("./peer.js");
+    const { runPeer } = await import("./commands/peer/run-peer.js");
     done(await runPeer(optionsOf<PeerCommandOptions>(called)));
   };
   const peers = async (address: Address | undefined, _options: unknown, called: Command) => {
-    const { runPeers } = await import("./peers.js");
+    const { runPeers } = await import("./commands/peers.js");
     done(await runPeers(address, optionsOf(called)));
   };
   const publish = async (topic: string, text: string | undefined, _options: unknown, called: Command) => {
-    const { runPublish } = await import("./publish.js");
+    const { runPublish } = await import("./commands/publish.js");
     done(await runPublish(topic, text, optionsOf(called)));
   };
   const ask = async (topic: string, text: string | undefined, _options: unknown, called: Command) => {
-    const { runAsk } = await import("./ask.js");
+    const { runAsk } = await import("./commands/ask.js");
     done(await runAsk(topic, text, optionsOf(called)));
   };
   const get = async (map: string, key: string | undefined, _options: unknown, called: Command) => {
-    const { runGet } = await import("./latest.js");
+    const { runGet } = await import("./commands/latest.js");
     done(await runGet(map, key, optionsOf(called)));
   };
   const set = async (map: string, key: string, text: string | undefined, _options: unknown, called: Command) => {
-    const { runSet } = await import("./latest.js");
+    const { runSet } = await import("./commands/latest.js");
     const options = optionsOf<LatestCommandOptions>(called);
     if ((text === undefined) !== (options.delete ?? false)) throw usageFailure("give a text, or --delete");
     done(await runSet(map, key, text, options));
   };
   const subscribe = async (topics: readonly string[], _options: unknown, called: Command) => {
-    const { runSubscribe } = await import("./subscribe.js");
+    const { runSubscribe } = await import("./commands/subscribe.js");
     done(await runSubscribe(topics, optionsOf(called)));
   };
   const secret = async (_options: unknown, called: Command) => {
-    const { runSecret } = await import("./secret.js");
+    const { runSecret } = await import("./commands/secret.js");
     done(await runSecret(optionsOf(called)));
   };
   const up = async (_options: unknown, called: Command) => {
-    const { runUp } = await import("./up/run.js");
+    const { runUp } = await import("./commands/up/run-up.js");
     done(await runUp(optionsOf<UpCommandOptions>(called)));
   };
   program.addCommand(seedCommand().action(seed));
@@ -112,11 +112,11 @@ export function makeProgram(done: (exitCode: number) => void): Command {
   program.addCommand(secretCommand().action(secret));
   const sim = async (_options: unknown, called: Command) => {
     checkSimOptions(called);
-    const { runSim } = await import("./sim/run.js");
+    const { runSim } = await import("./commands/sim/run-sim.js");
     done(await runSim(optionsOf(called)));
   };
   const replay = async (path: string, _options: unknown, called: Command) => {
-    const { runReplay } = await import("./sim/replay.js");
+    const { runReplay } = await import("./commands/sim/replay.js");
     done(await runReplay(path, optionsOf(called)));
   };
   const simulator = simCommand().action(sim);
@@ -124,12 +124,12 @@ export function makeProgram(done: (exitCode: number) => void): Command {
   simulator.hook("preAction", refuseStray);
   program.addCommand(simulator);
   const playground = async (_options: unknown, called: Command) => {
-    const { runPlayground } = await import("./playground/run.js");
+    const { runPlayground } = await import("./commands/playground/run-playground.js");
     done(await runPlayground(optionsOf(called)));
   };
   program.addCommand(playgroundCommand().action(playground));
   const top = async (url: string, _options: unknown, called: Command) => {
-    const { runTop } = await import("./top/run.js");
+    const { runTop } = await import("./commands/top/run-top.js");
     done(await runTop(url, optionsOf(called)));
   };
   program.addCommand(topCommand().action(top));

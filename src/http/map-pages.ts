@@ -3,7 +3,7 @@ import { readText } from "../api/payload.js";
 import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/identity.js";
 import type { Entry } from "../core/message.js";
-import type { PeerWatch } from "../net/peer-watch.js";
+import type { PeerWatch } from "../observe/peer-watch.js";
 import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, Someone } from "./schemas.js";
 
 /** The shared maps of a peer. */

@@ -10,7 +10,7 @@ import { z } from "zod";
 import { splitAddress } from "../core/address.js";
 import type { PeerId } from "../core/identity.js";
 import { now } from "../net/clock.js";
-import { type ReportQuestion, shortId } from "../net/peer-report.js";
+import { type ReportQuestion, shortId } from "../observe/peer-report.js";
 import { mergeChanges, type SeenChange } from "./changes.js";
 import type { DirectoryEntryAnswer, Disagreement, OverviewAnswer, OverviewPeer, OverviewReport } from "./schemas.js";
 import type { PeerPages, Subject } from "./subject.js";

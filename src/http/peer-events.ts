@@ -3,7 +3,7 @@ import { HearsayError } from "../api/errors.js";
 import type { PeerEventMap } from "../api/inbox.js";
 import type { Peer } from "../api/peer.js";
 import { now } from "../net/clock.js";
-import { isOfVisit } from "../net/visits.js";
+import { isOfVisit } from "../observe/visits.js";
 import { previewOf } from "./message-preview.js";
 import { entryOf, type NameOf, someone } from "./peer-pages.js";
 import type { Someone, StreamEvent } from "./schemas.js";

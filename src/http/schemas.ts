@@ -13,6 +13,6 @@ export * from "./schemas/maps.js";
 export * from "./schemas/network.js";
 export * from "./schemas/overview.js";
 export * from "./schemas/parts.js";
-export * from "./schemas/peer.js";
+export * from "./schemas/peer-answers.js";
 export * from "./schemas/queries.js";
 export * from "./schemas/requests.js";

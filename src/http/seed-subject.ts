@@ -1,8 +1,8 @@
 /** A seed behind an admin endpoint. */
 import type { Address } from "../core/address.js";
-import type { SeedEvent } from "../core/seed/seed.js";
 import { now } from "../net/clock.js";
-import type { Seed } from "../net/seed.js";
+import type { Seed } from "../runtime/create-seed.js";
+import type { SeedEvent } from "../seed/seed-core.js";
 import type { NameOf } from "./peer-pages.js";
 import type { RegistrationAnswer, Someone, StreamEvent } from "./schemas.js";
 import { certificateFaults, type SeedPages, type Subject } from "./subject.js";

@@ -3,8 +3,8 @@
  * these interfaces.
  */
 import type { PeerId } from "../core/identity.js";
-import type { ReportQuestion } from "../net/peer-report.js";
 import { isOver } from "../net/security/security.js";
+import type { ReportQuestion } from "../observe/peer-report.js";
 import type { MapPages } from "./map-pages.js";
 import type {
   AddPeersRequest,

@@ -50,7 +50,7 @@ export {
 } from "./scenario/scenario.js";
 export { type ShrinkOptions, shrinkScenario } from "./scenario/shrink.js";
 export { type SwarmLimits, swarmScenario } from "./scenario/swarm.js";
-export type { TraceLine, TraceWriter } from "./scenario/trace-lines.js";
+export type { TraceLine, TraceWriter } from "./trace/trace-lines.js";
 
 /** @deprecated Use {@link Fault}. */
 export type Deed = Fault;

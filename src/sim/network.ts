@@ -18,7 +18,7 @@ import { SimulationError } from "./errors.js";
 import { type LatencyDraw, type LatencyRange, Paths } from "./paths.js";
 import { noLink, Process, type VirtualProcess, type World } from "./process.js";
 import { type SimEvent, Tcp } from "./tcp.js";
-import { Trace } from "./trace.js";
+import { Trace } from "./trace/trace.js";
 import type { Bandwidth } from "./uplink.js";
 import type { VirtualFiles } from "./virtual-file.js";
 

@@ -4,7 +4,7 @@ import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects
 import type { Random } from "../core/random.js";
 import { SimulationError } from "./errors.js";
 import { type Endpoint, type Farewell, type LinkEnd, SimEvent, type Tcp } from "./tcp.js";
-import type { Trace } from "./trace.js";
+import type { Trace } from "./trace/trace.js";
 
 /** Connections that the kernel accepts for a process that does not. This is Node's default backlog. */
 export const backlogMax = 511;

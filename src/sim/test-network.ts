@@ -29,7 +29,7 @@ import type { PeerConfig, PeerTuning } from "../core/config.js";
 import { type PeerId, parsePeerId } from "../core/identity.js";
 import { type Random, seededRandom } from "../core/random.js";
 import type { Tags } from "../core/record.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../core/seed/seed.js";
+import { SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { SimulationError } from "./errors.js";
 import { VirtualNetwork } from "./network.js";
 import type { LatencyRange } from "./paths.js";

@@ -8,7 +8,7 @@ import type { PeerConfig } from "../core/config.js";
 import { isObserver } from "../core/directory/observer.js";
 import type { Effects } from "../core/effects.js";
 import type { Message } from "../core/message.js";
-import { type Beginning, PeerCore, type PeerEffects, type PeerSelf } from "../core/peer.js";
+import { type Beginning, PeerCore, type PeerEffects, type PeerSelf } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import type { VirtualNetwork } from "./network.js";
 import type { VirtualProcess } from "./process.js";

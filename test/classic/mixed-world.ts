@@ -1,7 +1,7 @@
 /** A network of both kinds in virtual time: Hearsay peers with a classic side and a toy of a native one, and classic peers. */
 
 import { ClassicBridge } from "../../src/classic/bridge.js";
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../src/classic/peer.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../src/classic/classic-peer-core.js";
 import { type Address, parseAddress, splitAddress, withIp } from "../../src/core/address.js";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { type ClassicMessage, classicPeerDefaults } from "../../src/core/classic.js";

@@ -5,7 +5,7 @@ import type { ClassicMessage } from "../../src/core/classic.js";
 import { peerConfig } from "../../src/core/config.js";
 import { parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
-import { PeerCore } from "../../src/core/peer.js";
+import { PeerCore } from "../../src/core/peer-core.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import { OriginalPeerCore, OriginalSeedCore } from "./originals.js";

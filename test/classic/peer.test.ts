@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { ClassicPeerCore, type ClassicPeerEvent, PeerError } from "../../src/classic/peer.js";
+import { ClassicPeerCore, type ClassicPeerEvent, PeerError } from "../../src/classic/classic-peer-core.js";
 import { parseAddress } from "../../src/core/address.js";
 import { classicPeerDefaults } from "../../src/core/classic.js";
 import { seededRuns } from "../seeded.js";

@@ -1,11 +1,11 @@
 /** A classic network in virtual time: seeds, peers, and what a test wants to know about them. */
 
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../src/classic/peer.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../src/classic/classic-peer-core.js";
 import { type Address, parseAddress } from "../../src/core/address.js";
 import { type ClassicMessage, type ClassicPeerConfig, classicPeerDefaults } from "../../src/core/classic.js";
 import { parsePeerId } from "../../src/core/identity.js";
 import { seededRandom } from "../../src/core/random.js";
-import { type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../../src/core/seed/seed.js";
+import { type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../../src/seed/seed-core.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 import { answerTo, type ClassicExpectation, ClassicReader, encodeClassic } from "../../src/wire/classic.js";

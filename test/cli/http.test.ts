@@ -5,9 +5,9 @@ import { join } from "node:path";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { afterAll, describe, expect, test } from "vitest";
-import { ratesOf } from "../../src/cli/top/snapshot.js";
-import { renderTop, type TopState } from "../../src/cli/top/view.js";
-import { environment } from "../../src/net/environment.js";
+import { ratesOf } from "../../src/cli/commands/top/snapshot.js";
+import { renderTop, type TopState } from "../../src/cli/commands/top/view.js";
+import { environment } from "../../src/runtime/environment.js";
 import { type Running, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { allLinked } from "../../src/cli/up/run.js";
+import { allLinked } from "../../src/cli/commands/up/run-up.js";
 
 vi.mock("node:timers/promises", () => ({
   setTimeout: (ms: number) => vi.advanceTimersByTimeAsync(ms),

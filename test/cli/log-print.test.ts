@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { printedLog } from "../../src/cli/log-print.js";
-import { Output, type OutputOptions } from "../../src/cli/output.js";
+import { printedLog } from "../../src/cli/terminal/log-print.js";
+import { Output, type OutputOptions } from "../../src/cli/terminal/output.js";
 
 afterEach(() => void vi.restoreAllMocks());
 

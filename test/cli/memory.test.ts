@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { checkMemory } from "../../src/cli/sim/memory.js";
+import { checkMemory } from "../../src/cli/commands/sim/memory.js";
 import { scenario } from "../../src/sim/scenario/scenario.js";
 
 const limits = { node: 4e9, machine: 16e9 };

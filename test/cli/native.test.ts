@@ -2,8 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
-import { environment } from "../../src/net/environment.js";
-import { journalOf } from "../../src/net/peer-journal.js";
+import { journalOf } from "../../src/observe/peer-journal.js";
+import { environment } from "../../src/runtime/environment.js";
 import { type Running, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();

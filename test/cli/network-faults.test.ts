@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
-import type { NetworkEvent } from "../../src/cli/up/events.js";
-import { LocalNetwork, type NetworkDialect } from "../../src/cli/up/local-network.js";
+import type { NetworkEvent } from "../../src/local-network/events.js";
+import { LocalNetwork, type NetworkDialect } from "../../src/local-network/local-network.js";
 import { until } from "./running.js";
 
 let network: LocalNetwork | undefined;

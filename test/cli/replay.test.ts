@@ -1,10 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { Stepper } from "../../src/cli/sim/stepper.js";
-import { readTrace } from "../../src/cli/sim/trace-file.js";
-import { isWanted, lineText, TraceNames, type TraceWanted } from "../../src/cli/sim/trace-filter.js";
-import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import { Stepper } from "../../src/cli/commands/sim/stepper.js";
+import { readTrace } from "../../src/cli/commands/sim/trace-file.js";
+import { isWanted, lineText, TraceNames, type TraceWanted } from "../../src/sim/trace/trace-filter.js";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import { refused } from "./refused.js";
 import { Workshop } from "./running.js";
 

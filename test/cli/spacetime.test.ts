@@ -1,7 +1,5 @@
 import { SaxesParser } from "saxes";
 import { describe, expect, test } from "vitest";
-import { type Spacetime, SpacetimeRecorder, type SpacetimeWanted } from "../../src/cli/sim/spacetime.js";
-import { spacetimeSvg } from "../../src/cli/sim/spacetime-svg.js";
 import { runScenario } from "../../src/sim/scenario/run.js";
 import {
   at,
@@ -14,7 +12,9 @@ import {
   scenario,
   these,
 } from "../../src/sim/scenario/scenario.js";
-import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import { type Spacetime, SpacetimeRecorder, type SpacetimeWanted } from "../../src/sim/trace/spacetime.js";
+import { spacetimeSvg } from "../../src/sim/trace/spacetime-svg.js";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 
 const eight: ScenarioParts = {
   peers: 8,

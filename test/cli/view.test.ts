@@ -2,12 +2,12 @@ import fc from "fast-check";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { describe, expect, test } from "vitest";
-import { messagesThatFit, publishInterval } from "../../src/cli/pace.js";
-import { column, cut, line } from "../../src/cli/terminal.js";
-import { Deliveries } from "../../src/cli/up/deliveries.js";
-import type { LivenessState, PeerState } from "../../src/cli/up/local-network.js";
-import { renderView, type ViewState } from "../../src/cli/up/view.js";
+import { messagesThatFit, publishInterval } from "../../src/cli/commands/up/pace.js";
+import { renderView, type ViewState } from "../../src/cli/commands/up/view.js";
+import { column, cut, line } from "../../src/cli/terminal/terminal.js";
 import { joinAddress } from "../../src/core/address.js";
+import { Deliveries } from "../../src/local-network/deliveries.js";
+import type { LivenessState, PeerState } from "../../src/local-network/local-network.js";
 
 const plain = pc.createColors(false);
 

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { advertiseValue, countValue, durationValue, interfaceValue, portValue } from "../../src/cli/values.js";
+import { advertiseValue, countValue, durationValue, interfaceValue, portValue } from "../../src/cli/options/values.js";
 import { refused } from "./refused.js";
 import { Workshop } from "./running.js";
 

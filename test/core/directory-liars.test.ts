@@ -3,7 +3,7 @@ import type { Evidence } from "../../src/core/record.js";
 import { worldRegions } from "../../src/sim/scenario/latency.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { at, corrupt, count, type ScenarioParts, scenario, slow, type Who } from "../../src/sim/scenario/scenario.js";
-import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 
 /**
  * Everybody that anybody was told is dead, while these accuse everybody, in their own and in others' names, twice a second.

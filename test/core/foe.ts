@@ -7,7 +7,7 @@ import { peerConfig } from "../../src/core/config.js";
 import type { Effects, LinkId } from "../../src/core/effects.js";
 import { parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
-import { PeerCore } from "../../src/core/peer.js";
+import { PeerCore } from "../../src/core/peer-core.js";
 import type { VirtualNetwork } from "../../src/sim/network.js";
 
 export class Foe {

@@ -7,7 +7,7 @@ import type { ClassicMessage } from "../../src/core/classic.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
-import { PeerCore } from "../../src/core/peer.js";
+import { PeerCore } from "../../src/core/peer-core.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, sample, seededRandom } from "../../src/core/random.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.js";

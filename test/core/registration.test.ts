@@ -3,9 +3,17 @@ import type { Core, Effects, LinkId } from "../../src/core/effects.js";
 import { Registration, type RegistrationEvent } from "../../src/core/membership/registration.js";
 import { type Hello, seedCapability } from "../../src/core/message.js";
 import { OriginalSeedCore } from "../classic/originals.js";
+import {
+  type AnyMessage,
+  helloOf,
+  idOf,
+  peerAddress,
+  SeedWorld,
+  type SimPeer,
+  seedAddress,
+} from "../seed/seed-world.js";
 import { seededRuns } from "../seeded.js";
 import { partIo } from "./part-io.js";
-import { type AnyMessage, helloOf, idOf, peerAddress, SeedWorld, type SimPeer, seedAddress } from "./seed-world.js";
 
 const secondMs = 1_000;
 const minuteMs = 60 * secondMs;

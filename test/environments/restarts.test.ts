@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import { Seed } from "../../src/net/seed.js";
+import { Seed } from "../../src/runtime/create-seed.js";
 import type { Report } from "../net/actor.js";
 import { Actors, freePort, type Played } from "../net/actors.js";
 import { untilAll, untilAllSay } from "../net/played.js";

@@ -32,7 +32,7 @@ const ofEndpoint = (name: string) => /^src\/http\/|^(?:@hono|hono|prom-client|zo
 
 test('import "hearsay" loads nothing of the admin endpoint, and no package at all', () => {
   const { sources, packages } = loadedBy("lib/index.js");
-  expect(sources).toContain("src/core/peer.ts");
+  expect(sources).toContain("src/core/peer-core.ts");
   expect(sources.length).toBeGreaterThan(50);
   expect(sources.filter(ofEndpoint)).toEqual([]);
   expect(packages.filter((name) => !name.startsWith("node:"))).toEqual([]);
@@ -51,7 +51,7 @@ test("it is a few files, which export what their sources do", async () => {
 
 test('import "hearsay/sim" loads nothing of Node.js, so no sockets and no files, and no package', () => {
   const { sources, packages } = loadedBy("lib/sim/index.js");
-  expect(sources).toContain("src/core/peer.ts");
+  expect(sources).toContain("src/core/peer-core.ts");
   expect(sources).toContain("src/sim/scenario/run.ts");
   expect(packages).toEqual([]);
 });

@@ -325,7 +325,7 @@ function under(...folders: string[]): (file: SourceFile) => boolean {
   return ({ path }) => folders.some((folder) => path.startsWith(folder));
 }
 
-/** `core` for `src/core/seed/seed.ts`, `index.ts` for `src/index.ts`. */
+/** `core` for `src/seed/seed-core.ts`, `index.ts` for `src/index.ts`. */
 function floorOf(path: string): string {
   return path.split("/")[1] ?? "";
 }

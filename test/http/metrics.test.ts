@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { queryDirectory } from "../../src/net/directory-query.js";
-import { environment } from "../../src/net/environment.js";
 import { createSecret } from "../../src/net/security/secret.js";
+import { environment } from "../../src/runtime/environment.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { networkScene, type PeerScene, peerScene, type Scene, seedScene } from "./scene.js";
 

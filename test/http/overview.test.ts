@@ -1,8 +1,8 @@
 /** The whole network, as one peer has asked it together. */
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { type OverviewAnswer, overviewSchema } from "../../src/http/schemas.js";
-import { type StartedPeer, startPeer } from "../../src/net/create-peer.js";
-import { journalOf } from "../../src/net/peer-journal.js";
+import { journalOf } from "../../src/observe/peer-journal.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { json, type PeerScene, peerScene } from "./scene.js";
 
 let scene: PeerScene | undefined;

@@ -1,13 +1,14 @@
 /** Endpoints of real peers, seeds and networks, for tests. */
-import { LocalNetwork } from "../../src/cli/up/local-network.js";
-import { NetworkSubject } from "../../src/cli/up/subject.js";
+
 import type { PeerTuning } from "../../src/core/config.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { SeedSubject } from "../../src/http/seed-subject.js";
 import { type Endpoint, type EndpointOptions, startEndpoint } from "../../src/http/server.js";
-import { type StartedPeer, startPeer } from "../../src/net/create-peer.js";
+import { LocalNetwork } from "../../src/local-network/local-network.js";
+import { NetworkSubject } from "../../src/local-network/subject.js";
 import type { SecurityOptions } from "../../src/net/security/security-options.js";
-import { createSeed } from "../../src/net/seed.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
+import { createSeed } from "../../src/runtime/create-seed.js";
 import { patienceMs } from "../patience.js";
 
 type Options = Partial<EndpointOptions>;

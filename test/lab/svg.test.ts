@@ -5,7 +5,7 @@ import { experiments } from "../../lab/experiments/registry.js";
 import { figureText, fitted } from "../../lab/picture/elements.js";
 import type { Panel, Picture } from "../../lab/picture/picture.js";
 import { svgOf } from "../../lab/picture/svg.js";
-import { escaped } from "../../src/cli/sim/spacetime-svg.js";
+import { escaped } from "../../src/sim/trace/spacetime-svg.js";
 
 /** The texts of a file that is well-formed; throws for any other. */
 function textsOf(svg: string): string[] {

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
 import type { Address } from "../../src/core/address.js";
 import type { PeerRecord, PeerState } from "../../src/core/record.js";
-import { createPeer } from "../../src/net/create-peer.js";
+import { createPeer } from "../../src/runtime/create-peer.js";
 import { Enemy, strangeId } from "./enemy.js";
 import { until } from "./scene.js";
 import { bytesInUse } from "./victims.js";

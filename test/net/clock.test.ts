@@ -49,7 +49,7 @@ test("the clock never goes back, and does not run ahead of the machine's", async
 
 test("a message says when it was published by the machine's clock, also after that was set back", async () => {
   vi.restoreAllMocks();
-  const { createPeer } = await import("../../src/net/create-peer.js");
+  const { createPeer } = await import("../../src/runtime/create-peer.js");
   await using peer = await createPeer({ listen: { host: "127.0.0.1" } });
   const messages = peer.subscribe("t");
   const back = Date.now() - hour;

@@ -4,10 +4,10 @@ import { afterEach, describe, expect, test } from "vitest";
 import type { Address } from "../../src/core/address.js";
 import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../src/core/message.js";
-import { createPeer } from "../../src/net/create-peer.js";
 import { type DirectoryAnswer, queryDirectory } from "../../src/net/directory-query.js";
-import { environment } from "../../src/net/environment.js";
-import { Seed } from "../../src/net/seed.js";
+import { createPeer } from "../../src/runtime/create-peer.js";
+import { Seed } from "../../src/runtime/create-seed.js";
+import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 
 const ends: (() => unknown)[] = [];

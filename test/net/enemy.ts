@@ -4,7 +4,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { type Address, parseAddress, splitAddress } from "../../src/core/address.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Hello, Message } from "../../src/core/message.js";
-import { environment } from "../../src/net/environment.js";
+import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { until } from "./scene.js";
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { NewBatch } from "../../src/core/batch.js";
 import type { PeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
-import { environment } from "../../src/net/environment.js";
+import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, nativePreamble } from "../../src/wire/native.js";
 import { aimed, attack, deadAddress, type Names } from "../wire/aimed-messages.js";
 import { message as anyMessage, cut, cuts } from "../wire/native-messages.js";

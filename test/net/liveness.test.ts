@@ -7,7 +7,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
 import { splitAddress } from "../../src/core/address.js";
 import type { PeerStatus } from "../../src/core/record.js";
-import { type PeerOptions, type StartedPeer, startPeer } from "../../src/net/create-peer.js";
+import { type PeerOptions, type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { patienceMs } from "../patience.js";
 import { Actors, type Kind, type Played } from "./actors.js";
 import { started, untilAllSay } from "./played.js";

@@ -4,11 +4,11 @@
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClassicPeerEvent } from "../../src/classic/peer.js";
+import type { ClassicPeerEvent } from "../../src/classic/classic-peer-core.js";
 import { type Address, joinAddress } from "../../src/core/address.js";
-import type { SeedEvent } from "../../src/core/seed/seed.js";
-import { ClassicPeer, type ClassicPeerOptions } from "../../src/net/peer.js";
-import { Seed, type SeedOptions } from "../../src/net/seed.js";
+import { ClassicPeer, type ClassicPeerOptions } from "../../src/runtime/classic-peer.js";
+import { Seed, type SeedOptions } from "../../src/runtime/create-seed.js";
+import type { SeedEvent } from "../../src/seed/seed-core.js";
 import { patienceMs } from "../patience.js";
 
 const loopback = "127.0.0.1";

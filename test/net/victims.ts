@@ -5,8 +5,8 @@ import { expect } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
 import type { Address } from "../../src/core/address.js";
 import type { PeerTuning } from "../../src/core/config.js";
-import { createPeer } from "../../src/net/create-peer.js";
-import { createSeed, type Seed } from "../../src/net/seed.js";
+import { createPeer } from "../../src/runtime/create-peer.js";
+import { createSeed, type Seed } from "../../src/runtime/create-seed.js";
 import { patienceMs } from "../patience.js";
 import { until } from "./scene.js";
 

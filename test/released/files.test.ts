@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { readScenario } from "../../src/cli/sim/scenario-file.js";
+import { readScenario } from "../../src/cli/commands/sim/scenario-file.js";
 import { createPeer, type Latest, type Peer, type PeerOptions } from "../../src/index.js";
 import { secret, values, writtenAt } from "./contents.js";
 

@@ -18,7 +18,7 @@ import {
   these,
 } from "../../src/sim/scenario/scenario.js";
 import { swarmNames, swarmScenario } from "../../src/sim/scenario/swarm.js";
-import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { encodeNative } from "../../src/wire/native.js";
 

@@ -28,7 +28,7 @@ import {
   suspend,
   these,
 } from "../../src/sim/scenario/scenario.js";
-import { fieldsOf, type TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import { fieldsOf, type TraceLine } from "../../src/sim/trace/trace-lines.js";
 
 const plain: ScenarioParts = {
   peers: 8,

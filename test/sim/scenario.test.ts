@@ -18,7 +18,7 @@ import {
 } from "../../src/sim/scenario/scenario.js";
 import { shrinkScenario } from "../../src/sim/scenario/shrink.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
-import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { codecs } from "../../src/wire/native/messages.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";

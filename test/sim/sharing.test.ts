@@ -3,7 +3,7 @@ import type { Life } from "../../src/sim/scenario/life.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { scenario } from "../../src/sim/scenario/scenario.js";
 import type { Sharing } from "../../src/sim/scenario/sharing.js";
-import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 
 const shared = scenario({ peers: 5, forMs: 15_000, workload: { everyMs: 0, shareEveryMs: 50 } });
 

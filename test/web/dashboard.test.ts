@@ -6,8 +6,8 @@ import { splitAddress } from "../../src/core/address.js";
 import type { PeerStatus } from "../../src/core/record.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
-import { type PeerOptions, type StartedPeer, startPeer } from "../../src/net/create-peer.js";
 import { createSecret } from "../../src/net/security/secret.js";
+import { type PeerOptions, type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { type Running, until, Workshop } from "../cli/running.js";
 import { browserPath, isBrowserRequired, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
 

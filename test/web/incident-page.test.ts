@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { splitAddress } from "../../src/core/address.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
-import { type StartedPeer, startPeer } from "../../src/net/create-peer.js";
 import { Wires } from "../../src/net/wires.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { until } from "../cli/running.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 

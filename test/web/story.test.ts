@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { fileServer, readServedFiles } from "../../src/cli/playground/files.js";
+import { fileServer, readServedFiles } from "../../src/cli/commands/playground/files.js";
 import { recordingOf } from "../../web/playground/recording.js";
 import { fragmentOf, placeOf } from "../../web/playground/story/address.js";
 import { lengthOf, momentAt, spansOf } from "../../web/playground/story/pace.js";

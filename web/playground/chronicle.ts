@@ -2,7 +2,7 @@
  * The state of a run, computed from the lines of its trace. It works the same for a live run and for a trace file. All
  * times are virtual milliseconds since the start.
  */
-import type { TraceLine, TraceWriter } from "../../src/sim/scenario/trace-lines.js";
+import type { TraceLine, TraceWriter } from "../../src/sim/trace/trace-lines.js";
 import { type MessageSpread, type Remark, type Status, statuses } from "./frames.js";
 
 interface Seen {

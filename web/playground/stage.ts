@@ -2,7 +2,7 @@
 
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { scenario as checked, type Fault, type Scenario } from "../../src/sim/scenario/scenario.js";
-import type { TraceLine } from "../../src/sim/scenario/trace-lines.js";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import { Chronicle } from "./chronicle.js";
 import { ClassicTwin } from "./classic-twin.js";
 import type { Broken } from "./frames.js";

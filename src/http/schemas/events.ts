@@ -1,7 +1,7 @@
 /** The events of the event stream. */
 import { z } from "zod";
 import { count, dialect, milliseconds, someoneSchema, time } from "./parts.js";
-import { directoryEntrySchema } from "./peer.js";
+import { directoryEntrySchema } from "./peer-answers.js";
 
 const observed = { at: time, observer: someoneSchema.describe("the peer or seed that reports it") };
 

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { HearsayError } from "../../api/errors.js";
 import { checkNames } from "../../api/option-names.js";
-import type { Identity } from "../identity.js";
+import type { Identity } from "../../storage/identity.js";
 import { followCertificates, readCertificates } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
 import { lookAgain } from "./look-again.js";

@@ -2,7 +2,7 @@
 import { createHash, createPublicKey, hkdfSync, type KeyObject, randomBytes, scrypt } from "node:crypto";
 import { promisify } from "node:util";
 import { HearsayError } from "../../api/errors.js";
-import { ed25519KeyOf } from "../identity.js";
+import { ed25519KeyOf } from "../../storage/identity.js";
 import { issueCertificate } from "./certificate.js";
 
 /** The certificate authority that follows from a secret. */

@@ -2,10 +2,10 @@
 import type { DirectRequest } from "../../core/direct/direct.js";
 import type { Direct } from "../../core/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
+import type { TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import type { Life } from "./life.js";
 import { calmNeededMs, type JudgeWorld, type Violation } from "./promises.js";
-import type { TraceLine } from "./trace-lines.js";
 
 /** The state of the network, which tells whether a timeout has an excuse. */
 export type AskingWorld = Pick<JudgeWorld, "at" | "now" | "calmSince" | "lives" | "write">;

@@ -10,7 +10,7 @@ import type { PeerConfig } from "../../core/config.js";
 import type { Effects } from "../../core/effects.js";
 import type { PeerId } from "../../core/identity.js";
 import type { Channel, Message } from "../../core/message.js";
-import { PeerCore } from "../../core/peer.js";
+import { PeerCore } from "../../core/peer-core.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, sample } from "../../core/random.js";
 import type { VirtualNetwork } from "../network.js";

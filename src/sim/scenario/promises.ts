@@ -9,10 +9,10 @@ import type { Envelope } from "../../core/batch.js";
 import type { PeerConfig } from "../../core/config.js";
 import type { PeerId } from "../../core/identity.js";
 import type { PeerEvent } from "../../core/peer-events.js";
+import { fieldsOf, type TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import { forgeryMark } from "./forgeries.js";
 import { type Life, type LifeKey, lifeKeyOf } from "./life.js";
-import { fieldsOf, type TraceLine } from "./trace-lines.js";
 
 /** The promises, by name. */
 export type PromiseName =

@@ -6,9 +6,10 @@ import type { PeerConfig } from "../../core/config.js";
 import type { Message } from "../../core/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../core/seed/seed.js";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../seed/seed-core.js";
 import { messageBytes } from "../message-bytes.js";
 import { type NetworkCounters, type Travel, VirtualNetwork } from "../network.js";
+import { fieldsOf, type TraceLine, type TraceWriter } from "../trace/trace-lines.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { entryOf } from "./entry-of.js";
 import { Faults, type FaultsWorld } from "./faults.js";
@@ -17,7 +18,6 @@ import { Population } from "./population.js";
 import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./promises.js";
 import { type Scenario, type Step, scenario } from "./scenario.js";
 import { Sharing } from "./sharing.js";
-import { fieldsOf, type TraceLine, type TraceWriter } from "./trace-lines.js";
 import { Unretained } from "./unretained.js";
 
 /** The spread of a published message. */

@@ -7,11 +7,11 @@
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { isPresent } from "../../core/state/entry.js";
+import type { TraceLine } from "../trace/trace-lines.js";
 import { Asking, type AskingWorld } from "./asking.js";
 import { entryOf } from "./entry-of.js";
 import type { Life } from "./life.js";
 import type { Violation } from "./promises.js";
-import type { TraceLine } from "./trace-lines.js";
 
 /** There are few keys, so that several peers write each one. */
 const keys = ["a", "b", "c", "d", "e", "f", "g", "h"] as const;

@@ -6,7 +6,7 @@ import type { Address } from "../../core/address.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { Core, Dialect, DownReason, LinkId } from "../../core/effects.js";
 import type { Message } from "../../core/message.js";
-import type { PeerCore } from "../../core/peer.js";
+import type { PeerCore } from "../../core/peer-core.js";
 
 type AnyMessage = Message | ClassicMessage;
 

@@ -1,6 +1,6 @@
 /**
  * The table of messages: the code of each type, its limit, and its fields in the order in which they travel. A new type
- * needs an interface in `core/message.ts`, a case in `core/peer.ts`, a line here, and a row and a vector in the docs.
+ * needs an interface in `core/message.ts`, a case in `core/peer-core.ts`, a line here, and a row and a vector in the docs.
  */
 
 import { interestPageMax, listMax, type Message, pageMax, prefixesMax, type Watermark } from "../../core/message.js";

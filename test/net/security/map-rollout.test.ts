@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
-import { createPeer } from "../../../src/net/create-peer.js";
 import { createSecret } from "../../../src/net/security/secret.js";
+import { createPeer } from "../../../src/runtime/create-peer.js";
 
 test("values stay while a network gets its first secret, whichever step has written them", async () => {
   const secret = createSecret();

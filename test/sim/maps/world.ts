@@ -8,7 +8,7 @@ import { ClassicBridge } from "../../../src/classic/bridge.js";
 import { joinAddress } from "../../../src/core/address.js";
 import { peerConfig } from "../../../src/core/config.js";
 import type { PeerId } from "../../../src/core/identity.js";
-import { PeerCore } from "../../../src/core/peer.js";
+import { PeerCore } from "../../../src/core/peer-core.js";
 import type { PeerEvent } from "../../../src/core/peer-events.js";
 import { noSignatures } from "../../../src/core/signatures.js";
 import { messageBytes } from "../../../src/sim/message-bytes.js";

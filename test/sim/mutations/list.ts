@@ -172,7 +172,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "the signature of a repair is not checked",
-    file: "core/peer.js",
+    file: "core/peer-core.js",
     from: "const verdict = signatures.judge(batch);",
     to: 'const verdict = message.type === "repair" ? "believed" : signatures.judge(batch);',
     promise: "own name only",

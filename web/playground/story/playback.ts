@@ -1,5 +1,5 @@
 /** The state of a recorded network at any moment. All times are virtual milliseconds since the start of the run. */
-import type { TraceLine } from "../../../src/sim/scenario/trace-lines.js";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
 import { Chronicle } from "../chronicle.js";
 import { flightFields, type Status, statuses } from "../frames.js";
 import type { NetworkRecording } from "../recording.js";

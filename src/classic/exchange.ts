@@ -1,0 +1,251 @@
+/**
+ * Exchanges of the classic network: one connection carries one message. Classic peers use them. Seeds use them to test
+ * peers.
+ *
+ * A question opens a connection, sends one message, and waits for one answer. The original waits forever; here each
+ * exchange has a deadline. If a deadline is noticed late, this process was stopped, and the answer may wait unread.
+ * Then the exchange gets a little more time (local health: Lifeguard, Dadgar et al. 2018).
+ *
+ * Messages without an answer wait in a queue for each address. A few connections at a time carry them, and failures are
+ * retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
+ */
+import type { Address } from "../core/address.js";
+import type { ClassicMessage } from "../core/classic.js";
+import type { DownReason, Effects, LinkId } from "../core/effects.js";
+import { lateMs } from "../core/timers.js";
+
+/** Why an exchange failed. */
+export type Failure =
+  /** Nobody listens there. */
+  | "refused"
+  /** Connected, then closed without an answer. After a connect request, this means "no". */
+  | "closed"
+  /** No answer in time, or a broken connection. The message may have arrived anyway. */
+  | "silent"
+  /** No route to the address, or a name that does not resolve. */
+  | "unreachable"
+  /** This process could not try, for example for lack of sockets. This says nothing about the other side. */
+  | "not-tried";
+
+/** How an exchange ended. */
+export type Outcome =
+  /** The answer came. If the message needs none: the network has taken the message. */
+  | { readonly type: "answered"; readonly answer: ClassicMessage | undefined; readonly roundTripMs: number }
+  | { readonly type: Failure };
+
+/** One exchange to make. */
+export interface ExchangeOrder {
+  readonly to: Address;
+  readonly message: ClassicMessage;
+  /** Time limit from the dial to the answer. Default: 3 s. */
+  readonly limitMs?: number;
+  /** Called once. */
+  readonly onOutcome: (now: number, outcome: Outcome) => void;
+  /**
+   * Keeps the connection open for up to {@link hangUpLimitMs} after the answer, and tells whether the other side closed
+   * it first. The original seed never does. A Hearsay seed does, which shows that it keeps leases.
+   */
+  readonly onHangUp?: (now: number, byRemote: boolean) => void;
+}
+
+const defaultLimitMs = 3_000;
+const hangUpLimitMs = 2_000;
+
+/** Limit for simultaneous connections that carry queued messages to one address. */
+const parallelMax = 4;
+/** Limit for the messages that wait for one address. The oldest is dropped first. */
+const waitingMax = 1_000;
+/** Shortest and longest pause after a failure. The pause doubles with each further failure. */
+const retryMinMs = 500;
+const retryMaxMs = 15_000;
+/** Failures in a row (45 s of refused connections) that empty the queue. By then a neighbor counts as dead. */
+const failuresMax = 8;
+
+/** Messages that wait for one address. */
+interface Queue {
+  readonly to: Address;
+  readonly waiting: ClassicMessage[];
+  underWay: number;
+  failures: number;
+  retryAt: number;
+}
+
+interface Exchange extends ExchangeOrder {
+  readonly startedAt: number;
+  deadline: number;
+  isUp: boolean;
+  isAnswered: boolean;
+}
+
+const answerTypes: Partial<Record<ClassicMessage["type"], ClassicMessage["type"]>> = {
+  registration: "peer-list",
+  "connect-request": "connect-accepted",
+  "liveness-request": "liveness-reply",
+};
+
+/** All exchanges of one core. */
+export class Exchanges {
+  readonly #effects: Effects<ClassicMessage, never>;
+  readonly #onFailure: (now: number, to: Address, dropped: number) => void;
+  readonly #underWay = new Map<LinkId, Exchange>();
+  readonly #queues = new Map<Address, Queue>();
+  #hasLeft = false;
+
+  /** @param onFailure - called when a message does not reach an address. `dropped`: how many messages are given up */
+  constructor(
+    effects: Effects<ClassicMessage, never>,
+    onFailure: (now: number, to: Address, dropped: number) => void = () => {},
+  ) {
+    this.#effects = effects;
+    this.#onFailure = onFailure;
+  }
+
+  get size(): number {
+    return this.#underWay.size;
+  }
+
+  /** When the next deadline passes, or the next retry is due. */
+  get nextWake(): number {
+    let next = Number.POSITIVE_INFINITY;
+    for (const { deadline } of this.#underWay.values()) next = Math.min(next, deadline);
+    for (const queue of this.#queues.values()) if (hasRoom(queue)) next = Math.min(next, queue.retryAt);
+    return next;
+  }
+
+  /** Sends a message that needs no answer, at once if possible. */
+  tell(now: number, to: Address, message: ClassicMessage): void {
+    const queue = this.#queues.get(to) ?? { to, waiting: [], underWay: 0, failures: 0, retryAt: now };
+    this.#queues.set(to, queue);
+    if (queue.waiting.length >= waitingMax) {
+      queue.waiting.shift();
+      this.#onFailure(now, to, 1);
+    }
+    queue.waiting.push(message);
+    this.#flush(now, queue);
+  }
+
+  /** Drops all messages that wait for an address. */
+  forget(to: Address): void {
+    this.#queues.delete(to);
+  }
+
+  /** Opens a connection, sends one message, and waits for the answer. Does nothing after {@link leave}. */
+  ask(now: number, order: ExchangeOrder): void {
+    if (this.#hasLeft) return;
+    const link = this.#effects.dial(order.to, "classic");
+    const deadline = now + (order.limitMs ?? defaultLimitMs);
+    this.#underWay.set(link, { ...order, startedAt: now, deadline, isUp: false, isAnswered: false });
+  }
+
+  /** Ends all exchanges without an outcome. */
+  leave(): void {
+    this.#hasLeft = true;
+    for (const link of this.#underWay.keys()) this.#effects.close(link);
+    this.#underWay.clear();
+  }
+
+  has(link: LinkId): boolean {
+    return this.#underWay.has(link);
+  }
+
+  linkUp(now: number, link: LinkId): void {
+    const exchange = this.#underWay.get(link);
+    if (exchange === undefined) return;
+    exchange.isUp = true;
+    this.#effects.send(link, exchange.message);
+    if (answerTypes[exchange.message.type] === undefined) this.#answered(now, link, exchange, undefined);
+    else this.#effects.end(link);
+  }
+
+  receive(now: number, link: LinkId, message: ClassicMessage): void {
+    const exchange = this.#underWay.get(link);
+    if (exchange === undefined || exchange.isAnswered) return;
+    if (answers(message, exchange.message)) {
+      this.#answered(now, link, exchange, message);
+    } else {
+      this.#effects.close(link);
+      this.#failed(now, link, exchange, "closed");
+    }
+  }
+
+  /** The other side has ended the link of an exchange, or it could not be made. */
+  linkDown(now: number, link: LinkId, reason: DownReason): void {
+    const exchange = this.#underWay.get(link);
+    if (exchange !== undefined) this.#failed(now, link, exchange, failureOf(reason, exchange.isUp));
+  }
+
+  /** Ends overdue exchanges. If this process itself was late, they get a little more time instead. */
+  wake(now: number, latenessMs: number): void {
+    for (const [link, exchange] of this.#underWay) {
+      if (exchange.deadline > now) continue;
+      if (latenessMs > lateMs) {
+        exchange.deadline = now + lateMs;
+      } else {
+        this.#effects.close(link);
+        this.#failed(now, link, exchange, "silent");
+      }
+    }
+    for (const queue of this.#queues.values()) this.#flush(now, queue);
+  }
+
+  #flush(now: number, queue: Queue): void {
+    const { to } = queue;
+    while (hasRoom(queue) && queue.retryAt <= now) {
+      const message = queue.waiting.shift()!;
+      queue.underWay++;
+      this.ask(now, { to, message, onOutcome: (at, { type }) => this.#told(at, queue, message, type === "answered") });
+    }
+    if (queue.waiting.length + queue.underWay === 0) this.#queues.delete(to);
+  }
+
+  #told(now: number, queue: Queue, message: ClassicMessage, hasArrived: boolean): void {
+    if (this.#queues.get(queue.to) !== queue) return;
+    queue.underWay--;
+    queue.failures = hasArrived ? 0 : queue.failures + 1;
+    queue.retryAt = hasArrived ? now : now + Math.min(retryMaxMs, retryMinMs * 2 ** (queue.failures - 1));
+    if (!hasArrived) {
+      queue.waiting.unshift(message);
+      const dropped = queue.failures < failuresMax ? [] : queue.waiting.splice(0);
+      this.#onFailure(now, queue.to, dropped.length);
+    }
+    this.#flush(now, queue);
+  }
+
+  #answered(now: number, link: LinkId, exchange: Exchange, answer: ClassicMessage | undefined): void {
+    if (exchange.onHangUp === undefined) {
+      this.#underWay.delete(link);
+      this.#effects.close(link);
+    } else {
+      exchange.isAnswered = true;
+      exchange.deadline = now + hangUpLimitMs;
+    }
+    exchange.onOutcome(now, { type: "answered", answer, roundTripMs: now - exchange.startedAt });
+  }
+
+  #failed(now: number, link: LinkId, exchange: Exchange, failure: Failure): void {
+    this.#underWay.delete(link);
+    if (exchange.isAnswered) exchange.onHangUp?.(now, failure === "closed");
+    else exchange.onOutcome(now, { type: failure });
+  }
+}
+
+/** Whether another connection may be opened for a waiting message. After a failure, there is only one at a time. */
+function hasRoom({ waiting, underWay, failures }: Queue): boolean {
+  return waiting.length > 0 && underWay < (failures > 0 ? 1 : parallelMax);
+}
+
+/** Whether `answer` belongs to the question `asked`. */
+function answers(answer: ClassicMessage, asked: ClassicMessage): boolean {
+  if (answer.type === "liveness-reply" && asked.type === "liveness-request") {
+    return answer.timestamp === asked.timestamp;
+  }
+  return answer.type === answerTypes[asked.type];
+}
+
+function failureOf(reason: DownReason, wasUp: boolean): Failure {
+  if (reason === "refused" || reason === "unreachable") return reason;
+  if (reason === "local" || reason === "untrusted") return "not-tried";
+  // A reset is no refusal: a process that dies before it has read the question causes one too.
+  if (reason === "timeout" || reason === "reset" || !wasUp) return "silent";
+  return "closed";
+}

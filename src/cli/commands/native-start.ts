@@ -1,0 +1,43 @@
+/** Starts a peer with the options of a command. */
+
+import type { PresetName } from "../../core/config.js";
+import type { Tags } from "../../core/record.js";
+import type { ToldEvent } from "../../observe/peer-journal.js";
+import { type PeerOptions, type StartedPeer, startPeer } from "../../runtime/create-peer.js";
+import { given } from "../../runtime/option-checks.js";
+import type { Contacts } from "../options/contacts.js";
+import { type SecretOptions, secretOf } from "./secret.js";
+
+/** Options for the address and the traits of a peer. */
+export interface NativeOptions extends SecretOptions {
+  readonly port?: number;
+  readonly host?: string;
+  readonly advertise?: string;
+  readonly network?: string;
+  readonly history?: "retained" | "none";
+  readonly tag?: Tags;
+  readonly observer?: boolean;
+  readonly identity?: string;
+  readonly preset?: PresetName;
+}
+
+/** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
+export function startNative(contacts: Contacts, options: NativeOptions, more: PeerOptions = {}): Promise<StartedPeer> {
+  const { port, host, advertise, network, history, tag: tags, observer, identity, preset } = options;
+  const listen = given({ port, host });
+  const traits = given({ advertise, network, history, tags, observer, identity, preset });
+  return startPeer({ ...contacts, listen, ...traits, ...secretOf(options), ...more });
+}
+
+/** The JSON fields of an event. A neighbor is given by its address and id. */
+export function eventFields(event: ToldEvent): object {
+  const { type: _type, ...fields } = event;
+  if ("peer" in fields) {
+    const { id, address, dialect, status, epoch, incarnation, tags, isObserver } = fields.peer;
+    return { peer: address, id, dialect, status, epoch, incarnation, tags, isObserver };
+  }
+  if (!("neighbor" in fields)) return fields;
+  const { neighbor, ...rest } = fields;
+  const { id, address, dialect } = neighbor;
+  return { peer: address, id, dialect, ...rest };
+}

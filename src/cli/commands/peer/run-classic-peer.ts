@@ -1,0 +1,106 @@
+/** `hearsay peer --dialect classic`: runs a peer with the protocol of the original programs until it is stopped. */
+
+import { type ClassicPeerEvent, PeerError } from "../../../classic/classic-peer-core.js";
+import { type Address, canonicalIp } from "../../../core/address.js";
+import { classicPeerDefaults } from "../../../core/classic.js";
+import { ClassicPeer } from "../../../runtime/classic-peer.js";
+import { environment, listenPlace } from "../../../runtime/environment.js";
+import { readSeedsFile } from "../../../storage/seeds-file.js";
+import { exitFine } from "../../exit-codes.js";
+import { usageFailure } from "../../failure.js";
+import { Departure } from "../../terminal/departure.js";
+import { printedLog } from "../../terminal/log-print.js";
+import { Output } from "../../terminal/output.js";
+import { askPort, logFolder, StandardInput } from "../../terminal/standard-input.js";
+import { warnOfStrangers } from "../secret.js";
+import type { PeerCommandOptions } from "./peer-options.js";
+
+const { messages: messagesDefault, messageIntervalMs, probeIntervalMs } = classicPeerDefaults;
+
+/** Runs a peer until it is stopped. Resolves with the exit code. */
+export async function runClassicPeer(options: PeerCommandOptions): Promise<number> {
+  const departure = new Departure();
+  const output = new Output(options, () => departure.requestOnce());
+  const seeds = await seedsOf(options);
+  const { advertise = environment.advertise } = options;
+  if (advertise !== undefined && canonicalIp(advertise) === undefined) {
+    throw usageFailure(
+      `a classic peer always advertises the port that it listens on: give --advertise ${advertise} without a port`,
+    );
+  }
+  const input = new StandardInput();
+  const place = listenPlace(options);
+  const port = place.port ?? (await Promise.race([askPort(input, "peer", output), departure.requested]));
+  if (port === undefined) {
+    input.close();
+    return exitFine;
+  }
+  const log = printedLog(output, peerFields, "stdout");
+  let joined = () => {};
+  const joining = new Promise<void>((resolve) => {
+    joined = resolve;
+  });
+  const peer = await ClassicPeer.start({
+    port,
+    host: place.host,
+    advertiseIp: advertise,
+    seeds,
+    logDir: logFolder({ ...options, port: place.port }),
+    config: {
+      probeIntervalMs: options.liveness ?? probeIntervalMs,
+      messages: options.messages ?? messagesDefault,
+      messageIntervalMs: options.every ?? messageIntervalMs,
+    },
+    ...log,
+    onEvent(event, level) {
+      log.onEvent(event, level);
+      if (event.type === "joined") joined();
+    },
+  });
+  output.log(`Peer is listening on port ${peer.port}`);
+  output.event("listening", { port: peer.port });
+  if (options.insecure !== true) {
+    // A user who has set one of these variables expects encryption.
+    const unused = ["HEARSAY_SECRET", "HEARSAY_TLS_CERT"].find((name) => process.env[name]);
+    if (unused !== undefined) output.warning(`the classic dialect is plain text: ${unused} is not used`);
+    warnOfStrangers(output, peer.port, place.host);
+  }
+  if (options.chat) void joining.then(() => chat(input, peer, output));
+  else input.close();
+  await departure.requested;
+  input.close();
+  await peer.close();
+  output.event("left");
+  await output.flush();
+  return exitFine;
+}
+
+/** Reads the seeds. A missing list is an error, because a classic peer can join only through seeds. */
+async function seedsOf(options: PeerCommandOptions): Promise<readonly Address[]> {
+  const { config, seed } = options;
+  const named = config === undefined ? (seed ?? environment.seeds) : undefined;
+  return named ?? [...new Set([...(await readSeedsFile(config ?? "config.txt")), ...(seed ?? [])])];
+}
+
+/** Gossips each line of standard input. Begins after the join: before it, no peer would receive the lines. */
+async function chat(input: StandardInput, peer: ClassicPeer, output: Output): Promise<void> {
+  for (let line = await input.next(); line !== undefined; line = await input.next()) {
+    if (line.trim() === "") continue;
+    try {
+      peer.say(line);
+    } catch (error) {
+      if (!(error instanceof PeerError)) throw error;
+      output.warning(`the line was not published: ${error.message}`);
+    }
+  }
+}
+
+function peerFields(event: ClassicPeerEvent): object {
+  const { type: _type, ...fields } = event;
+  if ("gossip" in fields) {
+    const { gossip, ...rest } = fields;
+    return { origin: gossip.origin, body: gossip.body, text: gossip.text, ...rest };
+  }
+  if ("report" in fields) return { peer: fields.peer, timestamp: fields.report.timestamp };
+  return fields;
+}

@@ -1,0 +1,119 @@
+/** `hearsay peer`: runs a peer with Hearsay's own protocol until it is stopped. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { HearsayError } from "../../../api/errors.js";
+import type { Peer } from "../../../api/peer.js";
+import type { Subscription } from "../../../api/subscription.js";
+import { journalOf } from "../../../observe/peer-journal.js";
+import { environment, listenPlace } from "../../../runtime/environment.js";
+import { given } from "../../../runtime/option-checks.js";
+import { exitFine } from "../../exit-codes.js";
+import { contactsText, readContacts } from "../../options/contacts.js";
+import { endpointPlace, openEndpoint, tellEndpoint } from "../../options/http-options.js";
+import { Departure } from "../../terminal/departure.js";
+import { printedLog } from "../../terminal/log-print.js";
+import { messageFields, messageLine } from "../../terminal/message-print.js";
+import { Output } from "../../terminal/output.js";
+import { withProgress } from "../../terminal/progress.js";
+import { StandardInput } from "../../terminal/standard-input.js";
+import { eventFields, startNative } from "../native-start.js";
+import { tellSecurity } from "../secret.js";
+import type { PeerCommandOptions } from "./peer-options.js";
+
+const chatTopic = "chat";
+const demoTopic = "demo";
+const everyDefaultMs = 5_000;
+
+/** Runs a peer until it is stopped. Resolves with the exit code. */
+export async function runNativePeer(options: PeerCommandOptions): Promise<number> {
+  const departure = new Departure();
+  const output = new Output(options, () => departure.requestOnce());
+  const place = await endpointPlace(options);
+  const contacts = await readContacts(options);
+  const { advertise = environment.advertise } = options;
+  const listen = listenPlace(options);
+  const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise }) });
+  const { peer } = started;
+  const { port } = started.watch;
+  let isJoined = false;
+  const log = printedLog(output, eventFields, "stderr");
+  const journal = journalOf(peer, {
+    logDir: options.logDir,
+    ...log,
+    onEvent(event, level) {
+      if (event.type === "joined") isJoined = true;
+      log.onEvent(event, level);
+    },
+  });
+  await journal.open(`peerlog_${port}.txt`);
+  output.note(`Peer is listening on port ${port}, others reach it at ${peer.address}`);
+  output.event("listening", { port, address: peer.address, id: peer.id, network: peer.network });
+  const isFirst = contacts.seeds.length + contacts.peers.length === 0;
+  if (isFirst)
+    output.note(`No seed or peer is given, so this is the first peer. Others join it with --peer ${peer.address}`);
+  tellSecurity(output, options, listen.host, started.watch.secrets);
+  for (const topic of topicsOf(options)) void print(peer, peer.subscribe(topic, { overflow: "drop-oldest" }), output);
+  const joining = withProgress(output, `joining through ${contactsText(contacts)}`, started.join());
+  const endpoint = await openEndpoint(place, output, async () => {
+    const { peerSubject } = await import("../../../http/peer-subject.js");
+    return peerSubject(started, { isJoined: () => isJoined });
+  });
+  tellEndpoint(endpoint, output);
+  const input = new StandardInput();
+  void joining.then(
+    () => talk(peer, input, options, output),
+    () => {
+      // The race below throws this error.
+    },
+  );
+  await Promise.race([departure.requested, joining.then(() => departure.requested)]);
+  input.close();
+  await endpoint?.close();
+  await peer.close();
+  await journal.close();
+  output.event("left");
+  await output.flush();
+  return exitFine;
+}
+
+function topicsOf({ subscribe = [], chat = false, messages = 0 }: PeerCommandOptions): Set<string> {
+  return new Set([...subscribe, ...(chat ? [chatTopic] : []), ...(messages > 0 ? [demoTopic] : [])]);
+}
+
+/** Prints the messages of other peers. With `--json`, also those of this peer. */
+async function print(peer: Peer, subscription: Subscription, output: Output): Promise<void> {
+  for await (const message of subscription) {
+    const own = message.origin === peer.id;
+    output.event("message", { ...messageFields(message), own });
+    if (!own) output.line(messageLine(message, message.topic === chatTopic));
+    await output.room();
+  }
+}
+
+async function talk(peer: Peer, input: StandardInput, options: PeerCommandOptions, output: Output): Promise<void> {
+  const { messages = 0, every = everyDefaultMs, chat = false } = options;
+  const demo = async () => {
+    for (let count = 1; count <= messages; count++) {
+      await say(peer, demoTopic, `message ${count}`, output);
+      await sleep(every);
+    }
+  };
+  const chatting = async () => {
+    for (let line = await input.next(); line !== undefined; line = await input.next()) {
+      if (line.trim() !== "") await say(peer, chatTopic, line, output);
+    }
+  };
+  await Promise.all([demo(), ...(chat ? [chatting()] : [])]);
+}
+
+/** Publishes a message. A line of chat needs another peer. Test messages do not: later peers get them, too. */
+async function say(peer: Peer, topic: string, text: string, output: Output): Promise<void> {
+  try {
+    const { id, neighbors } = await peer.publish(topic, text, { allowAlone: topic === demoTopic });
+    output.event("published", { id, topic, neighbors });
+  } catch (error) {
+    if (!(error instanceof HearsayError)) throw error;
+    if (error.code === "closed") return;
+    output.warning(`the message was not published: ${error.message}`);
+    output.event("not-published", { topic, code: error.code });
+  }
+}

@@ -1,0 +1,230 @@
+/** `hearsay peers`: prints the directory of a running peer, or the registrations of a seed. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { createLogUpdate } from "log-update";
+import ms from "ms";
+import pc from "picocolors";
+import { HearsayError } from "../../api/errors.js";
+import type { Address } from "../../core/address.js";
+import type { PeerId } from "../../core/identity.js";
+import { type DirectoryEntry, entryKey } from "../../core/message.js";
+import type { PeerStatus } from "../../core/record.js";
+import { type DirectoryAnswer, queryDirectory } from "../../net/directory-query.js";
+import type { Security } from "../../net/security/security.js";
+import { printable } from "../../observe/log-lines.js";
+import { environment } from "../../runtime/environment.js";
+import { exitFine } from "../exit-codes.js";
+import { type ContactOptions, contactsText, readSomeContacts } from "../options/contacts.js";
+import { Departure } from "../terminal/departure.js";
+import { Output, type OutputOptions, wantsColor } from "../terminal/output.js";
+import { withProgress } from "../terminal/progress.js";
+import { column } from "../terminal/terminal.js";
+import { askerOf, type SecretOptions } from "./secret.js";
+import { secretsHeld, secretsLine } from "./secrets-held.js";
+
+/** The options of `hearsay peers`. */
+export interface PeersCommandOptions extends OutputOptions, ContactOptions, SecretOptions {
+  readonly network?: string;
+  /** Longest wait for an answer, in milliseconds. */
+  readonly timeout: number;
+  /** Asks again until stopped. */
+  readonly watch?: boolean;
+  /** With `watch`: time between two questions, in milliseconds. */
+  readonly every: number;
+}
+
+/**
+ * Prints the directory once, or with `watch` each change. Resolves with the exit code.
+ *
+ * @throws {@link Failure} if no peer or seed is named; HearsayError if none answers
+ */
+export async function runPeers(address: Address | undefined, options: PeersCommandOptions): Promise<number> {
+  const departure = new Departure();
+  const output = new Output(options, () => departure.requestOnce());
+  const { peer = [], seed, config } = options;
+  const isNamed = address !== undefined || peer.length > 0 || seed !== undefined || config !== undefined;
+  const named = { ...options, peer: address === undefined ? peer : [address, ...peer], seed: seed ?? [] };
+  const { peers, seeds } = await readSomeContacts(isNamed ? named : options);
+  const stop = new AbortController();
+  void departure.requested.then(() => stop.abort());
+  const contacts = [...peers, ...seeds];
+  const security = await askerOf(options, contacts);
+  const ask = () => askAny(contacts, options, security, stop.signal);
+  try {
+    const first = await withProgress(output, `asking ${contactsText({ peers, seeds })}`, ask());
+    if (options.watch === true) await watch(first, ask, options, output, stop.signal);
+    else print(first, options, output);
+  } catch (error) {
+    if (!departure.isRequested) throw error;
+  }
+  await output.flush();
+  return exitFine;
+}
+
+/** Returns the first answer. If no address answers, throws the error of the last one. */
+async function askAny(
+  addresses: readonly Address[],
+  { network = environment.network, timeout: timeoutMs }: PeersCommandOptions,
+  security: Security | undefined,
+  signal: AbortSignal,
+): Promise<DirectoryAnswer> {
+  let failure: unknown;
+  for (const address of addresses) {
+    try {
+      return await queryDirectory({ address, network, timeoutMs, signal, security });
+    } catch (error) {
+      if (signal.aborted || !(error instanceof HearsayError)) throw error;
+      failure = error;
+    }
+  }
+  throw failure;
+}
+
+function print(answer: DirectoryAnswer, options: PeersCommandOptions, output: Output): void {
+  const at = Date.now();
+  if (output.json) {
+    for (const entry of answer.entries) output.event("peer", entryFields(entry, answer, at));
+    for (const held of secretsHeld(answer.entries)) output.event("secrets", held);
+  } else for (const line of tableOf(answer, wantsColor(process.stdout, options))) output.line(line);
+}
+
+/** Asks again until stopped. A terminal shows the current table, any other output gets the changes. */
+async function watch(
+  first: DirectoryAnswer,
+  ask: () => Promise<DirectoryAnswer>,
+  options: PeersCommandOptions,
+  output: Output,
+  signal: AbortSignal,
+): Promise<void> {
+  const screen = !output.json && process.stdout.isTTY ? createLogUpdate(process.stdout) : undefined;
+  const known = new Map<string, string>();
+  let secrets = "";
+  let answer = first;
+  let failure: string | undefined;
+  while (!signal.aborted) {
+    const trouble = failure === undefined ? [] : [`${failure}; this is the last answer`];
+    if (screen !== undefined) screen([...tableOf(answer, wantsColor(process.stdout, options)), ...trouble].join("\n"));
+    else if (failure === undefined) {
+      tellChanges(answer, known, output);
+      secrets = tellSecrets(answer, secrets, output);
+    }
+    await output.room();
+    await sleep(options.every, undefined, { signal }).catch(() => {});
+    if (signal.aborted) break;
+    try {
+      answer = await ask();
+      failure = undefined;
+    } catch (error) {
+      if (signal.aborted) break;
+      if (!(error instanceof HearsayError)) throw error;
+      // A peer that does not answer is reported once, not after each question.
+      if (screen === undefined && error.message !== failure) output.warning(error.message);
+      failure = error.message;
+    }
+  }
+  screen?.done();
+}
+
+function tellChanges(answer: DirectoryAnswer, known: Map<string, string>, output: Output): void {
+  const at = Date.now();
+  const gone = new Set(known.keys());
+  for (const entry of answer.entries) {
+    const key = entryKey(entry);
+    const { status, address, tags } = entry;
+    const state = JSON.stringify([status, address, tags]);
+    gone.delete(key);
+    if (known.get(key) === state) continue;
+    known.set(key, state);
+    output.event("peer", entryFields(entry, answer, at));
+    output.line(`${column(status, changeColumns)}  ${address}  ${shortId(entry)}  ${tagsText(entry)}`.trimEnd());
+  }
+  for (const key of gone) {
+    known.delete(key);
+    const address = key.startsWith("~") ? key.slice(1) : undefined;
+    output.event("forgotten", address === undefined ? { id: key } : { address });
+    output.line(`${column("forgotten", changeColumns)}  ${address ?? key.slice(0, 8)}`);
+  }
+}
+
+/** Prints all marks if one has changed, because each line depends on all of them. Returns the new text. */
+function tellSecrets({ entries }: DirectoryAnswer, before: string, output: Output): string {
+  const all = secretsHeld(entries);
+  const lines = all.map(secretsLine);
+  const text = lines.join("\n");
+  if (text === before) return text;
+  for (const held of all) output.event("secrets", held);
+  for (const line of lines) output.line(line);
+  return text;
+}
+
+function entryFields(entry: DirectoryEntry, { asked }: DirectoryAnswer, at: number): object {
+  const { forMs, seenAgoMs, secrets, ...rest } = entry;
+  const seenAt = seenAgoMs === undefined ? undefined : at - seenAgoMs;
+  return { ...rest, ...(secrets.length > 0 && { secrets }), since: at - forMs, seenAt, isAsked: entry.id === asked };
+}
+
+/** Order of the table. */
+const order: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
+/** Width of the longest status, "forgotten". */
+const changeColumns = 9;
+
+function tableOf({ entries, asked }: DirectoryAnswer, hasColors: boolean): string[] {
+  const colors = pc.createColors(hasColors);
+  const paint: Readonly<Record<PeerStatus, (text: string) => string>> = {
+    alive: colors.green,
+    suspect: colors.yellow,
+    dead: colors.red,
+    left: colors.dim,
+  };
+  const sorted = entries.toSorted(
+    (a, b) =>
+      order.indexOf(a.status) - order.indexOf(b.status) || a.address.localeCompare(b.address, "en", { numeric: true }),
+  );
+  const addressColumns = Math.min(46, Math.max(7, ...sorted.map(({ address }) => address.length)));
+  const row = (cells: readonly string[], style = (text: string) => text) => {
+    const [address, id, status, rtt, seen, tags] = cells as [string, string, string, string, string, string];
+    return [
+      column(address, addressColumns),
+      column(id, 8),
+      style(column(status, 7)),
+      column(rtt, 7, "right"),
+      column(seen, 8, "right"),
+      tags,
+    ]
+      .join("  ")
+      .trimEnd();
+  };
+  const lines = sorted.map((entry) => row(cellsOf(entry, asked), paint[entry.status]));
+  const counts = order.map((status) => [status, entries.filter((entry) => entry.status === status).length] as const);
+  const summary = counts
+    .filter(([status, count]) => count > 0 || status === "alive")
+    .map(([status, count]) => `${count} ${status}`);
+  return [
+    row(["ADDRESS", "ID", "STATUS", "RTT", "SEEN", "TAGS"], colors.bold),
+    ...lines,
+    summary.join(", "),
+    ...secretsHeld(entries).map(secretsLine),
+  ];
+}
+
+function cellsOf(entry: DirectoryEntry, asked: PeerId): string[] {
+  const { id, address, status, rttMs } = entry;
+  const seen = id === asked ? "itself" : seenText(entry);
+  return [address, shortId(entry), status, rttMs === undefined ? "–" : `${rttMs} ms`, seen, tagsText(entry)];
+}
+
+/** Time since the last contact, or since the end of a dead or left peer. "–" if it is unknown. */
+function seenText({ status, forMs, seenAgoMs }: DirectoryEntry): string {
+  const agoMs = status === "dead" || status === "left" ? forMs : seenAgoMs;
+  if (agoMs === undefined) return "–";
+  return agoMs < 1_000 ? "now" : `${ms(agoMs)} ago`;
+}
+
+function shortId({ id, dialect }: DirectoryEntry): string {
+  return id?.slice(0, 8) ?? dialect;
+}
+
+/** Other peers choose their tags, so control characters are made visible. */
+function tagsText({ tags }: DirectoryEntry): string {
+  const texts = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
+  return printable(texts.join(" "));
+}

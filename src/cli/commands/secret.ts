@@ -1,0 +1,78 @@
+/** `hearsay secret`, and the options for secrets and certificates. */
+import { type Address, isLoopback } from "../../core/address.js";
+import { checkExposure, isConfined } from "../../net/security/exposure.js";
+import { securityOf, tlsVariables } from "../../net/security/options.js";
+import { authorityOf, createSecret } from "../../net/security/secret.js";
+import type { Security } from "../../net/security/security.js";
+import type { SecurityOptions, TlsOptions } from "../../net/security/security-options.js";
+import { given } from "../../runtime/option-checks.js";
+import { createIdentity } from "../../storage/identity.js";
+import { exitFine } from "../exit-codes.js";
+import { usageFailure } from "../failure.js";
+import { Output, type OutputOptions } from "../terminal/output.js";
+
+/** Options for encrypted links. There is none for the secret itself: all users of a machine can read command lines. */
+export interface SecretOptions {
+  /** File with the secret, or with several secrets, one a line, while a network changes its secret. */
+  readonly secretFile?: string;
+  /** Files of a certificate, its key, and the accepted authorities. They replace a secret. */
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
+  readonly tlsCa?: string;
+  readonly insecure?: boolean;
+}
+
+/** Converts the options for the API. Throws a {@link Failure} if a certificate has no key or no authorities. */
+export function secretOf({ secretFile, tlsCert, tlsKey, tlsCa, insecure }: SecretOptions): SecurityOptions {
+  const files = given({ cert: tlsCert, key: tlsKey, ca: tlsCa });
+  const isCertified = Object.keys(files).length > 0;
+  const tls = { ...tlsVariables(), ...files };
+  if (isCertified && Object.keys(tls).length < 3)
+    throw usageFailure("--tls-cert, --tls-key and --tls-ca must be given together");
+  return {
+    ...(isCertified ? { tls: tls as TlsOptions } : {}),
+    ...(secretFile === undefined ? {} : { secret: { file: secretFile } }),
+    ...(insecure === undefined ? {} : { insecure }),
+  };
+}
+
+/** Security of a command that does not join. Throws an ExposedError for other machines without a secret. */
+export function askerOf(options: SecretOptions, contacts: readonly Address[]): Promise<Security | undefined> {
+  const security = secretOf(options);
+  checkExposure(security, { contacts });
+  return securityOf(security, createIdentity());
+}
+
+/** Prints the marks of the secrets. Without a secret or `--host`, says that only this machine can reach the port. */
+export function tellSecurity(
+  output: Output,
+  options: SecretOptions,
+  host: string | undefined,
+  secrets: readonly string[],
+): void {
+  if (secrets.length > 0) output.note(`Links are encrypted; secrets: ${secrets.join(", ")}`);
+  if (host !== undefined || !isConfined(secretOf(options))) return;
+  output.note(
+    "Only this machine can reach it. To let other machines in, start all seeds and peers with the same --secret-file, or with --insecure",
+  );
+}
+
+/** Warns that everybody can join. Only programs started like the originals may be open without a secret. */
+export function warnOfStrangers(output: Output, port: number, host: string | undefined): void {
+  if (host !== undefined && isLoopback(host)) return;
+  output.warning(`everybody who can reach port ${port} can join, read and publish; --host 127.0.0.1 keeps others out`);
+}
+
+/** Prints a new secret on stdout, and its mark on stderr. Logs name the secret by its mark. */
+export async function runSecret(options: OutputOptions): Promise<number> {
+  const output = new Output(options, () => {});
+  const secret = createSecret();
+  const { mark } = await authorityOf(secret);
+  output.line(secret);
+  output.jsonLine({ secret, mark });
+  output.note(
+    `Its mark is ${mark}. Logs and hearsay peers show the first digits of the mark. Keep the secret in a file that only you can read, and give this file with --secret-file`,
+  );
+  await output.flush();
+  return exitFine;
+}

@@ -1,0 +1,216 @@
+/** Defines `hearsay sim` and its options for commander. */
+import { Command, Option } from "commander";
+import { randomSeedMax } from "../../../sim/scenario/checks.js";
+import { usageFailure } from "../../failure.js";
+import {
+  countValue,
+  durationValue,
+  latencyValue,
+  messageValue,
+  numberValues,
+  textValues,
+  windowValue,
+} from "../../options/values.js";
+import { bandwidthValue, corruptValue, faultValues, rateValue, slowValue, withoutValue } from "./fault-options.js";
+
+const day = 86_400_000;
+const messagesMax = 1_000_000;
+
+/** `hearsay sim`. */
+export function simCommand(): Command {
+  return new Command("sim")
+    .summary("simulate a network with faults")
+    .description(
+      "Simulates a network with the faults that you choose. The peers run the real protocol code, in virtual time. The command " +
+        "checks the promises of the protocol, such as that no message is lost. If one is broken, the exit code is 1. The same " +
+        "--random-seed gives the same run.\n\n" +
+        "A <fault> has a number of peers and a time: 3@10s means 3 peers after 10 seconds, 50%@10s means half of all peers. Some " +
+        "faults have a duration: 2@10s+5s lasts 5 seconds. Options with a <fault> can be repeated.",
+    )
+    .addOption(
+      new Option("--peers <count>", "number of peers at the start").argParser(countValue(1, 1_000_000)).default(100),
+    )
+    .addOption(new Option("--seeds <count>", "number of seeds").argParser(countValue(0, 50)).default(3))
+    .addOption(
+      new Option("--for <time>", "virtual time with messages and faults")
+        .argParser(durationValue(1_000, 30 * day))
+        .default(60_000, "60s"),
+    )
+    .addOption(
+      new Option("--calm <time>", "virtual time without faults, between --for and the final checks")
+        .argParser(durationValue(0, day))
+        .default(20_000, "20s"),
+    )
+    .addOption(
+      new Option("--latency <range>", "one-way latency of a packet: a time such as 20ms, or a range")
+        .argParser(latencyValue)
+        .default([10, 50], "10ms..50ms"),
+    )
+    .addOption(
+      new Option("--loss <share>", "share of packets that are lost, such as 5%; TCP sends them again")
+        .argParser(rateValue)
+        .default(0, "0%"),
+    )
+    .addOption(
+      new Option("--every <time>", "time between two messages in the whole network (default: 1s)").argParser(
+        durationValue(1, day),
+      ),
+    )
+    .option(
+      "--messages <count>",
+      "number of messages; without --every, they are spread over --for",
+      countValue(0, messagesMax),
+    )
+    .addOption(
+      new Option("--bytes <count>", "payload bytes of each message").argParser(countValue(0, 1_048_576)).default(64),
+    )
+    .option(
+      "--bandwidth <rate>",
+      "upload limit of each peer, such as 1MB/s or 10Mbit/s (default: no limit)",
+      bandwidthValue,
+    )
+    .option("--link-bandwidth <rate>", "limit of each link, in each direction (default: no limit)", bandwidthValue)
+    .addOption(
+      new Option(
+        "--directory <kind>",
+        "peers that each peer knows: all (full), or only its neighbors (default: full)",
+      ).choices(["full", "neighbors"]),
+    )
+    .option("--kill <fault>", "kill peers, without a goodbye", faultValues.kill)
+    .option("--freeze <fault>", "stop peers for a while (default duration: 5s)", faultValues.freeze)
+    .option("--restart <fault>", "restart peers that have ended, with the same identity", faultValues.restart)
+    .option("--join <fault>", "start new peers", faultValues.join)
+    .option("--leave <fault>", "let peers leave, with a goodbye", faultValues.leave)
+    .option(
+      "--partition <fault>",
+      "cut peers off from the others (default duration: until the end of --for)",
+      faultValues.partition,
+    )
+    .option("--deafen <fault>", "drop all packets to these peers (default duration: 20s)", faultValues.deafen)
+    .option(
+      "--suspend <fault>",
+      "suspend the machines of these peers; afterwards the peers continue with their old state (default duration: 20s)",
+      faultValues.suspend,
+    )
+    .option(
+      "--clog <fault>",
+      "delay all packets from and to these peers until the end of the fault (default duration: 5s)",
+      faultValues.clog,
+    )
+    .option(
+      "--slow <fault>",
+      "slow peers down: with 20ms:2@10s, 2 peers need 20 ms more for each input (default duration: 10s)",
+      slowValue,
+    )
+    .option("--redial <fault>", "let peers open a second link to each of their neighbors", faultValues.redial)
+    .option("--reset <fault>", "break all links of these peers", faultValues.reset)
+    .option(
+      "--corrupt <fault>",
+      "make peers hostile, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder, forger, impostor, replayer, number-grabber",
+      corruptValue,
+    )
+    .option("--scenario <file>", "read the whole scenario from a JSON file")
+    .option(
+      "--swarm <count>",
+      "run this number of random scenarios, instead of the one that the options describe",
+      countValue(1, 10_000_000),
+    )
+    .option("--swarm-time <time>", "with --swarm: start no further scenario after this time", durationValue(1_000, day))
+    .option(
+      "--without <name>",
+      "with --swarm: leave out a kind of fault, such as restart; can be repeated",
+      withoutValue,
+    )
+    .option(
+      "--random-seed <number>",
+      "number for all random choices; the same number repeats the run (default: 1, or the number in --scenario)",
+      countValue(0, randomSeedMax),
+    )
+    .option("--trace <file>", "write all events to this file, one JSON object per line")
+    .option("--spacetime <file>", "write an SVG diagram of the messages between peers to this file; for small runs")
+    .option(
+      "--window <range>",
+      "with --spacetime: time range to draw, such as 9.5s..11s (default: one second around the highlighted message)",
+      windowValue,
+    )
+    .option(
+      "--highlight <name>",
+      "with --spacetime: message to highlight, such as 3#12, which is message 12 of peer 3",
+      messageValue,
+    )
+    .option("--shrink", "if a promise is broken, search for a smaller scenario that breaks it, too")
+    .addCommand(experimentCommand(), { hidden: true })
+    .addHelpText("after", simExamples);
+}
+
+/** Hidden, since it works in a clone only. The lab reads the arguments. */
+function experimentCommand(): Command {
+  return new Command("experiment")
+    .description("Runs npm run lab, in a clone of Hearsay. For its options, see npm run lab -- --help.")
+    .argument("[words...]", "name of the experiment, and options of the lab")
+    .allowUnknownOption()
+    .action(async (words: readonly string[], _options: unknown, called: Command) => {
+      const { runLab } = await import("./experiment.js");
+      const all = [called, called.parent, called.parent?.parent].map((command) => command?.opts() ?? {});
+      const json = all.some((options) => options.json) ? ["--json"] : [];
+      const noColor = all.some((options) => options.color === false) ? ["--no-color"] : [];
+      await runLab([...json, ...noColor, ...words]);
+    });
+}
+
+/** Options that work with `--scenario` or `--swarm`. All others describe the scenario. */
+const besideScenario = new Set(
+  "scenario swarm swarmTime without randomSeed trace spacetime window highlight shrink json color".split(" "),
+);
+
+/** Throws a usage failure for options that `--scenario` or `--swarm` would override. */
+export function checkSimOptions(called: Command): void {
+  const { scenario, swarm } = called.opts();
+  const source = swarm !== undefined ? "--swarm" : scenario !== undefined ? "--scenario" : undefined;
+  if (source === undefined) return;
+  for (const option of called.options) {
+    const name = option.attributeName();
+    if (besideScenario.has(name) || called.getOptionValueSource(name) !== "cli") continue;
+    throw usageFailure(`${option.long} has no effect with ${source}, which sets the whole scenario`);
+  }
+}
+
+/** `hearsay sim replay`. */
+export function replayCommand(): Command {
+  const time = durationValue(0, 365 * day);
+  return new Command("replay")
+    .summary("print a trace, which hearsay sim --trace has written")
+    .description("Prints a trace: the events of a simulated run. In a terminal, keys go through it step by step.")
+    .argument("<file>", "file that --trace has written")
+    .option("--peer <number>", "print only events of this peer; 0 is the network itself; can be repeated", numberValues)
+    .option("--from <time>", "start at this virtual time", time)
+    .option("--to <time>", "stop at this virtual time", time)
+    .option("--kind <event>", "print only events of this kind, such as arrived or dead; can be repeated", textValues)
+    .option(
+      "--message <name>",
+      "print only events of this message, such as 3#12, which is message 12 of peer 3",
+      messageValue,
+    )
+    .option("--no-keys", "print all lines at once, also in a terminal")
+    .addHelpText("after", replayExamples);
+}
+
+const simExamples = `
+Examples:
+  hearsay sim --peers 1000 --loss 5% --kill 50%@10s --random-seed 42
+  hearsay sim --peers 20 --partition 50%@10s+20s --trace run.ndjson
+  hearsay sim --swarm 100 --shrink
+  hearsay sim --scenario split.json --json
+  hearsay sim replay run.ndjson`;
+
+const replayExamples = `
+Examples:
+  hearsay sim replay run.ndjson
+  hearsay sim replay run.ndjson --message 3#1
+  hearsay sim replay run.ndjson --peer 5 --kind dead --from 10s --json
+
+Keys in a terminal:
+  n, p        next line, previous line
+  space, b    next page, previous page
+  g           go to a time
+  q           quit`;

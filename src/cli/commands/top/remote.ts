@@ -1,0 +1,88 @@
+/** Client of an admin endpoint, for `hearsay top`. */
+import type { ErrorAnswer, StreamEvent } from "../../../http/schemas.js";
+import { exitFailed, exitToken } from "../../exit-codes.js";
+import { Failure } from "../../failure.js";
+
+/** Longest wait for an answer. */
+const answerMs = 5_000;
+/** Pause before the next connection for events. */
+const againMs = 1_000;
+
+/** Reads from one endpoint. */
+export class Remote {
+  /** Address of the endpoint, with a slash at the end. */
+  readonly url: string;
+  readonly #headers: Readonly<Record<string, string>>;
+
+  constructor(url: string, token: string | undefined) {
+    this.url = url;
+    this.#headers = token === undefined ? {} : { Authorization: `Bearer ${token}` };
+  }
+
+  /** Reads a path, given without its first slash. Throws a {@link Failure} if no admin endpoint answers. */
+  async get<Answer>(path: string): Promise<Answer> {
+    const response = await this.#ask(path, AbortSignal.timeout(answerMs));
+    if (response.ok) return (await response.json()) as Answer;
+    throw await this.#refusal(response);
+  }
+
+  /** Passes on events until the signal fires. Connects again after each failure. */
+  async listen(tell: (event: StreamEvent) => void, signal: AbortSignal): Promise<void> {
+    let lastEventId: string | undefined;
+    while (!signal.aborted) {
+      try {
+        const more = lastEventId === undefined ? {} : { "Last-Event-ID": lastEventId };
+        const response = await this.#ask("api/v1/events", signal, more);
+        if (response.body === null || !response.ok) throw await this.#refusal(response);
+        for await (const frame of framesOf(response.body)) {
+          lastEventId = /^id: (.*)$/m.exec(frame)?.[1] ?? lastEventId;
+          const body = /^data: (.*)$/m.exec(frame)?.[1];
+          if (body !== undefined) tell(JSON.parse(body) as StreamEvent);
+        }
+      } catch {
+        // {@link get} reports such failures.
+      }
+      await new Promise((resolve) => setTimeout(resolve, signal.aborted ? 0 : againMs).unref());
+    }
+  }
+
+  async #ask(path: string, signal: AbortSignal, more: Readonly<Record<string, string>> = {}): Promise<Response> {
+    try {
+      return await fetch(new URL(path, this.url), { headers: { ...this.#headers, ...more }, signal });
+    } catch (error) {
+      throw new Failure(`nothing answers at ${this.url}: ${reasonOf(error)}`, exitFailed, error);
+    }
+  }
+
+  async #refusal(response: Response): Promise<Failure> {
+    if (response.status === 401) {
+      return new Failure(`${this.url} requires a token: give --http-token-file, or set HEARSAY_HTTP_TOKEN`, exitToken);
+    }
+    let message = `status ${response.status}`;
+    try {
+      message = ((await response.json()) as ErrorAnswer).error.message;
+    } catch {
+      // The server is not Hearsay's.
+    }
+    return new Failure(`${this.url} is not an admin endpoint of Hearsay: ${message}`, exitFailed);
+  }
+}
+
+async function* framesOf(body: ReadableStream<Uint8Array>): AsyncIterable<string> {
+  const decoder = new TextDecoder();
+  let text = "";
+  for await (const bytes of body) {
+    text += decoder.decode(bytes, { stream: true });
+    const frames = text.split("\n\n");
+    text = frames.pop()!;
+    yield* frames;
+  }
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  if (error.name === "TimeoutError") return `no answer in ${answerMs / 1_000} s`;
+  const { cause } = error as { readonly cause?: { readonly code?: string; readonly message?: string } };
+  if (cause?.code === "ECONNREFUSED") return "connection refused";
+  return cause?.code ?? cause?.message ?? error.message;
+}

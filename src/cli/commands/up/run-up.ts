@@ -1,0 +1,201 @@
+/** `hearsay up`: runs a whole network on this machine, and prints a summary at the end. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { classicPeerDefaults } from "../../../core/classic.js";
+import type { Endpoint } from "../../../http/server.js";
+import type { Counts } from "../../../local-network/deliveries.js";
+import type { NetworkEvent } from "../../../local-network/events.js";
+import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.js";
+import { Publisher } from "../../../local-network/publisher.js";
+import { now } from "../../../net/clock.js";
+import { exitFailed, exitFine } from "../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import { type EndpointPlace, endpointPlace, type HttpOptions, openEndpoint } from "../../options/http-options.js";
+import { Departure } from "../../terminal/departure.js";
+import { Output, type OutputOptions } from "../../terminal/output.js";
+import { LiveShow } from "./live-show.js";
+import { messagesThatFit, publishInterval } from "./pace.js";
+import { JsonShow, PlainShow, type Show } from "./show.js";
+
+/** The options of `hearsay up`. Times are in milliseconds. */
+export interface UpCommandOptions extends OutputOptions, HttpOptions {
+  readonly seeds: number;
+  readonly peers: number;
+  readonly basePort?: number;
+  readonly for?: number;
+  readonly messages: number;
+  readonly every?: number;
+  readonly dialect: NetworkDialect;
+  readonly liveness?: number;
+  readonly logDir?: string;
+  readonly randomSeed?: number;
+}
+
+/** At the end, `up` waits for missing messages until none arrives for this long. Native peers need time for repairs. */
+const settleQuietMs = { classic: 2_000, native: 6_000, mixed: 6_000 };
+const settleLimitMs = 30_000;
+/** Peers link within seconds, but on a busy machine many peers take minutes. */
+const linkingLimitMs = 300_000;
+const linkingWarningMs = 10_000;
+
+/** The object in the last line of `up --json`. */
+interface Summary extends Counts {
+  readonly seeds: number;
+  /** All peers that were started, including killed ones. */
+  readonly peers: number;
+}
+
+/** Runs a network. Resolves with the exit code, which is 0 if every expected message was delivered. */
+export async function runUp(options: UpCommandOptions): Promise<number> {
+  const { seeds, peers, basePort } = options;
+  if (basePort !== undefined && basePort + seeds + peers - 1 > 65_535) {
+    const last = basePort + seeds + peers - 1;
+    throw new Failure(
+      `--base-port ${basePort} with ${seeds + peers} seeds and peers needs ports up to ${last}, and 65535 is the last one`,
+      2,
+    );
+  }
+  const place =
+    options.http === false ? undefined : await endpointPlace({ ...options, http: options.http ?? { port: 0 } });
+  const departure = new Departure();
+  const output = new Output(options, () => departure.requestOnce());
+  const show = showFor(options, output, departure);
+  try {
+    return await runNetwork(options, place, output, departure, show);
+  } finally {
+    show.close();
+    await output.flush();
+  }
+}
+
+async function runNetwork(
+  options: UpCommandOptions,
+  place: EndpointPlace | undefined,
+  output: Output,
+  departure: Departure,
+  show: Show,
+): Promise<number> {
+  const { seeds, peers, messages, basePort, dialect, logDir, randomSeed } = options;
+  show.starting(seeds, peers);
+  const network = await LocalNetwork.start({
+    seeds,
+    peers,
+    basePort,
+    logDir,
+    randomSeed,
+    dialect,
+    livenessMs: options.liveness,
+    onEvent: (event: NetworkEvent) => show.event(event),
+  });
+  let endpoint: Endpoint | undefined;
+  try {
+    const intervalMs = publishInterval({
+      everyMs: options.every,
+      defaultMs: classicPeerDefaults.messageIntervalMs,
+      messages,
+      forMs: options.for,
+    });
+    const publisher = new Publisher(network, { messages, intervalMs });
+    show.open(network, publisher);
+    endpoint = await openEndpoint(place, output, async () => {
+      const { NetworkSubject } = await import("../../../local-network/subject.js");
+      return new NetworkSubject(network, { dialect, onAdded: (name) => publisher.add(name) });
+    });
+    if (endpoint !== undefined) show.endpoint(endpoint.url);
+    if (await allLinked(network, show, output, departure)) {
+      const fitting = messagesThatFit({ intervalMs, messages, peers, forMs: options.for });
+      if (fitting < messages) {
+        output.warning(`--for is too short for --every: ${fitting} of ${messages} messages of each peer will fit`);
+      }
+      show.linked(intervalMs);
+      publisher.start();
+      await Promise.race([departure.requested, ...(options.for === undefined ? [] : [waitFor(options.for)])]);
+      publisher.stop();
+      if (network.counts().missing > 0) show.settling();
+      await allDelivered(network, settleQuietMs[dialect]);
+    }
+    const summary = summaryOf(seeds, network);
+    show.close();
+    output.line(summaryLine(summary, network));
+    output.jsonLine({ summary });
+    return summary.missing === 0 ? exitFine : exitFailed;
+  } finally {
+    show.close();
+    await endpoint?.close();
+    await network.close();
+  }
+}
+
+function showFor(options: UpCommandOptions, output: Output, departure: Departure): Show {
+  if (output.json) return new JsonShow(output);
+  const live = process.stdout.isTTY && process.env.TERM !== "dumb";
+  return live ? new LiveShow(options, output, departure) : new PlainShow(output);
+}
+
+/** Resolves after this time. The timer does not keep the process running. */
+function waitFor(ms: number): Promise<void> {
+  return sleep(ms, undefined, { ref: false });
+}
+
+/** Waits until all peers are linked. Returns false if the user ends it. Throws a {@link Failure} after five minutes. */
+export async function allLinked(
+  network: Pick<LocalNetwork, "connected" | "living" | "joined" | "reachable">,
+  show: Pick<Show, "linking">,
+  output: Pick<Output, "warning">,
+  departure: Pick<Departure, "isRequested">,
+): Promise<boolean> {
+  const startedAt = performance.now();
+  let warningAt = startedAt + linkingWarningMs;
+  while (!network.connected) {
+    if (departure.isRequested) return false;
+    const living = network.living();
+    const missing = living.filter((name) => !network.joined(name));
+    show.linking(living.length - missing.length, network.reachable(), living.length);
+    const at = performance.now();
+    if (at >= warningAt) {
+      const waited = `after ${Math.round((at - startedAt) / 1000)} s`;
+      const names = missing.length > 10 ? [...missing.slice(0, 10), "…"] : missing;
+      const what =
+        missing.length > 0
+          ? `${living.length - missing.length} of ${living.length} peers have joined, not yet ${names.join(", ")}`
+          : `all have joined, and ${network.reachable()} of ${living.length} peers are linked`;
+      if (at - startedAt >= linkingLimitMs) throw new Failure(`no network ${waited}: ${what}`, 1);
+      output.warning(`still waiting ${waited}: ${what}`);
+      warningAt = at + linkingWarningMs;
+    }
+    await sleep(50);
+  }
+  return !departure.isRequested;
+}
+
+/** Waits until no delivery is missing, none has arrived for `quietMs`, or the limit is reached. */
+async function allDelivered(network: LocalNetwork, quietMs: number): Promise<void> {
+  const until = now() + settleLimitMs;
+  let { missing } = network.counts();
+  let quietUntil = now() + quietMs;
+  while (missing > 0 && now() < Math.min(until, quietUntil)) {
+    await sleep(10);
+    const left = network.counts().missing;
+    if (left !== missing) quietUntil = now() + quietMs;
+    missing = left;
+  }
+}
+
+/** The summary, with its keys in the documented order. */
+function summaryOf(seeds: number, network: LocalNetwork): Summary {
+  const { messages, expected, delivered, missing, duplicates } = network.counts();
+  return { seeds, peers: network.peerCount, messages, expected, delivered, missing, duplicates };
+}
+
+/** `8 peers · 80 messages · 560 of 560 deliveries · 0 missing` */
+function summaryLine(summary: Summary, network: { living(): readonly string[] }): string {
+  const { peers, messages, expected, delivered, missing, duplicates } = summary;
+  const killed = peers - network.living().length;
+  const parts = [
+    `${peers} ${peers === 1 ? "peer" : "peers"}${killed > 0 ? ` (${killed} killed)` : ""}`,
+    `${messages} ${messages === 1 ? "message" : "messages"}`,
+    `${delivered} of ${expected} deliveries`,
+    `${missing} missing`,
+  ];
+  if (duplicates > 0) parts.push(`${duplicates} duplicates`);
+  return parts.join(" · ");
+}

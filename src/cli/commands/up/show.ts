@@ -1,0 +1,145 @@
+/** Prints a run of `hearsay up` as plain lines or JSON. The live view is in live-show.ts. */
+import ms from "ms";
+import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
+import type { LocalNetwork } from "../../../local-network/local-network.js";
+import type { Publisher } from "../../../local-network/publisher.js";
+import { now } from "../../../net/clock.js";
+import type { Output } from "../../terminal/output.js";
+
+const plainProgressMs = 3_000;
+const linkingMs = 1_000;
+const jsonProgressMs = 2_000;
+
+/** Prints a run. The methods are called in this order. */
+export interface Show {
+  /** Seeds and peers are about to be started. */
+  starting(seeds: number, peers: number): void;
+  /** An event of the network, at any time between start and end. */
+  event(event: NetworkEvent): void;
+  /** All seeds and peers listen. Keys may act on the network from now on. */
+  open(network: LocalNetwork, publisher: Publisher): void;
+  /** The dashboard is served at this address. */
+  endpoint(url: string): void;
+  /** Called repeatedly until all living peers have joined and are linked. */
+  linking(joined: number, linked: number, living: number): void;
+  /** All peers are linked. Each publishes a message every `intervalMs` from now on. */
+  linked(intervalMs: number): void;
+  /** Publishing has ended, and some deliveries are still missing. */
+  settling(): void;
+  /** The run has ended or failed. May be called more than once. */
+  close(): void;
+}
+
+/** Plain lines, for output that is not a terminal: events, and the counts every three seconds. */
+export class PlainShow implements Show {
+  readonly #output: Output;
+  readonly #startedAt = now();
+  #network: LocalNetwork | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #saidAt = now();
+
+  constructor(output: Output) {
+    this.#output = output;
+  }
+
+  starting(seeds: number, peers: number): void {
+    this.#output.line(`starting ${counted(seeds, "seed")} and ${counted(peers, "peer")} on 127.0.0.1`);
+  }
+
+  event(event: NetworkEvent): void {
+    const line = eventLine(event);
+    if (line === undefined) return;
+    if (event.type === "warning") this.#output.warning(line);
+    else this.#output.line(line);
+  }
+
+  open(network: LocalNetwork): void {
+    this.#network = network;
+  }
+
+  endpoint(url: string): void {
+    this.#output.line(`dashboard: ${url}`);
+  }
+
+  linking(joined: number, linked: number, living: number): void {
+    if (now() - this.#saidAt < linkingMs) return;
+    this.#saidAt = now();
+    this.#output.line(`waiting: ${joined} of ${living} joined, ${linked} linked`);
+  }
+
+  linked(intervalMs: number): void {
+    const network = this.#network!;
+    const links = counted(network.links().length, "link");
+    const pace = `each publishes every ${ms(intervalMs)}`;
+    this.#output.line(`all ${counted(network.living().length, "peer")} are linked (${links}); ${pace}`);
+    this.#timer = setInterval(() => this.#progress(network), plainProgressMs);
+  }
+
+  settling(): void {
+    this.#output.line("waiting for deliveries on the way");
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  #progress(network: LocalNetwork): void {
+    const { messages, delivered, expected } = network.counts();
+    const seconds = Math.round((now() - this.#startedAt) / 1000);
+    this.#output.line(`${seconds} s · ${counted(messages, "message")} · ${delivered} of ${expected} deliveries`);
+  }
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** One JSON event per line, and the counts every two seconds. */
+export class JsonShow implements Show {
+  readonly #output: Output;
+  readonly #startedAt = now();
+  #network: LocalNetwork | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(output: Output) {
+    this.#output = output;
+  }
+
+  starting(seeds: number, peers: number): void {
+    this.#output.event("starting", { seeds, peers });
+  }
+
+  event(event: NetworkEvent): void {
+    const { type, ...fields } = event;
+    if (event.type !== "status") {
+      this.#output.event(type, fields);
+      return;
+    }
+    const { peer, observer, status, isFirst } = event;
+    this.#output.event(type, { peer, observer, status, isFirst });
+  }
+
+  open(network: LocalNetwork): void {
+    this.#network = network;
+    this.#timer = setInterval(() => {
+      this.#output.event("progress", { upMs: now() - this.#startedAt, ...network.counts() });
+    }, jsonProgressMs);
+  }
+
+  endpoint(url: string): void {
+    this.#output.event("http", { url });
+  }
+
+  linking(): void {}
+
+  linked(intervalMs: number): void {
+    const links = this.#network?.links() ?? [];
+    this.#output.event("ready", { links, publishIntervalMs: intervalMs });
+  }
+
+  settling(): void {}
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+}

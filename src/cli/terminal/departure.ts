@@ -1,0 +1,48 @@
+/**
+ * Ends a command on request. The first Ctrl-C, SIGTERM or closed terminal lets it finish cleanly. The second one ends
+ * it at once.
+ */
+import { exitInterrupted } from "../exit-codes.js";
+
+const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** One Ctrl-C may arrive twice: from the terminal, and again from npm, which forwards it. In milliseconds. */
+const sameRequestMs = 300;
+
+/** Collects requests to end the command: signals, keys, and a closed stdout. */
+export class Departure {
+  /** Resolves at the first request. */
+  readonly requested: Promise<void>;
+  /** Called before the process ends at once. Resets the terminal. */
+  onAtOnce: () => void = () => {};
+  #resolve: () => void = () => {};
+  #requestedAt: number | undefined;
+
+  constructor() {
+    this.requested = new Promise((resolve) => {
+      this.#resolve = resolve;
+    });
+    for (const signal of signals) process.on(signal, () => this.request());
+  }
+
+  get isRequested(): boolean {
+    return this.#requestedAt !== undefined;
+  }
+
+  /** Asks the command to end. A second call ends the process at once. */
+  request(): void {
+    const at = performance.now();
+    if (this.#requestedAt === undefined) {
+      this.#requestedAt = at;
+      this.#resolve();
+    } else if (at - this.#requestedAt > sameRequestMs) {
+      this.onAtOnce();
+      process.exit(exitInterrupted);
+    }
+  }
+
+  /** Asks the command to end. Further calls have no effect. */
+  requestOnce(): void {
+    if (!this.isRequested) this.request();
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Output of a command: results on stdout (with `--json` one event a line), warnings on stderr.
+ *
+ * A closed stdout (`| head`) is no error: further output is dropped, and a callback lets the command end. Any other
+ * error of stdout, such as a full disk, ends the command with exit code 1.
+ */
+import { writeSync } from "node:fs";
+import pc from "picocolors";
+import type { LogLevel } from "../../observe/journal-options.js";
+import { exitFailed } from "../exit-codes.js";
+import { Failure } from "../failure.js";
+
+/** The descriptor itself: the first use of `process.stdout` makes a pipe non-blocking. */
+const stdoutFile = 1;
+
+/** Options of every command. */
+export interface OutputOptions {
+  /** Prints NDJSON on stdout instead of lines. */
+  readonly json?: boolean;
+  /** False after `--no-color`. */
+  readonly color?: boolean;
+  /** The least important level that is printed. Default: `info`, or `debug` with `json`. */
+  readonly logLevel?: LogLevel;
+}
+
+/** Values of `--log-level`. Each level includes those before it. */
+export const logLevels: readonly LogLevel[] = ["error", "warning", "info", "debug"];
+
+/** The standard streams of one command. */
+export class Output {
+  /** Whether stdout has NDJSON. */
+  readonly json: boolean;
+  readonly #stderrColors: ReturnType<typeof pc.createColors>;
+  /** Receives warnings while a live view uses the terminal. */
+  divertWarnings: ((line: string) => void) | undefined;
+  readonly #logLevel: LogLevel;
+  #readerGone = false;
+
+  /** @param onReaderGone - called once when stdout is closed */
+  constructor(options: OutputOptions, onReaderGone: () => void = () => {}) {
+    this.json = options.json ?? false;
+    this.#logLevel = options.logLevel ?? (this.json ? "debug" : "info");
+    this.#stderrColors = pc.createColors(wantsColor(process.stderr, options));
+    process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+      if (this.#readerGone) return;
+      this.#readerGone = true;
+      if (error.code !== "EPIPE") {
+        printFailure(`cannot write to stdout: ${error.message}`, options);
+        process.exit(exitFailed);
+      }
+      onReaderGone();
+    });
+    process.stderr.on("error", () => {
+      // Without stderr, the error can't be reported anywhere.
+    });
+  }
+
+  /** Prints a result. Does nothing with `--json`. */
+  line(text: string): void {
+    if (!this.json) this.#write(`${text}\n`);
+  }
+
+  /** Prints a line of the log to stdout, for programs without other results. Does nothing with `--json`. */
+  log(text: string, level: LogLevel = "info"): void {
+    if (this.#prints(level)) this.line(text);
+  }
+
+  /** Prints an event with `--json`. Without a level, the event is a result, which every `--log-level` prints. */
+  event(type: string, fields: object = {}, level: LogLevel = "error"): void {
+    if (this.json && this.#prints(level))
+      this.#write(`${JSON.stringify({ time: new Date().toISOString(), event: type, ...fields })}\n`);
+  }
+
+  /** Prints any object as a line of JSON with `--json`. */
+  jsonLine(value: object): void {
+    if (this.json) this.#write(`${JSON.stringify(value)}\n`);
+  }
+
+  /** Prints a question: on stdout like the original programs, or on stderr with `--json`. */
+  question(text: string): void {
+    if (this.json) process.stderr.write(text);
+    else this.#write(text);
+  }
+
+  /** Prints a warning on stderr, also with `--json`. */
+  warning(text: string): void {
+    if (!this.#prints("warning")) return;
+    if (this.divertWarnings !== undefined) this.divertWarnings(text);
+    else process.stderr.write(`${this.#stderrColors.yellow("warning:")} ${text}\n`);
+  }
+
+  /** Prints progress on stderr. Does nothing with `--json`. */
+  note(text: string, level: LogLevel = "info"): void {
+    if (this.json || !this.#prints(level)) return;
+    if (this.divertWarnings !== undefined) this.divertWarnings(text);
+    else process.stderr.write(`${text}\n`);
+  }
+
+  /** Prints a result without adding a line end. Does nothing with `--json`. */
+  text(text: string): void {
+    if (!this.json) this.#write(text);
+  }
+
+  /** Waits until the buffer of stdout has room. Returns at once if stdout is closed. */
+  async room(): Promise<void> {
+    const { stdout } = process;
+    if (this.#readerGone || !stdout.writableNeedDrain) return;
+    await new Promise<void>((resolve) => {
+      const settle = () => {
+        stdout.off("drain", settle);
+        stdout.off("error", settle);
+        resolve();
+      };
+      stdout.on("drain", settle);
+      stdout.on("error", settle);
+    });
+  }
+
+  /** Waits until stdout has written everything, for at most a second. */
+  async flush(): Promise<void> {
+    if (this.#readerGone) return;
+    await new Promise<void>((resolve) => {
+      const limit = setTimeout(resolve, 1_000);
+      process.stdout.write("", () => {
+        clearTimeout(limit);
+        resolve();
+      });
+    });
+  }
+
+  #prints(level: LogLevel): boolean {
+    return logLevels.indexOf(level) <= logLevels.indexOf(this.#logLevel);
+  }
+
+  #write(text: string): void {
+    if (!this.#readerGone) process.stdout.write(text);
+  }
+}
+
+/** Prints the error line of a failed command. */
+export function printFailure(message: string, options: OutputOptions): void {
+  const { red } = pc.createColors(wantsColor(process.stderr, options));
+  process.stderr.write(`${red("error:")} ${message}\n`);
+}
+
+/** Whether a stream gets colors: only a terminal does, and never with `--no-color` or `NO_COLOR` (no-color.org). */
+export function wantsColor(stream: { readonly isTTY?: boolean }, options: OutputOptions): boolean {
+  if (options.color === false || (process.env.NO_COLOR ?? "") !== "") return false;
+  return stream.isTTY === true && process.env.TERM !== "dumb";
+}
+
+/** Writes to stdout synchronously. A closed pipe is no error. Any other error throws a {@link Failure}. */
+export function writeNow(text: string): void {
+  try {
+    writeWhole(stdoutFile, text);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code !== "EPIPE") throw new Failure(`cannot write to stdout: ${message}`, exitFailed);
+  }
+}
+
+/** Writes the whole text to an open file. A nearly full disk accepts a part first, and fails at the next write. */
+export function writeWhole(file: number, text: string): void {
+  let bytes = Buffer.from(text);
+  while (bytes.length > 0) bytes = bytes.subarray(writeSync(file, bytes));
+}

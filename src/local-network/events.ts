@@ -1,0 +1,130 @@
+/** The events of a local network. Peers and seeds are named `p1`, `s1` and so on. */
+import type { Address } from "../core/address.js";
+import type { PeerState, PeerStatus } from "../core/record.js";
+import type { Evidence } from "../seed/seed-core.js";
+import type { StatusChange } from "./local-peer.js";
+
+/** An event of a local network. */
+export type NetworkEvent =
+  | { readonly type: "seed-started"; readonly seed: string; readonly address: Address }
+  | { readonly type: "peer-started"; readonly peer: string; readonly address: Address }
+  /** The peer is part of the network. */
+  | { readonly type: "joined"; readonly peer: string }
+  /** Each side of a link sends its own event. `reason` is the dialect's, or `killed`. */
+  | { readonly type: "linked"; readonly peer: string; readonly neighbor: string }
+  | { readonly type: "unlinked"; readonly peer: string; readonly neighbor: string; readonly reason: string }
+  /** `expected`: number of other peers that should receive it. */
+  | {
+      readonly type: "published";
+      readonly peer: string;
+      readonly id: string;
+      readonly topic: string;
+      readonly body: string;
+      readonly expected: number;
+      /** In milliseconds since 1970. */
+      readonly at: number;
+    }
+  /** `complete`: the last expected delivery. `extra`: the peer joined after the message was published. */
+  | {
+      readonly type: "delivered";
+      readonly peer: string;
+      readonly origin: string;
+      readonly id: string;
+      readonly body: string;
+      readonly outcome: "counted" | "complete" | "extra" | "duplicate";
+      /** The neighbor that sent it, and the hops from the origin. Null where the dialect does not tell. */
+      readonly from: string | null;
+      readonly round: number | null;
+      /** In milliseconds since 1970. */
+      readonly at: number;
+    }
+  /** The status of `peer` changed in the directory of `observer`. `isFirst`: the first directory with this status. */
+  | {
+      readonly type: "status";
+      readonly peer: string;
+      readonly observer: string;
+      readonly status: PeerStatus;
+      readonly isFirst: boolean;
+      /** The change, and the whole entry of the directory. */
+      readonly change: StatusChange;
+      readonly state: PeerState;
+    }
+  /** All native peers that knew a killed peer consider it dead, `afterMs` after its end. */
+  | { readonly type: "dead"; readonly peer: string; readonly afterMs: number }
+  /** `peer` did not answer `observer`, `silences` times in a row. */
+  | { readonly type: "silent"; readonly peer: string; readonly observer: string; readonly silences: number }
+  /** `observer` considers `peer` dead, and reports it to the seeds. */
+  | { readonly type: "reported"; readonly peer: string; readonly observer: string }
+  /** A seed removed a peer from its list. */
+  | { readonly type: "removed"; readonly seed: string; readonly peer: string; readonly evidence: Evidence }
+  /** A peer that was reported dead answered the seed. */
+  | { readonly type: "kept"; readonly seed: string; readonly peer: string }
+  /** A peer was killed on request. */
+  | { readonly type: "killed"; readonly peer: string }
+  /** A peer was stopped, continues, or has left, on request. */
+  | { readonly type: "frozen" | "thawed" | "left"; readonly peer: string }
+  /** The path between two peers or seeds was cut. */
+  | { readonly type: "cut"; readonly a: string; readonly b: string }
+  /** All paths between these groups were cut. */
+  | { readonly type: "partitioned"; readonly groups: readonly (readonly string[])[] }
+  /** All paths work again. */
+  | { readonly type: "healed" }
+  /** A warning of a peer or seed. */
+  | { readonly type: "warning"; readonly source: string; readonly line: string };
+
+/** The event as a line of text. Undefined for events that are too frequent. */
+export function eventLine(event: NetworkEvent): string | undefined {
+  switch (event.type) {
+    case "seed-started":
+      return `${event.seed} is listening on ${event.address}`;
+    case "peer-started":
+      return `${event.peer} is listening on ${event.address}`;
+    case "joined":
+      return `${event.peer} joined`;
+    case "unlinked":
+      return unlinkedLine(event);
+    case "status":
+      return event.status === "dead" && event.isFirst ? `${event.observer} says that ${event.peer} is dead` : undefined;
+    case "dead":
+      return `all peers know that ${event.peer} is dead, ${(event.afterMs / 1_000).toFixed(1)} s after it was killed`;
+    case "silent":
+      return `${event.peer} does not answer ${event.observer} (${event.silences} of 3)`;
+    case "reported":
+      return `${event.observer} reports ${event.peer} dead`;
+    case "removed": {
+      const why = event.evidence === "refused" ? "it refuses connections" : "it does not answer";
+      return `${event.seed} removed ${event.peer} from its list: ${why}`;
+    }
+    case "kept":
+      return `${event.seed} kept ${event.peer} on its list: it answers`;
+    case "killed":
+      return `${event.peer} was killed`;
+    case "frozen":
+      return `${event.peer} was frozen`;
+    case "thawed":
+      return `${event.peer} continues`;
+    case "left":
+      return `${event.peer} has left`;
+    case "cut":
+      return `the path between ${event.a} and ${event.b} was cut`;
+    case "partitioned":
+      return `the network was split into ${event.groups.length} groups`;
+    case "healed":
+      return "all paths work again";
+    case "delivered":
+      return event.outcome === "duplicate"
+        ? `${event.peer} received ${event.body} of ${event.origin} again`
+        : undefined;
+    case "linked":
+    case "published":
+      return undefined;
+    case "warning":
+      return `${event.source}: ${event.line}`;
+  }
+}
+
+/** Normal changes of neighbors are not shown, and deaths have their own lines. */
+function unlinkedLine({ peer, neighbor, reason }: Extract<NetworkEvent, { type: "unlinked" }>): string | undefined {
+  if (reason === "gone" || reason === "dead" || reason === "left" || reason === "killed") return undefined;
+  return `${peer} unlinked ${neighbor} (${reason})`;
+}

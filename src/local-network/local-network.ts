@@ -1,0 +1,548 @@
+/**
+ * Runs a whole network in this process: seeds and peers on 127.0.0.1, each with its own sockets. Knows all links and
+ * deliveries.
+ */
+
+import { type Address, joinAddress, splitAddress } from "../core/address.js";
+import type { PeerTuning } from "../core/config.js";
+import type { Dialect } from "../core/effects.js";
+import type { PeerId } from "../core/identity.js";
+import { now } from "../net/clock.js";
+import { Seed } from "../runtime/create-seed.js";
+import type { SeedEvent } from "../seed/seed-core.js";
+import { type Counts, Deliveries, type MessageTrail, type PeerCounts } from "./deliveries.js";
+import type { NetworkEvent } from "./events.js";
+import { Faults } from "./faults.js";
+import {
+  type LocalPeer,
+  type LocalPeerEvent,
+  loopback,
+  startClassicLocalPeer,
+  startNativeLocalPeer,
+} from "./local-peer.js";
+import { type Opinion, Opinions } from "./opinions.js";
+
+/** Peers that may run at the same time: all of them share this process. */
+export const peersMax = 500;
+
+/** The protocol of the peers. `mixed`: every second peer is a classic one. */
+export type NetworkDialect = Dialect | "mixed";
+
+/** How to run a network. */
+export interface LocalNetworkOptions {
+  readonly seeds: number;
+  readonly peers: number;
+  /** The first of a row of ports: seeds first, then peers. Default: any free ports. */
+  readonly basePort?: number | undefined;
+  readonly dialect: NetworkDialect;
+  /** Milliseconds between two probes of a neighbor. Default: the dialect's. */
+  readonly livenessMs?: number | undefined;
+  /** Tunables of the native peers. */
+  readonly config?: PeerTuning;
+  /** Folder for all logs. Default: no logs. */
+  readonly logDir?: string | undefined;
+  /** Repeats all random choices, but not the timing of sockets. */
+  readonly randomSeed?: number | undefined;
+  readonly onEvent?: (event: NetworkEvent) => void;
+}
+
+/** Whether a peer is alive: by the latest probe, or by the directories of the other peers. */
+export type LivenessState =
+  | { readonly type: "untested" }
+  | { readonly type: "ok"; readonly roundTripMs: number }
+  | { readonly type: "silent"; readonly silences: number }
+  | { readonly type: "suspect" }
+  /** For native peers: `by` of `of` other peers consider it dead. */
+  | { readonly type: "dead"; readonly by?: number; readonly of?: number };
+
+/** The state of a peer. */
+export interface PeerState extends PeerCounts {
+  /** `p1`, `p2`, … in order of starting. */
+  readonly name: string;
+  /** Undefined for classic peers. */
+  readonly id: PeerId | undefined;
+  readonly address: Address;
+  readonly status: "joining" | "joined" | "frozen" | "killed" | "left";
+  readonly dialect: Dialect;
+  readonly startedAt: number;
+  /** When it was killed or left. Undefined before that. */
+  readonly endedAt: number | undefined;
+  /** Names, in order of starting. */
+  readonly neighbors: readonly string[];
+  readonly generated: number;
+  readonly liveness: LivenessState;
+}
+
+/** The state of a seed. */
+export interface SeedState {
+  /** `s1`, `s2`, … in order of starting. */
+  readonly name: string;
+  readonly address: Address;
+  /** Number of peers on its list. */
+  readonly registered: number;
+}
+
+/** A peer that was started. It stays here after its end. */
+export interface RunningPeer {
+  readonly name: string;
+  readonly address: Address;
+  readonly peer: LocalPeer;
+  readonly isNative: boolean;
+  readonly startedAt: number;
+  /** Infinity before it has joined. */
+  joinedAt: number;
+  /** Whether it was killed or has left. */
+  hasEnded: boolean;
+  hasLeft: boolean;
+  isFrozen: boolean;
+  /** Infinity before its end. */
+  endedAt: number;
+  /** Whether the event `dead` was sent. */
+  isReportedDead: boolean;
+  generated: number;
+  liveness: LivenessState;
+}
+
+/** A running seed. */
+export interface RunningSeed {
+  readonly name: string;
+  readonly address: Address;
+  readonly seed: Seed;
+}
+
+/** Seeds and peers on 127.0.0.1. */
+export class LocalNetwork {
+  /** Cut paths and partitions. */
+  readonly faults = new Faults((event) => this.#tell(event));
+  readonly #options: LocalNetworkOptions;
+  readonly #seeds: RunningSeed[] = [];
+  readonly #peers = new Map<string, RunningPeer>();
+  readonly #names = new Map<Address, string>();
+  readonly #deliveries = new Deliveries();
+  readonly #opinions = new Opinions();
+  readonly #listeners = new Set<(event: NetworkEvent) => void>();
+  #nextPort: number | undefined;
+  #started = 0;
+  #closed = false;
+
+  private constructor(options: LocalNetworkOptions) {
+    this.#options = options;
+    this.#nextPort = options.basePort;
+  }
+
+  /** Starts all seeds and peers. Resolves when they listen. Throws a {@link ListenError} if a port is not available. */
+  static async start(options: LocalNetworkOptions): Promise<LocalNetwork> {
+    const network = new LocalNetwork(options);
+    try {
+      for (let i = 0; i < options.seeds; i++) await network.#addSeed();
+      for (let i = 0; i < options.peers; i++) await network.addPeer();
+    } catch (error) {
+      await network.close();
+      throw error;
+    }
+    return network;
+  }
+
+  /** Starts one more peer, on the next port. Resolves with its name when it listens. Throws like {@link start}. */
+  async addPeer(): Promise<string> {
+    const name = `p${++this.#started}`;
+    const early: LocalPeerEvent[] = [];
+    const onEvent = (event: LocalPeerEvent) => {
+      const running = this.#peers.get(name);
+      if (running === undefined) early.push(event);
+      else this.#peerEvent(running, event);
+    };
+    const { dialect } = this.#options;
+    const isNative = dialect === "native" || (dialect === "mixed" && this.#started % 2 === 1);
+    const peer = await (isNative ? startNativeLocalPeer : startClassicLocalPeer)({
+      port: this.#port(),
+      seeds: this.#seeds.map(({ address }) => address),
+      livenessMs: this.#options.livenessMs,
+      config: this.#options.config,
+      logDir: this.#options.logDir,
+      randomSeed: this.#randomSeed(),
+      wires: this.faults.wires,
+      onEvent,
+      onWarning: (line) => this.#warning(name, line),
+    });
+    const { address } = peer;
+    this.faults.add(name, splitAddress(address).port);
+    const running: RunningPeer = {
+      name,
+      address,
+      peer,
+      isNative,
+      startedAt: now(),
+      joinedAt: Number.POSITIVE_INFINITY,
+      hasEnded: false,
+      hasLeft: false,
+      isFrozen: false,
+      endedAt: Number.POSITIVE_INFINITY,
+      isReportedDead: false,
+      generated: 0,
+      liveness: { type: "untested" },
+    };
+    this.#peers.set(name, running);
+    this.#names.set(address, name);
+    if (this.#closed) peer.crash();
+    this.#tell({ type: "peer-started", peer: name, address });
+    for (const event of early) this.#peerEvent(running, event);
+    return name;
+  }
+
+  /** Ends a peer without a goodbye, like SIGKILL. Returns false if no running peer has this name. */
+  kill(name: string): boolean {
+    const running = this.#peers.get(name);
+    if (running === undefined || running.hasEnded) return false;
+    this.#end(running);
+    running.peer.crash();
+    this.#tell({ type: "killed", peer: name });
+    for (const other of this.#peers.values()) this.#reportDeath(other);
+    return true;
+  }
+
+  /** Lets a peer say goodbye and end. Resolves after that. Resolves with false if no running peer has this name. */
+  async leave(name: string): Promise<boolean> {
+    const running = this.#peers.get(name);
+    if (running === undefined || running.hasEnded) return false;
+    running.hasLeft = true;
+    this.#end(running);
+    this.#tell({ type: "left", peer: name });
+    await running.peer.close();
+    return true;
+  }
+
+  /** Stops a peer, like SIGSTOP. Returns false if no running peer has this name. */
+  freeze(name: string): boolean {
+    const running = this.#peers.get(name);
+    if (running === undefined || running.hasEnded || running.isFrozen) return false;
+    running.isFrozen = true;
+    running.peer.freeze();
+    this.#tell({ type: "frozen", peer: name });
+    return true;
+  }
+
+  /** Lets a frozen peer continue. Returns false if no frozen peer has this name. */
+  thaw(name: string): boolean {
+    const running = this.#peers.get(name);
+    if (running === undefined || running.hasEnded || !running.isFrozen) return false;
+    running.isFrozen = false;
+    running.peer.thaw();
+    this.#tell({ type: "thawed", peer: name });
+    return true;
+  }
+
+  /** The peer or seed with this name, even after its end. */
+  find(name: string): RunningPeer | RunningSeed | undefined {
+    return this.#peers.get(name) ?? this.#seeds.find((seed) => seed.name === name);
+  }
+
+  /** Whether any directory has a peer as suspect, dead or left. */
+  isDoubted(name: string): boolean {
+    return this.#opinions.of(name, () => []) !== undefined;
+  }
+
+  /** Peers that have not ended, and all seeds, in order of starting. */
+  get running(): { readonly peers: readonly RunningPeer[]; readonly seeds: readonly RunningSeed[] } {
+    return { peers: [...this.#peers.values()].filter(({ hasEnded }) => !hasEnded), seeds: this.#seeds };
+  }
+
+  /** The latest messages, newest first, and how they spread. */
+  latestMessages(count: number): MessageTrail[] {
+    return this.#deliveries.latest(count);
+  }
+
+  /** The name of the peer or seed at an address. Without one, the address itself. */
+  nameOf(address: Address): string {
+    return this.#names.get(address) ?? address;
+  }
+
+  /** Adds a listener, beside {@link LocalNetworkOptions.onEvent}. The returned function removes it. */
+  listen(listener: (event: NetworkEvent) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Lets a peer publish its next message. Returns false if no running peer has this name, or it has not joined yet. */
+  publish(name: string): boolean {
+    const running = this.#peers.get(name);
+    if (running === undefined || running.hasEnded || running.isFrozen || !running.peer.isJoined) return false;
+    running.peer.publish(++running.generated);
+    return true;
+  }
+
+  /** The names of peers that have not ended, in order of starting. */
+  living(): string[] {
+    return [...this.#peers.values()].filter(({ hasEnded }) => !hasEnded).map(({ name }) => name);
+  }
+
+  /** Whether a peer has joined, and has not ended. */
+  joined(name: string): boolean {
+    const running = this.#peers.get(name);
+    return running !== undefined && !running.hasEnded && running.peer.isJoined;
+  }
+
+  /** Links that both sides know: each once, as a pair of names. */
+  links(): [string, string][] {
+    return twoWayLinks(new Map(this.living().map((name) => [name, new Set(this.#neighborsOf(name))])));
+  }
+
+  /** Peers that the first one reaches over two-way links, itself included. */
+  reachable(): number {
+    return reachableFrom(this.living()[0], this.links());
+  }
+
+  /** Whether all peers have joined, and two-way links connect all of them. */
+  get connected(): boolean {
+    const living = this.living();
+    return living.every((name) => this.joined(name)) && this.reachable() === living.length;
+  }
+
+  /** Number of peers started so far, including ended ones. */
+  get peerCount(): number {
+    return this.#peers.size;
+  }
+
+  /** Messages, deliveries, and what is missing. */
+  counts(): Counts {
+    return this.#deliveries.counts();
+  }
+
+  /** The state of all peers, including ended ones. */
+  peers(): PeerState[] {
+    return [...this.#peers.values()].map((running) => {
+      const { name, address, generated, hasEnded, startedAt, isNative } = running;
+      const liveness = this.#livenessOf(running);
+      const neighbors = hasEnded ? [] : this.#neighborsOf(name);
+      const life = { startedAt, endedAt: hasEnded ? running.endedAt : undefined };
+      const traits = {
+        name,
+        id: running.peer.native?.peer.id,
+        address,
+        dialect: isNative ? "native" : "classic",
+        status: statusOf(running),
+      } as const;
+      return { ...traits, ...life, neighbors, generated, liveness, ...this.#deliveries.countsOf(name) };
+    });
+  }
+
+  seeds(): SeedState[] {
+    return this.#seeds.map(({ name, address, seed }) => ({ name, address, registered: seed.size }));
+  }
+
+  /** Ends all peers, then all seeds. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    const living = [...this.#peers.values()].filter(({ hasEnded }) => !hasEnded);
+    await Promise.all(living.map(({ peer }) => peer.close()));
+    await Promise.all(this.#seeds.map(({ seed }) => seed.close()));
+  }
+
+  async #addSeed(): Promise<void> {
+    const name = `s${this.#seeds.length + 1}`;
+    const randomSeed = this.#randomSeed();
+    const seed = await Seed.start({
+      port: this.#port(),
+      host: loopback,
+      // Also with HEARSAY_SECRET: only this machine can reach the seed, and classic peers can't encrypt.
+      dialects: ["native", "classic"],
+      logDir: this.#options.logDir,
+      wires: this.faults.wires,
+      ...(randomSeed === undefined ? {} : { randomSeed }),
+      onEvent: (event) => this.#seedEvent(name, event),
+      onWarning: (line) => this.#warning(name, line),
+    });
+    const address = joinAddress(loopback, seed.port)!;
+    this.#seeds.push({ name, address, seed });
+    this.#names.set(address, name);
+    this.faults.add(name, seed.port);
+    this.#tell({ type: "seed-started", seed: name, address });
+  }
+
+  #port(): number {
+    if (this.#nextPort === undefined) return 0;
+    return this.#nextPort++;
+  }
+
+  #randomSeed(): number | undefined {
+    const { randomSeed } = this.#options;
+    return randomSeed === undefined ? undefined : randomSeed + this.#started * 101 + this.#seeds.length;
+  }
+
+  #neighborsOf(name: string): string[] {
+    const neighbors = this.#peers.get(name)?.peer.neighbors() ?? [];
+    return neighbors.map((address) => this.nameOf(address)).sort(byNumber);
+  }
+
+  #end(running: RunningPeer): void {
+    running.hasEnded = true;
+    running.endedAt = now();
+    running.isFrozen = false;
+    this.#deliveries.ended(running.name);
+  }
+
+  #peerEvent(running: RunningPeer, event: LocalPeerEvent): void {
+    if (running.hasEnded || this.#closed) return;
+    const { name } = running;
+    if (event.type === "joined") {
+      running.joinedAt = Math.min(running.joinedAt, now());
+      this.#tell({ type: "joined", peer: name });
+      return;
+    }
+    if (event.type === "heard") {
+      this.#heard(name, event);
+      return;
+    }
+    if (event.type === "status") {
+      this.#status(name, event);
+      return;
+    }
+    const neighbor = this.nameOf(event.neighbor);
+    switch (event.type) {
+      case "linked":
+        this.#tell({ type: "linked", peer: name, neighbor });
+        break;
+      case "unlinked": {
+        const isKilled = event.reason === "gone" && this.#peers.get(neighbor)?.hasEnded === true;
+        const reason = isKilled ? "killed" : event.reason;
+        this.#tell({ type: "unlinked", peer: name, neighbor, reason });
+        break;
+      }
+      case "alive":
+        this.#tested(neighbor, { type: "ok", roundTripMs: event.roundTripMs });
+        break;
+      case "silent":
+        this.#tested(neighbor, { type: "silent", silences: event.silences });
+        this.#tell({ type: "silent", peer: neighbor, observer: name, silences: event.silences });
+        break;
+      case "dead":
+        this.#tested(neighbor, { type: "dead" });
+        this.#tell({ type: "reported", peer: neighbor, observer: name });
+        break;
+    }
+  }
+
+  #status(observer: string, { change, peer: state }: Extract<LocalPeerEvent, { type: "status" }>): void {
+    const about = this.nameOf(state.address);
+    const { status } = state;
+    const isFirst = this.#opinions.record(observer, about, status);
+    this.#tell({ type: "status", peer: about, observer, status, isFirst, change, state });
+    const running = this.#peers.get(about);
+    if (running !== undefined) this.#reportDeath(running);
+  }
+
+  /** Sends the event `dead` once, when all peers that knew a killed peer consider it dead. */
+  #reportDeath(running: RunningPeer): void {
+    const { name, endedAt } = running;
+    const opinion = this.#opinionOf(running);
+    if (
+      opinion === undefined ||
+      running.isReportedDead ||
+      !running.hasEnded ||
+      running.hasLeft ||
+      opinion.dead < opinion.of
+    )
+      return;
+    running.isReportedDead = true;
+    this.#tell({ type: "dead", peer: name, afterMs: now() - endedAt });
+  }
+
+  /** The opinion of all native peers that had joined before the end of this one. */
+  #opinionOf({ name, endedAt }: RunningPeer): Opinion | undefined {
+    const isAsked = (other: RunningPeer) =>
+      other.isNative && !other.hasEnded && other.name !== name && other.joinedAt < endedAt;
+    return this.#opinions.of(name, () => [...this.#peers.values()].filter(isAsked).map((other) => other.name));
+  }
+
+  #livenessOf(running: RunningPeer): LivenessState {
+    const opinion = this.#opinionOf(running);
+    if (opinion !== undefined && opinion.dead > 0) return { type: "dead", by: opinion.dead, of: opinion.of };
+    if (opinion !== undefined && opinion.suspect > 0) return { type: "suspect" };
+    const { roundTripMs } = running.peer;
+    return roundTripMs === undefined || running.hasEnded ? running.liveness : { type: "ok", roundTripMs };
+  }
+
+  #heard(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
+    const { id, topic, body, own, at } = heard;
+    const round = heard.round ?? null;
+    if (own) {
+      const audience = this.living().filter((other) => other !== peer && this.joined(other));
+      this.#deliveries.published({ id, origin: peer, topic, body, publishedAt: at }, audience, round);
+      this.#tell({ type: "published", peer, id, topic, body, expected: audience.length, at });
+      return;
+    }
+    const from = heard.from === undefined ? null : this.nameOf(heard.from);
+    const outcome = this.#deliveries.delivered(id, { peer, from, round, at });
+    if (outcome === "unknown") return;
+    const origin = this.nameOf(heard.origin);
+    this.#tell({ type: "delivered", peer, origin, id, body, outcome, from, round, at });
+  }
+
+  #tested(name: string, liveness: LivenessState): void {
+    const tested = this.#peers.get(name);
+    // After one neighbor has reported it dead, the others still count silences.
+    if (tested === undefined || (tested.liveness.type === "dead" && liveness.type === "silent")) return;
+    tested.liveness = liveness;
+  }
+
+  #seedEvent(seed: string, event: SeedEvent): void {
+    if (this.#closed) return;
+    if (event.type === "removed") {
+      this.#tell({ type: "removed", seed, peer: this.nameOf(event.peer), evidence: event.evidence });
+    } else if (event.type === "kept") {
+      this.#tell({ type: "kept", seed, peer: this.nameOf(event.peer) });
+    }
+  }
+
+  /** Replaces addresses by names. Warnings about ended peers are dropped. */
+  #warning(source: string, text: string): void {
+    if (this.#closed) return;
+    let line = text;
+    for (const { name, address, hasEnded } of this.#peers.values()) {
+      const whole = new RegExp(`${address.replaceAll(".", "\\.")}(?!\\d)`, "g");
+      if (hasEnded && whole.test(line)) return;
+      line = line.replace(whole, name);
+    }
+    this.#tell({ type: "warning", source, line });
+  }
+
+  #tell(event: NetworkEvent): void {
+    this.#options.onEvent?.(event);
+    for (const listener of this.#listeners) listener(event);
+  }
+}
+
+function statusOf({ hasEnded, hasLeft, isFrozen, peer }: RunningPeer): PeerState["status"] {
+  if (hasEnded) return hasLeft ? "left" : "killed";
+  if (isFrozen) return "frozen";
+  return peer.isJoined ? "joined" : "joining";
+}
+
+/** Sorts p2 before p10. */
+function byNumber(a: string, b: string): number {
+  return a.localeCompare(b, "en", { numeric: true });
+}
+
+/** Links that both sides know: each once, as a pair of names. */
+function twoWayLinks(neighbors: ReadonlyMap<string, ReadonlySet<string>>): [string, string][] {
+  const pairs: [string, string][] = [];
+  for (const [name, others] of neighbors) {
+    for (const other of others) {
+      if (name < other && neighbors.get(other)?.has(name)) pairs.push([name, other]);
+    }
+  }
+  return pairs;
+}
+
+/** Number of peers that `first` reaches over these links, itself included. */
+function reachableFrom(first: string | undefined, links: readonly (readonly [string, string])[]): number {
+  if (first === undefined) return 0;
+  const ways = new Map<string, string[]>();
+  for (const [a, b] of links) {
+    ways.set(a, [...(ways.get(a) ?? []), b]);
+    ways.set(b, [...(ways.get(b) ?? []), a]);
+  }
+  const found = new Set([first]);
+  for (const name of found) for (const next of ways.get(name) ?? []) found.add(next);
+  return found.size;
+}

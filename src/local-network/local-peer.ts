@@ -1,0 +1,291 @@
+/** One peer of a local network, of either dialect, behind one interface. */
+import { HearsayError } from "../api/errors.js";
+import type { Peer } from "../api/peer.js";
+import { printMessageId, type ReceivedMessage } from "../api/received-message.js";
+import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
+import { nativeIdOf } from "../classic/texts.js";
+import { textOf } from "../cli/terminal/message-print.js";
+import { type Address, joinAddress, splitAddress } from "../core/address.js";
+import { classicPeerDefaults, classicTopic, type Gossip } from "../core/classic.js";
+import type { PeerTuning } from "../core/config.js";
+import { linkDefaults } from "../core/config.js";
+import type { PeerState } from "../core/record.js";
+import { now } from "../net/clock.js";
+import type { Wires } from "../net/wires.js";
+import { journalOf, type ToldEvent } from "../observe/peer-journal.js";
+import { ClassicPeer } from "../runtime/classic-peer.js";
+import { type StartedPeer, startPeer } from "../runtime/create-peer.js";
+
+/** All seeds and peers of a local network listen here. */
+export const loopback = "127.0.0.1";
+
+/** A change of a peer's status in a directory. */
+export type StatusChange = "join" | "suspect" | "alive" | "dead" | "leave";
+
+/** An event at one peer. */
+export type LocalPeerEvent =
+  /** The peer is part of the network. */
+  | { readonly type: "joined" }
+  | { readonly type: "linked"; readonly neighbor: Address }
+  | { readonly type: "unlinked"; readonly neighbor: Address; readonly reason: string }
+  /** The peer received a message, or published it (`own`). `id` is the same at all peers. */
+  | {
+      readonly type: "heard";
+      readonly id: string;
+      readonly origin: Address;
+      readonly topic: string;
+      readonly body: string;
+      readonly own: boolean;
+      readonly at: number;
+      /** Hops from the origin, and the peer that sent it. Undefined if the dialect does not tell. */
+      readonly round: number | undefined;
+      readonly from: Address | undefined;
+    }
+  /** A peer's status changed in the directory. Native peers only. */
+  | { readonly type: "status"; readonly change: StatusChange; readonly peer: PeerState }
+  /** A neighbor answered a probe. This event and those below come from classic peers only. */
+  | { readonly type: "alive"; readonly neighbor: Address; readonly roundTripMs: number }
+  | { readonly type: "silent"; readonly neighbor: Address; readonly silences: number }
+  /** The peer considers a neighbor dead, and reports it to the seeds. */
+  | { readonly type: "dead"; readonly neighbor: Address };
+
+/** How to run a peer on loopback. */
+export interface LocalPeerOptions {
+  /** 0 takes any free port. */
+  readonly port: number;
+  readonly seeds: readonly Address[];
+  /** Milliseconds between two probes of a neighbor. Undefined: the dialect's default. */
+  readonly livenessMs: number | undefined;
+  /** Tunables of a native peer. */
+  readonly config: PeerTuning | undefined;
+  /** Folder for the log. Undefined: no log. */
+  readonly logDir: string | undefined;
+  readonly randomSeed: number | undefined;
+  readonly onEvent: (event: LocalPeerEvent) => void;
+  /** Cuts paths between peers on request. */
+  readonly wires: Wires;
+  readonly onWarning: (line: string) => void;
+}
+
+/** A running peer. */
+export interface LocalPeer {
+  readonly address: Address;
+  /** Whether it is part of the network. */
+  readonly isJoined: boolean;
+  /** The longest of the last round trips to its neighbors. Undefined before the first one, and for classic peers. */
+  readonly roundTripMs: number | undefined;
+  /** The peer itself. Undefined for a classic one. */
+  readonly native: StartedPeer | undefined;
+  neighbors(): readonly Address[];
+  /** Publishes this peer's message number `count`. */
+  publish(count: number): void;
+  /** Publishes a text, and returns the whole message. Classic peers only. Throws like `ClassicPeer.say`. */
+  readonly say: ((text: string) => string) | undefined;
+  /** Stops the peer, like SIGSTOP. */
+  freeze(): void;
+  /** Lets a stopped peer continue. */
+  thaw(): void;
+  /** Ends the peer without a goodbye, like SIGKILL. */
+  crash(): void;
+  /** Leaves the network, and ends the peer. */
+  close(): Promise<void>;
+}
+
+/** Starts a peer of Hearsay's own protocol. Throws like {@link startPeer}. */
+export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<LocalPeer> {
+  const { port, seeds, logDir, randomSeed, onEvent, onWarning } = options;
+  const arrivals = new Map<string, Arrival>();
+  const native = await startPeer(
+    {
+      seeds,
+      listen: { port, host: loopback },
+      classic: true,
+      config: { ...paceOf(options.livenessMs), ...options.config },
+      ...(randomSeed === undefined ? {} : { randomSeed }),
+    },
+    {
+      wires: options.wires,
+      onArrival: ({ batch, round, from }) => {
+        const arrival = { at: now(), round, from: from?.address };
+        for (const message of batch.messages) arrivals.set(keyOf(message), arrival);
+      },
+    },
+  );
+  const { peer, join, crash, watch } = native;
+  let isJoined = false;
+  const journal = journalOf(peer, {
+    logDir,
+    onWarning,
+    onEvent(event) {
+      if (event.type === "joined") isJoined = true;
+      const told = fromNative(event);
+      if (told !== undefined) onEvent(told);
+    },
+  });
+  await journal.open(`peerlog_${splitAddress(peer.address).port}.txt`);
+  void readMessages(peer, arrivals, onEvent);
+  join().catch((error: unknown) => onWarning(error instanceof Error ? error.message : String(error)));
+  return {
+    address: peer.address,
+    native,
+    say: undefined,
+    freeze: () => watch.freeze(),
+    thaw: () => watch.thaw(),
+    get isJoined() {
+      return isJoined;
+    },
+    get roundTripMs() {
+      const times = peer.neighbors().flatMap(({ rttMs }) => (rttMs === undefined ? [] : [rttMs]));
+      return times.length === 0 ? undefined : Math.max(...times);
+    },
+    neighbors: () => peer.neighbors().map(({ address }) => address),
+    publish: (count) => void publish(peer, `message ${count}`, onWarning),
+    crash() {
+      crash();
+      void journal.close();
+    },
+    async close() {
+      await peer.close();
+      await journal.close();
+    },
+  };
+}
+
+/** Time, hops and sender of an arrived message. Kept until the subscription delivers the message. */
+interface Arrival {
+  readonly at: number;
+  readonly round: number;
+  readonly from: Address | undefined;
+}
+
+function keyOf({ origin, epoch, seq }: Pick<ReceivedMessage, "origin" | "epoch" | "seq">): string {
+  return `${origin} ${epoch} ${seq}`;
+}
+
+function paceOf(livenessMs: number | undefined): PeerTuning {
+  if (livenessMs === undefined) return {};
+  const probeTimeoutMs = Math.min(linkDefaults.probeTimeoutMs, livenessMs);
+  return { links: { probeIntervalMs: livenessMs, probeTimeoutMs } };
+}
+
+/** Reads all messages with an unlimited buffer, so that the counts are complete. */
+async function readMessages(
+  peer: Peer,
+  arrivals: Map<string, Arrival>,
+  onEvent: (event: LocalPeerEvent) => void,
+): Promise<void> {
+  const limits = { bufferMax: Number.POSITIVE_INFINITY, bufferMaxBytes: Number.POSITIVE_INFINITY };
+  for await (const message of peer.subscribe(undefined, { order: "any", ...limits })) {
+    const body = textOf(message) ?? "";
+    // The id of a classic message is its whole text.
+    const id = message.topic === classicTopic ? body : message.id;
+    const name = keyOf(message);
+    const { at, round, from } = arrivals.get(name) ?? { at: now(), round: undefined, from: undefined };
+    arrivals.delete(name);
+    const { address: origin, topic } = message;
+    onEvent({ type: "heard", id, origin, topic, body, own: message.origin === peer.id, at, round, from });
+  }
+}
+
+async function publish(peer: Peer, text: string, onWarning: (line: string) => void): Promise<void> {
+  try {
+    await peer.publish("demo", text, { allowAlone: true });
+  } catch (error) {
+    if (!(error instanceof HearsayError)) throw error;
+    if (error.code !== "closed") onWarning(`not published: ${error.message}`);
+  }
+}
+
+function fromNative(event: ToldEvent): LocalPeerEvent | undefined {
+  switch (event.type) {
+    case "joined":
+      return { type: "joined" };
+    case "link":
+      return { type: "linked", neighbor: event.neighbor.address };
+    case "unlink":
+      return { type: "unlinked", neighbor: event.neighbor.address, reason: event.reason };
+    case "join":
+    case "suspect":
+    case "alive":
+    case "dead":
+    case "leave":
+      return { type: "status", change: event.type, peer: event.peer };
+    default:
+      return undefined;
+  }
+}
+
+/** Starts a peer of the classic dialect. Throws like {@link ClassicPeer.start}. */
+export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<LocalPeer> {
+  const { port, seeds, logDir, randomSeed, onEvent, onWarning } = options;
+  const peer = await ClassicPeer.start({
+    port,
+    host: loopback,
+    seeds,
+    // The publisher of `up` decides when it publishes.
+    config: { probeIntervalMs: options.livenessMs ?? classicPeerDefaults.probeIntervalMs, messages: 0 },
+    logDir,
+    wires: options.wires,
+    ...(randomSeed === undefined ? {} : { randomSeed }),
+    onEvent(event) {
+      const told = fromClassic(event);
+      if (told !== undefined) onEvent(told);
+    },
+    onWarning,
+  });
+  return {
+    address: joinAddress(loopback, peer.port)!,
+    native: undefined,
+    say: (text) => peer.say(text).text,
+    freeze: () => peer.freeze(),
+    thaw: () => peer.thaw(),
+    get isJoined() {
+      return peer.joined;
+    },
+    roundTripMs: undefined,
+    neighbors: () => peer.neighbors(),
+    publish: (count) => void peer.publish(`GOSSIP${count}`),
+    crash: () => peer.crash(),
+    close: () => peer.close(),
+  };
+}
+
+/** The id of a message at native peers. If its origin is a classic peer, this is the whole text. */
+function classicMessageId(gossip: Gossip): string {
+  const native = nativeIdOf(gossip);
+  if (native === undefined) return gossip.text;
+  const publishedAt = Math.round(Number(gossip.timestamp) * 1_000);
+  return printMessageId({ publishedAt, address: gossip.origin, seq: native.seq });
+}
+
+function fromClassic(event: ClassicPeerEvent): LocalPeerEvent | undefined {
+  switch (event.type) {
+    case "joined":
+      return { type: "joined" };
+    case "linked":
+      return { type: "linked", neighbor: event.peer };
+    case "unlinked":
+      return { type: "unlinked", neighbor: event.peer, reason: event.reason };
+    case "gossip": {
+      const { origin, body } = event.gossip;
+      const way = { at: now(), round: undefined, from: undefined };
+      return {
+        type: "heard",
+        id: classicMessageId(event.gossip),
+        origin,
+        topic: classicTopic,
+        body,
+        own: event.own,
+        ...way,
+      };
+    }
+    case "alive":
+      return { type: "alive", neighbor: event.peer, roundTripMs: event.roundTripMs };
+    case "silent":
+      return { type: "silent", neighbor: event.peer, silences: event.silences };
+    case "dead":
+      return { type: "dead", neighbor: event.peer };
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,473 @@
+/** Shows a local network to the admin endpoint: state, events and actions. Loaded only if the endpoint is on. */
+
+import type { Peer } from "../api/peer.js";
+import { PeerError } from "../classic/classic-peer-core.js";
+import type { Address } from "../core/address.js";
+import type { PeerId } from "../core/identity.js";
+import { previewText } from "../http/message-preview.js";
+import { entryOf, pagesOf } from "../http/peer-pages.js";
+import { ask, publish, write } from "../http/peer-subject.js";
+import { nobodyCalled, RequestFailure } from "../http/request-failure.js";
+import type {
+  AnswersAnswer,
+  AskRequest,
+  CountersAnswer,
+  LivenessAnswer,
+  MessagePath,
+  NetworkAnswer,
+  NetworkLink,
+  NetworkPeer,
+  PublishedAnswer,
+  PublishRequest,
+  Someone,
+  StreamEvent,
+} from "../http/schemas.js";
+import { actionNames } from "../http/schemas.js";
+import { seedPagesOf } from "../http/seed-subject.js";
+import type { NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.js";
+import { now } from "../net/clock.js";
+import type { ReportQuestion } from "../observe/peer-report.js";
+import type { MessageTrail } from "./deliveries.js";
+import { eventLine, type NetworkEvent } from "./events.js";
+import {
+  type LivenessState,
+  type LocalNetwork,
+  type NetworkDialect,
+  type PeerState,
+  peersMax,
+  type RunningPeer,
+} from "./local-network.js";
+import type { StatusChange } from "./local-peer.js";
+
+/** Most ended peers that are shown. Older ones are left out. */
+const endedMax = 1_000;
+
+/** How to show a network. */
+export interface NetworkSubjectOptions {
+  readonly dialect: NetworkDialect;
+  /** Called after a request has added a peer. */
+  readonly onAdded: (name: string) => void;
+}
+
+/** The local network of `hearsay up`, for the admin endpoint. */
+export class NetworkSubject implements Subject {
+  readonly kind = "network";
+  readonly actions: NetworkActions;
+  readonly #network: LocalNetwork;
+  readonly #dialect: NetworkDialect;
+  readonly #startedAt = now();
+  readonly #pages = new WeakMap<RunningPeer, PeerPages>();
+
+  constructor(network: LocalNetwork, { dialect, onAdded }: NetworkSubjectOptions) {
+    this.#network = network;
+    this.#dialect = dialect;
+    this.actions = actionsOn(network, onAdded);
+  }
+
+  self(): ReturnType<Subject["self"]> {
+    return {
+      id: null,
+      address: null,
+      network: this.#network.running.seeds[0]?.seed.network ?? "",
+      dialect: this.#dialect,
+      tags: {},
+      isExposed: false,
+      certificateExpiresAt: null,
+      startedAt: this.#startedAt,
+      actions: [...actionNames],
+    };
+  }
+
+  notReady(): string[] {
+    const { peers } = this.#network.running;
+    const joining = peers.filter(({ name, isFrozen }) => !isFrozen && !this.#network.joined(name));
+    const reasons = joining.length === 0 ? [] : [`not joined yet: ${joining.map(({ name }) => name).join(", ")}`];
+    const reachable = this.#network.reachable();
+    if (reachable < peers.length) reasons.push(`only ${reachable} of ${peers.length} peers are linked to each other`);
+    return reasons;
+  }
+
+  counters(): CountersAnswer {
+    const network = this.#network;
+    const total = { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
+    for (const pages of this.peers()) {
+      const counters = pages.counters();
+      for (const name of ["delivered", "published", "duplicates", "gaps"] as const) total[name] += counters[name];
+    }
+    const { messages, expected, delivered: happened, missing } = network.counts();
+    return {
+      kind: "network",
+      at: now(),
+      upMs: now() - this.#startedAt,
+      ...total,
+      peers: network.living().length,
+      seeds: network.running.seeds.length,
+      links: network.links().length,
+      ...{ messages, expected, happened, missing },
+    };
+  }
+
+  peers(): PeerPages[] {
+    const { peers } = this.#network.running;
+    // Awake peers come first, because the directory of a frozen peer is out of date.
+    const awakeFirst = [...peers].sort((a, b) => Number(a.isFrozen) - Number(b.isFrozen));
+    return awakeFirst.flatMap((running) => this.#pagesOf(running) ?? []);
+  }
+
+  seeds(): SeedPages[] {
+    const { seeds } = this.#network.running;
+    return seeds.map(({ name, seed }) => seedPagesOf(seed, name, (address) => nameAt(this.#network, address)));
+  }
+
+  async publish(request: PublishRequest): Promise<PublishedAnswer> {
+    const running = this.#speaker(request.peer);
+    const { name, peer } = running;
+    if (peer.native !== undefined) return publish(peer.native.peer, name, request);
+    if (request.text === undefined)
+      throw new RequestFailure(400, "bad-payload", `${name} is a classic peer, which can publish only text`);
+    try {
+      return { id: peer.say!(request.text), peer: name, neighbors: peer.neighbors().length };
+    } catch (error) {
+      if (!(error instanceof PeerError)) throw error;
+      throw new RequestFailure(error.code === "bad-text" ? 400 : 503, error.code, error.message);
+    }
+  }
+
+  async write(request: WriteRequest): Promise<boolean> {
+    return write(this.#nativeSpeaker(request.peer, "has no shared maps"), request);
+  }
+
+  async ask(request: AskRequest): Promise<AnswersAnswer> {
+    const peer = this.#nativeSpeaker(request.peer, "can't ask");
+    return ask(peer, request, (address) => nameAt(this.#network, address));
+  }
+
+  async askReport(id: PeerId, question: ReportQuestion): Promise<string | undefined> {
+    const asked = this.#network.running.peers.find(({ peer }) => peer.native?.peer.id === id);
+    return asked === undefined || asked.isFrozen
+      ? undefined
+      : JSON.stringify(asked.peer.native!.watch.report(question));
+  }
+
+  #nativeSpeaker(wanted: string | undefined, lack: string): Peer {
+    const { name, peer } = this.#speaker(wanted, ({ peer: one }) => one.native !== undefined);
+    if (peer.native !== undefined) return peer.native.peer;
+    throw new RequestFailure(409, "classic-peer", `${name} is a classic peer: it ${lack}`);
+  }
+
+  network(messagesMax: number): ReturnType<NonNullable<Subject["network"]>> {
+    return networkAnswer(this.#network, this.#dialect, messagesMax);
+  }
+
+  listen(tell: (event: StreamEvent) => void): () => void {
+    return this.#listenTo((event) => !isMessage(event), tell);
+  }
+
+  listenToMessages(tell: (event: StreamEvent) => void): () => void {
+    return this.#listenTo(isMessage, tell);
+  }
+
+  #listenTo(isWanted: (event: NetworkEvent) => boolean, tell: (event: StreamEvent) => void): () => void {
+    const stream = new EventStream(this.#network);
+    return this.#network.listen((event) => {
+      const streamed = isWanted(event) ? stream.eventOf(event) : undefined;
+      if (streamed !== undefined) tell(streamed);
+    });
+  }
+
+  #pagesOf(running: RunningPeer): PeerPages | undefined {
+    const { native } = running.peer;
+    if (native === undefined) return undefined;
+    const known = this.#pages.get(running);
+    if (known !== undefined) return known;
+    const pages = pagesOf(native.peer, native.watch, (address) => nameAt(this.#network, address));
+    this.#pages.set(running, pages);
+    return pages;
+  }
+
+  /** The peer that acts for a request: the named one, or the first that `isFit` accepts. */
+  #speaker(name: string | undefined, isFit: (peer: RunningPeer) => boolean = () => true): RunningPeer {
+    const { peers } = this.#network.running;
+    const canSpeak = (peer: RunningPeer) => !peer.isFrozen && peer.peer.isJoined;
+    const found =
+      name === undefined
+        ? peers.find((peer) => canSpeak(peer) && isFit(peer))
+        : peers.find((peer) => peer.name === name);
+    if (found !== undefined && canSpeak(found)) return found;
+    if (name !== undefined && this.#network.find(name) === undefined) throw nobodyCalled(name);
+    const nobody = name === undefined ? "no peer is" : `${name} is not`;
+    throw new RequestFailure(409, "cannot-speak", `${nobody} ready to publish or ask`);
+  }
+}
+
+/** Messages have a stream of their own. */
+function isMessage({ type }: NetworkEvent): boolean {
+  return type === "published" || type === "delivered";
+}
+
+function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): NetworkActions {
+  const mustExist = (...names: string[]) => {
+    for (const name of names) if (network.find(name) === undefined) throw nobodyCalled(name);
+  };
+  const mustBePeer = (name: string) => {
+    const found = network.find(name);
+    if (found === undefined || !("peer" in found)) throw nobodyCalled(name);
+  };
+  return {
+    async addPeers({ count }) {
+      if (network.living().length + count > peersMax) {
+        throw new RequestFailure(409, "too-many-peers", `one process can run at most ${peersMax} peers`);
+      }
+      const names: string[] = [];
+      for (let i = 0; i < count; i++) {
+        const name = await network.addPeer();
+        onAdded(name);
+        names.push(name);
+      }
+      return names;
+    },
+    kill(name) {
+      mustBePeer(name);
+      return network.kill(name);
+    },
+    freeze(name) {
+      mustBePeer(name);
+      return network.freeze(name);
+    },
+    thaw(name) {
+      mustBePeer(name);
+      return network.thaw(name);
+    },
+    leave(name) {
+      mustBePeer(name);
+      return network.leave(name);
+    },
+    cut({ a, b }) {
+      mustExist(a, b);
+      return network.faults.cut(a, b);
+    },
+    partition({ groups }) {
+      const names = groups.flat();
+      mustExist(...names);
+      const twice = names.find((name, i) => names.indexOf(name) !== i);
+      if (twice !== undefined) throw new RequestFailure(400, "bad-request", `${twice} is in two groups`);
+      network.faults.partition(groups);
+      return true;
+    },
+    heal: () => network.faults.heal(),
+  };
+}
+
+/** The whole network, with the latest messages. */
+function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, messagesMax: number): NetworkAnswer {
+  const { faults } = network;
+  const group = (name: string) => faults.groupOf(name) ?? null;
+  const peers = network.peers();
+  const ended = peers.filter(({ endedAt }) => endedAt !== undefined).length;
+  let omitted = Math.max(0, ended - endedMax);
+  const shown = peers.filter(({ endedAt }) => endedAt === undefined || omitted-- <= 0);
+  const natives = network.running.peers.flatMap(({ peer }) => peer.native ?? []);
+  return {
+    at: now(),
+    network: network.running.seeds[0]?.seed.network ?? "",
+    dialect,
+    seeds: network.seeds().map(({ name, address, registered }) => ({ name, address, registered, group: group(name) })),
+    peers: shown.map((peer) => peerAnswer(network, peer, group(peer.name))),
+    links: linksOf(network, peers),
+    cuts: faults.cuts,
+    isPartitioned: faults.isPartitioned,
+    sendsStraight: natives.length > 0 && natives.every(({ watch }) => watch.inspection.sendsStraight),
+    messages: network.latestMessages(messagesMax).map(pathOf),
+  };
+}
+
+function peerAnswer(network: LocalNetwork, peer: PeerState, group: number | null): NetworkPeer {
+  const { name, id, address, dialect, status, startedAt, endedAt, neighbors, delivered, expected } = peer;
+  return {
+    name,
+    id: id ?? null,
+    address,
+    dialect,
+    status,
+    startedAt,
+    endedAt: endedAt ?? null,
+    neighbors: [...neighbors],
+    published: Math.max(peer.generated, publishedBy(network, name)),
+    expected,
+    delivered,
+    liveness: livenessAnswer(peer.liveness),
+    group,
+  };
+}
+
+/** The count of the peer itself, which includes messages published through the endpoint. */
+function publishedBy(network: LocalNetwork, name: string): number {
+  const found = network.find(name);
+  return found !== undefined && "peer" in found ? (found.peer.native?.peer.counters().published ?? 0) : 0;
+}
+
+function livenessAnswer(liveness: LivenessState): LivenessAnswer {
+  if (liveness.type !== "dead") return liveness;
+  return { type: "dead", by: liveness.by ?? null, of: liveness.of ?? null };
+}
+
+/** Each link once, even if only one side knows it. */
+function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLink[] {
+  const at = now();
+  const dialects = new Map(peers.map(({ name, dialect }) => [name, dialect]));
+  const names = new Map(peers.flatMap(({ id, name }) => (id === undefined ? [] : [[id, name] as const])));
+  const links = new Map<string, { a: string; b: string; sides: number; roots: Set<string> }>();
+  const linkOf = (one: string, other: string) => {
+    const [a, b] = one < other ? [one, other] : [other, one];
+    const link = links.get(`${a} ${b}`) ?? { a, b, sides: 0, roots: new Set() };
+    links.set(`${a} ${b}`, link);
+    return link;
+  };
+  for (const { name, neighbors } of peers) {
+    for (const other of neighbors) if (dialects.has(other)) linkOf(name, other).sides++;
+  }
+  for (const { name, peer } of network.running.peers) {
+    for (const tree of peer.native?.watch.inspection.trees(at) ?? []) {
+      if (!tree.isInUse) continue;
+      for (const { id } of tree.eager) {
+        const other = names.get(id);
+        const link = other === undefined ? undefined : links.get(keyOf(name, other));
+        link?.roots.add(rootName(tree.root, names));
+      }
+    }
+  }
+  return [...links.values()].map(({ a, b, sides, roots }) => {
+    const isNative = dialects.get(a) === "native" && dialects.get(b) === "native";
+    const kind = !isNative ? "classic" : roots.size > 0 ? "eager" : "lazy";
+    return { a, b, kind, roots: [...roots], isTwoWay: sides > 1, isCut: network.faults.isCut(a, b) };
+  });
+}
+
+function keyOf(one: string, other: string): string {
+  return one < other ? `${one} ${other}` : `${other} ${one}`;
+}
+
+function rootName(root: PeerId, names: ReadonlyMap<PeerId, string>): string {
+  return names.get(root) ?? root;
+}
+
+function pathOf({ id, origin, topic, body, publishedAt, expected, delivered, hops }: MessageTrail): MessagePath {
+  return { id, origin, topic, preview: previewText(body), publishedAt, expected, delivered, hops: [...hops] };
+}
+
+type Status = Extract<NetworkEvent, { readonly type: "status" }>;
+
+/**
+ * Translates the events of a local network for the endpoint. Each peer reports the status of every other peer. Only the
+ * first report of a status is passed on. `alive` is passed on when no peer reports another status any more.
+ */
+export class EventStream {
+  readonly #network: LocalNetwork;
+  /** The last status of each peer that was passed on. */
+  readonly #told = new Map<string, StatusChange>();
+
+  constructor(network: LocalNetwork) {
+    this.#network = network;
+  }
+
+  /** The event for the endpoint. Undefined if it is not passed on. */
+  eventOf(event: NetworkEvent): StreamEvent | undefined {
+    const at = now();
+    switch (event.type) {
+      case "seed-started":
+        return { type: "started", at, peer: this.#who(event.seed) };
+      case "peer-started":
+        return { type: "started", at, peer: this.#who(event.peer) };
+      case "joined":
+        return { type: "joined", at, observer: this.#who(event.peer), isAlone: false };
+      case "linked":
+        return { type: "link", at, ...this.#link(event.peer, event.neighbor) };
+      case "unlinked":
+        return { type: "unlink", at, ...this.#link(event.peer, event.neighbor), reason: event.reason };
+      case "published":
+        return this.#published(event);
+      case "delivered":
+        return delivered(event);
+      case "status":
+        return this.#status(at, event);
+      case "dead":
+        return { type: "mourned", at, peer: this.#who(event.peer), afterMs: event.afterMs };
+      case "removed":
+        return { type: "registration", at, ...this.#registration(event), change: "removed", reason: event.evidence };
+      case "kept":
+        return { type: "registration", at, ...this.#registration(event), change: "kept", reason: null };
+      case "killed":
+      case "frozen":
+      case "thawed":
+      case "left":
+        return { type: event.type, at, peer: this.#who(event.peer) };
+      case "cut":
+        return { type: "cut", at, a: event.a, b: event.b };
+      case "partitioned":
+        return { type: "partitioned", at, groups: event.groups.map((names) => [...names]) };
+      case "healed":
+        return { type: "healed", at };
+      case "silent":
+      case "reported":
+        return {
+          type: "notice",
+          at,
+          observer: this.#who(event.observer),
+          code: event.type,
+          text: eventLine(event) ?? "",
+        };
+      case "warning":
+        return { type: "notice", at, observer: this.#who(event.source), code: "warning", text: event.line };
+    }
+  }
+
+  #status(at: number, { peer, observer, isFirst, change, state }: Status): StreamEvent | undefined {
+    const isNews =
+      change === "alive" ? !this.#network.isDoubted(peer) : change === "join" ? !this.#told.has(peer) : isFirst;
+    const before = this.#told.get(peer);
+    if (!isNews || before === change || (change === "alive" && (before === undefined || before === "join"))) {
+      return undefined;
+    }
+    this.#told.set(peer, change);
+    const entry = entryOf(state, (address) => nameAt(this.#network, address));
+    return { type: change, at, observer: this.#who(observer), peer: entry };
+  }
+
+  #published({ peer, id, topic, body, expected, at }: Extract<NetworkEvent, { type: "published" }>): StreamEvent {
+    const origin = this.#who(peer);
+    const size = { bytes: Buffer.byteLength(body), preview: previewText(body) };
+    return { type: "message", at, observer: origin, id, origin, topic, publishedAt: at, ...size, expected };
+  }
+
+  #link(peer: string, neighbor: string): { observer: Someone; neighbor: Someone; dialect: "native" | "classic" } {
+    const isNative = (name: string) => {
+      const found = this.#network.find(name);
+      return found !== undefined && "peer" in found && found.isNative;
+    };
+    const dialect = isNative(peer) && isNative(neighbor) ? "native" : "classic";
+    return { observer: this.#who(peer), neighbor: this.#who(neighbor), dialect };
+  }
+
+  #registration({ seed, peer }: { readonly seed: string; readonly peer: string }): { seed: Someone; peer: Someone } {
+    return { seed: this.#who(seed), peer: this.#who(peer) };
+  }
+
+  /** A peer from outside the network has an address, but no name. */
+  #who(name: string): Someone {
+    const found = this.#network.find(name);
+    if (found === undefined) return { id: null, name: null, address: name };
+    const id = "peer" in found ? (found.peer.native?.peer.id ?? null) : null;
+    return { id, name, address: found.address };
+  }
+}
+
+function delivered(event: Extract<NetworkEvent, { type: "delivered" }>): StreamEvent | undefined {
+  const { id: message, origin, peer: to, from, round, at, outcome } = event;
+  if (outcome === "duplicate") return undefined;
+  return { type: "hop", at, message, origin, from, to, round, isLast: outcome === "complete" };
+}
+
+function nameAt(network: LocalNetwork, address: Address): string | null {
+  const name = network.nameOf(address);
+  return name === address ? null : name;
+}

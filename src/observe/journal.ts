@@ -1,0 +1,61 @@
+/**
+ * Receives all events of one seed or peer. Passes them on to its owner, the screen and the log file, and turns problems
+ * into a limited number of warnings.
+ */
+import { join } from "node:path";
+import type { DriverOwner, Turned } from "../net/driver.js";
+import type { JournalOptions } from "./journal-options.js";
+import { LogFile } from "./log-file.js";
+import { turnedWarning } from "./log-lines.js";
+import { Warnings } from "./warnings.js";
+
+/** Turns events into text. */
+export interface JournalWords<Event> {
+  readonly linesOf: (event: Event) => string[];
+  readonly warningOf: (event: Event) => string | undefined;
+}
+
+/** The journal of one seed or peer. */
+export class Journal<Event> implements DriverOwner<Event> {
+  readonly #options: JournalOptions<Event>;
+  readonly #words: JournalWords<Event>;
+  readonly #warnings: Warnings;
+  #log: LogFile | undefined;
+
+  constructor(options: JournalOptions<Event>, words: JournalWords<Event>) {
+    this.#options = options;
+    this.#words = words;
+    this.#warnings = new Warnings((line) => {
+      this.#log?.line(line);
+      options.onWarning?.(line);
+    });
+  }
+
+  /** Opens the log file, if the options ask for one. Warns if it can't be written. */
+  async open(fileName: string): Promise<void> {
+    const { logDir } = this.#options;
+    if (logDir === undefined) return;
+    this.#log = await LogFile.open(join(logDir, fileName), (line) => this.#warnings.warn(line));
+  }
+
+  event(event: Event): void {
+    const lines = this.#words.linesOf(event);
+    const warning = this.#words.warningOf(event);
+    this.#options.onEvent?.(event, warning !== undefined ? "warning" : lines.length > 0 ? "info" : "debug");
+    for (const line of lines) {
+      this.#log?.line(line);
+      this.#options.onLine?.(line);
+    }
+    if (warning !== undefined) this.#warnings.warn(warning);
+  }
+
+  turned(turned: Turned): void {
+    this.#warnings.warn(turnedWarning(turned));
+  }
+
+  /** Reports the warnings that were only counted so far, and closes the log. */
+  async close(): Promise<void> {
+    this.#warnings.flush();
+    await this.#log?.close();
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * What seeds and peers write to their logs and to the screen. Events that the original programs log have the same lines
+ * here. Events of Hearsay alone have similar ones.
+ */
+import { createHash } from "node:crypto";
+import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
+import type { Address } from "../core/address.js";
+import type { Turned } from "../net/driver.js";
+import { causeOf } from "../net/refusals.js";
+import type { SeedEvent } from "../seed/seed-core.js";
+import { encodeClassic } from "../wire/classic.js";
+
+/** The log lines for an event of a seed. None for events that happen all the time. */
+export function seedLines(event: SeedEvent): string[] {
+  switch (event.type) {
+    case "registered":
+      return [`Received Connection -- ${event.peer}`];
+    case "reported": {
+      const report = printable(Buffer.from(encodeClassic(event.report)).toString());
+      return event.known ? [report] : [report, `Not on the list -- ${event.report.dead}`];
+    }
+    case "removed": {
+      const cause = event.reporters > 0 ? counted(event.reporters, "report") : "lease ended";
+      const evidence = event.evidence === "refused" ? "it refuses connections" : "it does not answer";
+      return [`Removed -- ${event.peer} (${cause}; ${evidence})`];
+    }
+    case "kept":
+      return [
+        `Kept -- ${event.peer} (${counted(event.reporters, "report")}; it answered the seed in ${event.roundTripMs} ms)`,
+      ];
+    case "moved":
+      return [`Moved -- ${event.peer} (was ${event.from})`];
+    case "unregistered":
+      return [`Left -- ${event.peer}`];
+    case "renewed":
+    case "mismatched":
+    case "refused":
+    case "credentials":
+      return [];
+  }
+}
+
+/** Turns a classic peer's events into lines. Remembers the listed addresses, so that a renewal only adds new ones. */
+export class PeerLines {
+  readonly #listed = new Set<Address>();
+
+  /** The log lines for an event. None for events that happen all the time. */
+  of(event: ClassicPeerEvent): string[] {
+    switch (event.type) {
+      case "listed":
+        return this.#listedLines(event.seed, event.peers, event.renewal);
+      case "joined":
+        return [`Joined as ${event.own}${event.alone ? ", the first here" : ""}`];
+      case "linked":
+        return [`Linked -- ${event.peer}${event.asked ? "" : " (it asked)"}`];
+      case "unlinked":
+        return [`Unlinked -- ${event.peer} (${event.reason})`];
+      case "gossip": {
+        const hash = createHash("sha256").update(event.gossip.text).digest("hex");
+        return [printable(event.gossip.text.replace(/[\0~\r\n]+$/, "")), `Message List: ${event.seen} ${hash}`];
+      }
+      case "silent":
+        return [`Silent -- ${event.peer} (${event.silences} of 3)`];
+      case "dead":
+        return [Buffer.from(encodeClassic(event.report)).toString()];
+      default:
+        return [];
+    }
+  }
+
+  /** Lists the other peers. The last address in each list is that of the asking peer. */
+  #listedLines(seed: Address, peers: readonly Address[], renewal: boolean): string[] {
+    const others = peers.filter((peer) => peer !== peers.at(-1));
+    const fresh = renewal ? others.filter((peer) => !this.#listed.has(peer)) : others;
+    if (this.#listed.size > 100_000) this.#listed.clear();
+    for (const peer of others) this.#listed.add(peer);
+    if (renewal && fresh.length === 0) return [];
+    return [`List of seed ${seed}: ${counted(fresh.length, renewal ? "new peer" : "peer")}`, ...fresh];
+  }
+}
+
+/** The warning for an event of a classic peer: the problem, and what happens next. Undefined for other events. */
+export function peerWarning(event: ClassicPeerEvent): string | undefined {
+  switch (event.type) {
+    case "seed-failed": {
+      const why = failures[event.failure];
+      const rest =
+        event.answering === 0
+          ? "no seed answers so far"
+          : `${event.answering} of ${event.majority} wanted seeds answer`;
+      return `seed ${event.seed} ${why}; ${rest}; next try in ${seconds(event.retryInMs)}`;
+    }
+    case "alone":
+      return `none of the listed peers accepts a link; next try in ${seconds(event.retryInMs)}`;
+    case "dropped":
+      return `dropped ${counted(event.count, "message")} for ${event.to}`;
+    case "refused":
+      return `refused a ${event.what} from ${event.remote}: that is for seeds`;
+    case "two-names":
+      return `seed ${event.seed} lists this peer as ${event.also}, but it calls itself ${event.own}, so others take it for two peers: use the same kind of address for all seeds, and advertise an IP of this machine`;
+    case "was-away":
+      return `this process was stopped or blocked for ${seconds(event.lateMs)}; asking neighbors and seeds again`;
+    default:
+      return undefined;
+  }
+}
+
+/** The warning for an event of a seed. */
+export function seedWarning(event: SeedEvent): string | undefined {
+  if (event.type === "mismatched") {
+    const [theirs, ours] = [printable(event.theirs), printable(event.ours)];
+    return `turned away ${event.remote}: it belongs to the network "${theirs}", and this seed to "${ours}"`;
+  }
+  if (event.type === "credentials") return event.message;
+  if (event.type !== "refused") return undefined;
+  return `refused a ${event.what} from ${event.remote}: ${refusals[event.why]}`;
+}
+
+const refusals: Readonly<Record<Extract<SeedEvent, { type: "refused" }>["why"], string>> = {
+  unexpected: "that is for peers",
+  stale: "that peer was restarted, and is registered at another address",
+  "registrations-full": "too many registrations",
+  "reports-full": "too many death reports",
+  "conversations-full": "too many conversations",
+};
+
+/** The warning for a refused connection, or refused bytes. */
+export function turnedWarning(turned: Turned): string {
+  const { remote, refusal, nativeRefusal, why } = turned;
+  if (refusal !== undefined) {
+    return `refused ${counted(refusal.bytes, "byte")} from ${remote} (${refusal.reason}): "${refusal.preview}"`;
+  }
+  if (nativeRefusal !== undefined) {
+    return `closed the connection of ${remote} (${nativeRefusal.reason}): ${nativeRefusal.message}`;
+  }
+  const cause = causeOf(turned);
+  if (why === "too-many-connections") return `refused a connection from ${remote}: ${cause}`;
+  return why !== undefined && nuisances.has(why)
+    ? `closed the connection of ${remote}: ${cause}`
+    : `turned away ${remote}: ${cause}`;
+}
+
+/** Refusals that have nothing to do with trust. */
+const nuisances: ReadonlySet<Turned["why"]> = new Set([
+  "too-many-silent",
+  "not-spoken",
+  "took-too-long",
+  "stayed-too-long",
+  "does-not-read",
+  "unwritable",
+] as const);
+
+const failures = {
+  refused: "refuses connections",
+  closed: "hung up without a list",
+  silent: "does not answer",
+  unreachable: "cannot be reached (no route, or a name that does not resolve)",
+  "not-tried": "could not be tried (this process is out of sockets)",
+};
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+function seconds(ms: number): string {
+  return `${(ms / 1000).toFixed(1)} s`;
+}
+
+/** Invisible characters, such as those that change the reading direction. Persian and emoji need the two exceptions. */
+const unseen = /(?![\u200c\u200d])\p{Cf}/u;
+
+/** Makes control characters visible: text from strangers must not control a terminal, or imitate other lines. */
+export function printable(text: string): string {
+  let result = "";
+  for (const character of text) {
+    const code = character.codePointAt(0)!;
+    const isBreak = code === 0x2028 || code === 0x2029;
+    const control = code < 0x20 || (code >= 0x7f && code < 0xa0) || isBreak || (code >= 0xa0 && unseen.test(character));
+    result += control ? `\\x${code.toString(16).padStart(2, "0")}` : character;
+  }
+  return result;
+}

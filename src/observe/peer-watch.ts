@@ -1,0 +1,60 @@
+/** What code outside of the application may see of a running peer, and do to it. */
+import type { Batch } from "../core/batch.js";
+import type { Contact } from "../core/identity.js";
+import type { Inspection } from "../core/inspection.js";
+import type { Wires } from "../net/wires.js";
+import type { PeerReport, ReportQuestion } from "./peer-report.js";
+
+/** The first arrival of a batch at one peer. */
+export interface Arrival {
+  readonly batch: Batch;
+  /** Hops from its origin; 0 for the peer's own batches, and for classic messages that were first heard here. */
+  readonly round: number;
+  /** The neighbor that sent it; undefined for the peer's own batches, and those of classic peers. */
+  readonly from: Contact | undefined;
+}
+
+/** The proof of identity on an encrypted link. */
+export interface LinkProof {
+  /** The mark of the secret. With certificates: the marks of all authorities that were accepted at the handshake. */
+  readonly marks: readonly string[];
+  /** When the other side's certificate expires, in milliseconds since 1970; `Infinity` with a secret. */
+  readonly expiresAt: number;
+}
+
+/** Hooks for code that watches a peer. They cost nothing when they are left out. */
+export interface WatchOptions {
+  /** Paths to other programs of this process. They can be cut: see wires.ts. */
+  readonly wires?: Wires | undefined;
+  /** Called while the peer handles an input. Must be short, and must not call the peer. */
+  readonly onArrival?: ((arrival: Arrival) => void) | undefined;
+}
+
+/** A running peer, for code that watches it. */
+export interface PeerWatch {
+  /** The port that it listens on. Others may use another port to reach it. */
+  readonly port: number;
+  /** When the peer was started, in milliseconds since 1970. */
+  readonly epoch: number;
+  readonly connections: number;
+  /** Whether other machines can connect to it without encryption. */
+  readonly isExposed: boolean;
+  /** The accepted secrets, as in the peer's record. */
+  readonly secrets: readonly string[];
+  /** Number of refused connections since the start, by reason. */
+  readonly refusals: ReadonlyMap<string, number>;
+  /** Trees, history, tunables. */
+  readonly inspection: Inspection;
+  /** When its certificate expires, in milliseconds since 1970; undefined without `tls`. */
+  readonly certificateExpiresAt: number | undefined;
+  /** Bytes that wait to be written to a neighbor; undefined for classic neighbors, and for other peers. */
+  queuedBytes(neighbor: Contact["id"]): number | undefined;
+  /** The proof of a neighbor's identity; undefined without encryption. */
+  proofOf(neighbor: Contact["id"]): LinkProof | undefined;
+  /** The report about itself and its view: see {@link PeerReporter}. */
+  report(question: ReportQuestion): PeerReport;
+  /** Stops the peer like SIGSTOP stops a process. Afterwards, only {@link thaw}, a crash or closing is allowed. */
+  freeze(): void;
+  /** Continues after {@link freeze}. */
+  thaw(): void;
+}

@@ -1,0 +1,155 @@
+/** A classic peer on a real port, with its log. */
+import { lookup } from "node:dns/promises";
+import { isIP } from "node:net";
+import type { ClassicPeerConfig } from "../api/defaults.js";
+import { warnOfTunables } from "../api/tunable-warnings.js";
+import { ClassicPeerCore, type ClassicPeerEvent, PeerError } from "../classic/classic-peer-core.js";
+import type { Address } from "../core/address.js";
+import { type ClassicMessage, classicPeerDefaults, type Gossip } from "../core/classic.js";
+import type { Effects } from "../core/effects.js";
+import { retiredOfClassicPeer } from "../core/retired-tunables.js";
+import { Driver } from "../net/driver.js";
+import type { DriverOptions } from "../net/driver-options.js";
+import { ListenError } from "../net/errors.js";
+import { systemRandom } from "../net/random.js";
+import { isLocalIp } from "../net/socket-address.js";
+import { Journal } from "../observe/journal.js";
+import type { JournalOptions } from "../observe/journal-options.js";
+import { PeerLines, peerWarning } from "../observe/log-lines.js";
+import { ClassicReader, encodeClassic } from "../wire/classic.js";
+
+/** Options of a classic peer. Its log is `peerlog_<port>.txt`. */
+export interface ClassicPeerOptions extends Omit<DriverOptions, "localIp">, JournalOptions<ClassicPeerEvent> {
+  readonly seeds: readonly Address[];
+  /**
+   * The IP where others reach this peer, or a name for it. Seeds list the IP that a connection comes from. So if the IP
+   * belongs to this machine, connections are made from it. If it does not, seeds list another IP, and `onWarning` says
+   * so.
+   */
+  readonly advertiseIp?: string | undefined;
+  /** Overrides of {@link classicPeerDefaults}. */
+  readonly config?: Partial<ClassicPeerConfig>;
+  /** Makes the peer's random choices repeatable. */
+  readonly randomSeed?: number;
+}
+
+/** A running classic peer. */
+export class ClassicPeer {
+  readonly #driver: Driver<ClassicPeerCore, ClassicPeerEvent>;
+  readonly #journal: Journal<ClassicPeerEvent>;
+
+  private constructor(driver: Driver<ClassicPeerCore, ClassicPeerEvent>, journal: Journal<ClassicPeerEvent>) {
+    this.#driver = driver;
+    this.#journal = journal;
+  }
+
+  /**
+   * Starts to listen, and to register.
+   *
+   * @throws {@link ListenError} if it can't listen there, or if the name to advertise does not resolve
+   */
+  static async start(options: ClassicPeerOptions): Promise<ClassicPeer> {
+    const lines = new PeerLines();
+    const words = { linesOf: (event: ClassicPeerEvent) => lines.of(event), warningOf: peerWarning };
+    const journal = new Journal<ClassicPeerEvent>(options, words);
+    warnOfTunables("classic peer", options, classicPeerDefaults, retiredOfClassicPeer);
+    const config = { ...classicPeerDefaults, ...options.config };
+    const advertiseIp = await resolved(options.advertiseIp);
+    const localIp = advertiseIp !== undefined && isLocalIp(advertiseIp) ? advertiseIp : undefined;
+    const make = (effects: Effects<ClassicMessage, ClassicPeerEvent>, port: number) => {
+      const self = advertiseIp === undefined ? { port } : { port, advertiseIp };
+      return new ClassicPeerCore(self, config, systemRandom(options.randomSeed), effects);
+    };
+    const driver = await Driver.start<ClassicPeerCore, ClassicPeerEvent>({ ...options, localIp }, journal, make);
+    await journal.open(`peerlog_${driver.port}.txt`);
+    driver.call((core, now) => core.start(now, options.seeds));
+    return new ClassicPeer(driver, journal);
+  }
+
+  get port(): number {
+    return this.#driver.port;
+  }
+
+  /** This peer's address; undefined until a seed has told it. */
+  get own(): Address | undefined {
+    return this.#driver.core.own;
+  }
+
+  get joined(): boolean {
+    return this.#driver.core.joined;
+  }
+
+  /** Neighbors that answered their last test. */
+  neighbors(): Address[] {
+    return this.#driver.core.neighbors();
+  }
+
+  get connections(): number {
+    return this.#driver.connections;
+  }
+
+  /**
+   * Publishes a text from a person. On the wire it is `ts:ip:port:GOSSIP <text>`: the original program accepts every
+   * text whose fourth field begins with GOSSIP, and passes it on.
+   *
+   * @throws {@link PeerError} `not-joined`; `bad-text` if the text is empty, too long, or would be read as several
+   *   messages
+   */
+  say(text: string): Gossip {
+    const said = text.trim();
+    if (said === "") throw new PeerError("bad-text", "the text is empty");
+    this.#mustStayWhole(`GOSSIP ${said}`);
+    return this.publish(`GOSSIP ${said}`);
+  }
+
+  /** Publishes a message; `body` begins with `GOSSIP`. Throws like {@link ClassicPeerCore.publish}. */
+  publish(body: string): Gossip {
+    return this.#driver.call((core, now) => core.publish(now, body));
+  }
+
+  /** Leaves the network, and closes everything. */
+  async close(): Promise<void> {
+    this.#driver.call((core) => core.leave());
+    await this.#driver.close();
+    await this.#journal.close();
+  }
+
+  /** Stops like a process after SIGSTOP. Afterwards, only {@link thaw}, {@link close} and {@link crash} are allowed. */
+  freeze(): void {
+    this.#driver.freeze();
+  }
+
+  /** Continues after {@link freeze}. */
+  thaw(): void {
+    this.#driver.thaw();
+  }
+
+  /** Ends like a killed process. */
+  crash(): void {
+    this.#driver.crash();
+    void this.#journal.close();
+  }
+
+  /** Classic texts have no frames. A text with a line end or another message in it would arrive as several messages. */
+  #mustStayWhole(body: string): void {
+    const text = `1700000000.0:127.0.0.1:1:${body}`;
+    const reader = new ClassicReader({ expects: "requests", remoteIp: "127.0.0.1" });
+    const bytes = encodeClassic({ type: "gossip", text, timestamp: "", origin: "" as Address, body });
+    const pushed = reader.push(bytes);
+    const ended = reader.end();
+    const messages = [...pushed.messages, ...ended.messages];
+    const only = messages[0];
+    if (messages.length === 1 && only?.type === "gossip" && only.text === text) return;
+    const tooLong = pushed.refusal?.reason === "too-long";
+    throw new PeerError("bad-text", tooLong ? "the text is too long" : "the text would be read as several messages");
+  }
+}
+
+async function resolved(name: string | undefined): Promise<string | undefined> {
+  if (name === undefined || isIP(name) !== 0) return name;
+  try {
+    return (await lookup(name, { family: 4 })).address;
+  } catch (error) {
+    throw new ListenError("no-such-interface", `the name to advertise, ${name}, does not resolve`, error);
+  }
+}

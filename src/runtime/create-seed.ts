@@ -1,0 +1,249 @@
+// Users' compilers need this too: none loads `Symbol.asyncDispose` by itself.
+/// <reference lib="esnext.disposable" preserve="true" />
+/** A seed on a real port, with its log. */
+
+import type { SeedConfig } from "../api/defaults.js";
+import { checkNames } from "../api/option-names.js";
+import { warnOfTunables } from "../api/tunable-warnings.js";
+import { type Address, isWildcard, joinAddress } from "../core/address.js";
+import type { Dialect, Effects } from "../core/effects.js";
+import { retiredOfSeed } from "../core/retired-tunables.js";
+import { now } from "../net/clock.js";
+import { type AnyMessage, Driver } from "../net/driver.js";
+import type { DriverOptions } from "../net/driver-options.js";
+import { systemRandom } from "../net/random.js";
+import { Refusals, reasonOf } from "../net/refusals.js";
+import { interfaceFor, isConfined } from "../net/security/exposure.js";
+import { securityOf } from "../net/security/options.js";
+import type { Security } from "../net/security/security.js";
+import type { SecurityOptions } from "../net/security/security-options.js";
+import { likelyIp } from "../net/socket-address.js";
+import { Journal } from "../observe/journal.js";
+import type { JournalOptions } from "../observe/journal-options.js";
+import { seedLines, seedWarning } from "../observe/log-lines.js";
+import { type RegisteredView, SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
+import { createIdentity } from "../storage/identity.js";
+import { environment, listenPlace } from "./environment.js";
+import { checkListen, checkNetwork, checkPort } from "./option-checks.js";
+
+/** Limit of connections that have sent nothing yet. When a network starts, many peers register at once. */
+const undecidedMax = 1_024;
+
+/** How long a connection may send nothing. `connectionLifeMs` counts instead if it is shorter. */
+const undecidedLifeMs = 3_000;
+
+/** Seeds accept no payloads. */
+const maxPayloadBytes = 1;
+
+/** Options of a seed. */
+export interface SeedOptions extends DriverOptions, JournalOptions<SeedEvent>, SecurityOptions {
+  /** Name of the log file in `logDir`. Default: `seedlog_<port>.txt`. */
+  readonly logName?: string | undefined;
+  /** Name of the network, at most 255 bytes of UTF-8. Native peers of other ones are refused. Default: `hearsay`. */
+  readonly network?: string;
+  /** Accepted dialects. Default: both, or `native` alone with a secret or certificate. */
+  readonly dialects?: readonly Dialect[];
+  /** Overrides of {@link seedDefaults}. */
+  readonly config?: Partial<SeedConfig>;
+  /** Makes the seed's random choices repeatable. */
+  readonly randomSeed?: number;
+}
+
+/** Options of {@link createSeed}. */
+export interface CreateSeedOptions extends Omit<SeedOptions, "port" | "host" | "dialects" | "wires" | "logName"> {
+  /** Where to listen. Default: any free port, on all interfaces with a secret or `insecure`, otherwise on loopback. */
+  readonly listen?: { readonly port?: number; readonly host?: string };
+}
+
+/**
+ * Starts a seed, which tells peers the addresses of other peers. Without a secret or certificate, it speaks both
+ * dialects on one port. It writes nothing to the disk, except a log if `logDir` is set.
+ *
+ * @throws {@link ListenError} if it can't listen there; HearsayError `bad-option` for an unknown or invalid option
+ */
+export async function createSeed(options: CreateSeedOptions = {}): Promise<Seed> {
+  checkNames(options, optionNames);
+  const { listen, ...rest } = options;
+  checkListen(listen);
+  const { port = 0, host } = listenPlace(listen);
+  return Seed.start({ ...rest, port, host });
+}
+
+const optionNames = {
+  listen: true,
+  network: true,
+  secret: true,
+  tls: true,
+  insecure: true,
+  config: true,
+  logDir: true,
+  onEvent: true,
+  onLine: true,
+  onWarning: true,
+  connectionsMax: true,
+  connectionLifeMs: true,
+  settleMs: true,
+  localIp: true,
+  randomSeed: true,
+} as const satisfies Record<keyof CreateSeedOptions, true>;
+
+/** A running seed. */
+export class Seed {
+  readonly #driver: Driver<SeedCore, SeedEvent>;
+  readonly #journal: Journal<SeedEvent>;
+  readonly #security: Security | undefined;
+  readonly #refusals: Refusals;
+
+  private constructor(
+    driver: Driver<SeedCore, SeedEvent>,
+    journal: Journal<SeedEvent>,
+    security: Security | undefined,
+    refusals: Refusals,
+  ) {
+    this.#driver = driver;
+    this.#journal = journal;
+    this.#security = security;
+    this.#refusals = refusals;
+  }
+
+  /**
+   * Starts to listen.
+   *
+   * @throws {@link ListenError} if it can't listen there; HearsayError `bad-option` for an invalid option
+   */
+  static async start(options: SeedOptions): Promise<Seed> {
+    const { network = environment.network, randomSeed } = options;
+    checkNetwork(network);
+    checkPort(options.port);
+    const host = interfaceFor(options, { host: options.host });
+    const journal = new Journal<SeedEvent>(options, { linesOf: seedLines, warningOf: seedWarning });
+    const refusals = new Refusals();
+    warnOfTunables("seed", options, seedDefaults, retiredOfSeed);
+    const config = { ...seedDefaults, ...options.config };
+    const { connectionLifeMs: life = undecidedLifeMs } = options;
+    const identity = createIdentity();
+    const security = await securityOf(options, identity);
+    if (security !== undefined) security.onTrouble = (event) => journal.event(event);
+    const { insecure = false } = options;
+    const dialects = options.dialects ?? (security === undefined ? ["native", "classic"] : ["native"]);
+    const make = (effects: Effects<AnyMessage, SeedEvent>, port: number) => {
+      const contact = { id: identity.id, address: ownAddress(host, port) };
+      const self = { contact, epoch: now(), network };
+      return new SeedCore(self, config, systemRandom(randomSeed), effects, dialects.includes("classic"));
+    };
+    const driver = await Driver.start<SeedCore, SeedEvent>(
+      {
+        ...options,
+        host,
+        dialects,
+        security,
+        acceptsPlain: insecure,
+        isConfined: isConfined(options),
+        maxPayloadBytes,
+        undecidedMax,
+        undecidedLifeMs: Math.min(life, undecidedLifeMs),
+      },
+      {
+        event: (event) => journal.event(event),
+        turned(turned) {
+          refusals.add(reasonOf(turned));
+          journal.turned(turned);
+        },
+      },
+      make,
+    );
+    await journal.open(options.logName ?? `seedlog_${driver.port}.txt`);
+    return new Seed(driver, journal, security, refusals);
+  }
+
+  get network(): string {
+    return this.#driver.core.self.network;
+  }
+
+  get port(): number {
+    return this.#driver.port;
+  }
+
+  /** Addresses of all registered peers, of both dialects, in order of arrival. */
+  peers(): Address[] {
+    return this.#driver.core.peers();
+  }
+
+  /** All that is known of the registered peers, in order of arrival. */
+  registrations(): RegisteredView[] {
+    return [...this.#driver.core.registrations()];
+  }
+
+  /** The address that this seed tells others. */
+  get address(): Address {
+    return this.#driver.core.self.contact.address;
+  }
+
+  /** The current tunables. */
+  get config(): SeedConfig {
+    return this.#driver.core.config;
+  }
+
+  /** Number of registered peers. */
+  get size(): number {
+    return this.#driver.core.size;
+  }
+
+  /** The accepted secrets, its own first: the first eight digits of each mark. Empty without a secret. */
+  get secrets(): readonly string[] {
+    return this.#security?.secrets ?? [];
+  }
+
+  /** When its certificate expires, in milliseconds since 1970; undefined without `tls`. */
+  get certificateExpiresAt(): number | undefined {
+    return this.#security?.expiresAt;
+  }
+
+  /** Number of open connections. */
+  get connections(): number {
+    return this.#driver.connections;
+  }
+
+  /** Whether other machines can connect to it without encryption. */
+  get isExposed(): boolean {
+    return this.#driver.isExposed;
+  }
+
+  /** Number of refused connections since the start, by reason. */
+  get refusals(): ReadonlyMap<string, number> {
+    return this.#refusals.counts;
+  }
+
+  /**
+   * Lets the process end while this seed is open, like `unref` of a Node.js server.
+   *
+   * @returns this seed
+   */
+  unref(): this {
+    this.#driver.unref();
+    return this;
+  }
+
+  /** Closes the port, all connections and the log. */
+  async close(): Promise<void> {
+    this.#driver.call((core) => core.leave());
+    await this.#driver.close();
+    await this.#journal.close();
+  }
+
+  /** {@link close}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Ends like a killed process. */
+  crash(): void {
+    this.#driver.crash();
+    void this.#journal.close();
+  }
+}
+
+function ownAddress(host: string | undefined, port: number): Address {
+  const bound = host === undefined ? undefined : joinAddress(host, port);
+  return bound === undefined || isWildcard(bound) ? joinAddress(likelyIp(), port)! : bound;
+}

@@ -1,0 +1,132 @@
+/**
+ * A seed tests whether peers are alive: it asks them in the classic dialect, which peers of both dialects answer.
+ *
+ * A report alone removes no peer, but makes the seed test the accused one at once. A refused connection is proof.
+ * Silence must be repeated.
+ */
+
+import { Exchanges, type Outcome } from "../classic/exchange.js";
+import type { Address } from "../core/address.js";
+import { type ClassicMessage, classicTimestamp } from "../core/classic.js";
+import type { Effects } from "../core/effects.js";
+
+/** The result of a test. */
+export type Evidence = "answered" | "refused" | "silent";
+
+/** The result for one peer. `reporters`: how many reports led to the test; 0 if the peer's lease had ended. */
+export interface Finding {
+  readonly peer: Address;
+  readonly evidence: Evidence;
+  readonly reporters: number;
+  /** How long the answer took; 0 without an answer. */
+  readonly roundTripMs: number;
+}
+
+/** Silent tests in a row that confirm a death report. */
+const reportedSilencesMax = 2;
+/** Silent tests in a row that end a lease without any report. There are pauses between them. */
+const leaseSilencesMax = 3;
+/** Simultaneous test connections. */
+const triesMax = 64;
+/** Peers that are being tested, or wait for a test. */
+const checksMax = 1_000;
+/** Reporters counted for one peer. */
+const reportersMax = 64;
+
+interface Check {
+  readonly peer: Address;
+  readonly reporters: Set<string>;
+  silences: number;
+  /** Infinity while a test is under way. */
+  nextTryAt: number;
+}
+
+/** All tests of one seed. */
+export class Checks {
+  /** The test connections. */
+  readonly exchanges: Exchanges;
+  readonly #ownIp: string;
+  readonly #config: { readonly checkTimeoutMs: number; readonly recheckMs: number };
+  readonly #onFinding: (now: number, finding: Finding) => void;
+  readonly #all = new Map<Address, Check>();
+
+  /** @param ownIp - this seed's IP, as it tells the peers that it tests */
+  constructor(
+    ownIp: string,
+    config: { readonly checkTimeoutMs: number; readonly recheckMs: number },
+    effects: Effects<ClassicMessage, never>,
+    onFinding: (now: number, finding: Finding) => void,
+  ) {
+    this.#ownIp = ownIp;
+    this.#config = config;
+    this.#onFinding = onFinding;
+    this.exchanges = new Exchanges(effects);
+  }
+
+  /** Whether no further peer can be tested now. */
+  get areFull(): boolean {
+    return this.#all.size >= checksMax;
+  }
+
+  /** When the next test starts, or the next one times out. */
+  get nextWake(): number {
+    let next = this.exchanges.nextWake;
+    if (this.exchanges.size < triesMax)
+      for (const { nextTryAt } of this.#all.values()) next = Math.min(next, nextTryAt);
+    return next;
+  }
+
+  /** Whether the peer is being tested, or waits for a test. */
+  has(peer: Address): boolean {
+    return this.#all.has(peer);
+  }
+
+  /**
+   * Tests a peer, unless a test is under way.
+   *
+   * @param reporter - the source of a death report, counted once. Default: none, the peer's lease has ended
+   */
+  test(now: number, peer: Address, reporter?: string): void {
+    const check = this.#all.get(peer) ?? { peer, reporters: new Set(), silences: 0, nextTryAt: now };
+    this.#all.set(peer, check);
+    if (reporter === undefined) return;
+    if (check.reporters.size < reportersMax) check.reporters.add(reporter);
+    if (check.nextTryAt !== Number.POSITIVE_INFINITY) check.nextTryAt = now;
+  }
+
+  /** Starts due tests, and ends overdue ones. `latenessMs`: how late this call is. */
+  wake(now: number, latenessMs: number): void {
+    this.exchanges.wake(now, latenessMs);
+    for (const check of this.#all.values()) {
+      if (this.exchanges.size >= triesMax) return;
+      if (check.nextTryAt > now) continue;
+      check.nextTryAt = Number.POSITIVE_INFINITY;
+      this.exchanges.ask(now, {
+        to: check.peer,
+        message: { type: "liveness-request", timestamp: classicTimestamp(now), ip: this.#ownIp },
+        limitMs: this.#config.checkTimeoutMs,
+        onOutcome: (at, outcome) => this.#tried(at, check, outcome),
+      });
+    }
+  }
+
+  leave(): void {
+    this.exchanges.leave();
+    this.#all.clear();
+  }
+
+  #tried(now: number, check: Check, outcome: Outcome): void {
+    const isReported = check.reporters.size > 0;
+    if (outcome.type === "answered") this.#found(now, check, "answered", outcome.roundTripMs);
+    else if (outcome.type === "refused") this.#found(now, check, "refused");
+    else if (outcome.type === "not-tried") check.nextTryAt = now + this.#config.recheckMs;
+    else if (++check.silences >= (isReported ? reportedSilencesMax : leaseSilencesMax))
+      this.#found(now, check, "silent");
+    else check.nextTryAt = isReported ? now : now + this.#config.recheckMs;
+  }
+
+  #found(now: number, { peer, reporters }: Check, evidence: Evidence, roundTripMs = 0): void {
+    this.#all.delete(peer);
+    this.#onFinding(now, { peer, evidence, reporters: reporters.size, roundTripMs });
+  }
+}

@@ -1,0 +1,274 @@
+/**
+ * The peers that are registered with a seed, each for the length of a lease.
+ *
+ * All that a registration needs takes constant time, however many peers there are. So the same records are kept in
+ * several orders: by arrival, by the end of their leases, and in two lists for random samples.
+ */
+import type { Address } from "../core/address.js";
+import type { Contact, PeerId } from "../core/identity.js";
+import type { Random } from "../core/random.js";
+
+/** A link in the chain of registrations, ordered by the end of their leases. */
+interface Place {
+  before: Place;
+  after: Place;
+}
+
+/** One registration. */
+export interface RegisteredView {
+  /** Undefined for a peer that is only known by classic messages. */
+  readonly id: PeerId | undefined;
+  readonly address: Address;
+  readonly epoch: number;
+  /** When the peer first registered. */
+  readonly since: number;
+  /** When the peer last registered, or answered this seed. */
+  readonly renewedAt: number;
+}
+
+interface Registered extends RegisteredView, Place {
+  id: PeerId | undefined;
+  epoch: number;
+  renewedAt: number;
+  /** When the lease of the last native registration ends. Classic registrations and tests do not extend it. */
+  nativeUntil: number;
+  /** Position in the list of native peers, or in that of classic peers. */
+  index: number;
+}
+
+/**
+ * The result of a registration. `moved`: the peer was registered at another address, which is removed. `stale`: nothing
+ * has changed, because a later process of that peer is registered elsewhere.
+ */
+export type Outcome =
+  | { readonly type: "new" | "renewed" | "stale" }
+  | { readonly type: "moved"; readonly from: Address };
+
+/** The registrations of one seed. */
+export class Registry {
+  readonly #leaseMs: number;
+  /** In order of arrival. */
+  readonly #all = new Map<Address, Registered>();
+  readonly #byId = new Map<PeerId, Registered>();
+  readonly #natives: Registered[] = [];
+  readonly #classics: Registered[] = [];
+  /** The two ends of the chain: `after` is the lease that ends first, `before` the one that ends last. */
+  readonly #ends = {} as Place;
+  /** Length of all addresses, each with one comma. */
+  #listBytes = 0;
+
+  /** @param leaseMs - how long a registration lasts without renewal */
+  constructor(leaseMs: number) {
+    this.#leaseMs = leaseMs;
+    this.#ends.before = this.#ends.after = this.#ends;
+  }
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  has(address: Address): boolean {
+    return this.#all.has(address);
+  }
+
+  /** Whether this peer is registered, by its id or at this address. Then it needs no more room. */
+  knows({ id, address }: Contact): boolean {
+    return this.#byId.has(id) || this.#all.has(address);
+  }
+
+  /** In order of arrival. */
+  addresses(): Address[] {
+    return [...this.#all.keys()];
+  }
+
+  /** In order of arrival. */
+  *views(): Iterable<RegisteredView> {
+    for (const { id, address, epoch, since, renewedAt } of this.#all.values()) {
+      yield { id, address, epoch, since, renewedAt };
+    }
+  }
+
+  /** Registers a peer by its address alone, or renews its lease. */
+  register(now: number, address: Address): Outcome {
+    const known = this.#all.get(address);
+    if (known === undefined) {
+      this.#add(now, address);
+      return added;
+    }
+    this.renew(now, address);
+    // A native peer may register in both dialects. After a whole lease of classic registrations only, it is another
+    // peer.
+    if (known.nativeUntil < now) this.#setId(known, undefined);
+    return renewed;
+  }
+
+  /** Registers a native peer, or renews its lease. An id has one address, and an address one id: the latest. */
+  registerNative(now: number, { id, address }: Contact, epoch: number): Outcome {
+    const before = this.#byId.get(id);
+    // Only one process can listen at an address, so there the epoch does not matter.
+    const hasMoved = before !== undefined && before.address !== address;
+    if (hasMoved && epoch < before.epoch) return stale;
+    if (hasMoved) this.remove(before.address);
+    const known = this.#all.get(address);
+    const registered = known ?? this.#add(now, address);
+    this.renew(now, address);
+    this.#setId(registered, id);
+    registered.epoch = epoch;
+    registered.nativeUntil = now + this.#leaseMs;
+    if (hasMoved) return { type: "moved", from: before.address };
+    return known === undefined ? added : renewed;
+  }
+
+  /** Whether this process of a native peer is registered, with less than half of its lease left. */
+  isRenewalDue(now: number, id: PeerId, epoch: number): boolean {
+    const known = this.#byId.get(id);
+    return known?.epoch === epoch && known.nativeUntil > now && known.nativeUntil - now < this.#leaseMs / 2;
+  }
+
+  /** Starts a new lease for a peer that is alive. All leases are equally long, so the new one ends last. */
+  renew(now: number, address: Address): void {
+    const registered = this.#all.get(address);
+    if (registered === undefined) return;
+    registered.renewedAt = now;
+    unchain(registered);
+    this.#chain(registered);
+  }
+
+  /** @returns false if the address was not registered */
+  remove(address: Address): boolean {
+    const registered = this.#all.get(address);
+    if (registered === undefined) return false;
+    this.#all.delete(address);
+    unchain(registered);
+    this.#unlist(registered);
+    this.#listBytes -= address.length + 1;
+    return true;
+  }
+
+  /** Removes a peer that leaves. @returns its address; undefined if it, or this process of it, is not registered */
+  removeNative(id: PeerId, epoch: number): Address | undefined {
+    const registered = this.#byId.get(id);
+    if (registered === undefined || epoch < registered.epoch) return undefined;
+    this.remove(registered.address);
+    return registered.address;
+  }
+
+  /** The registration whose lease ends first, or has already ended. */
+  nextToEnd(): { readonly address: Address; readonly leaseEndsAt: number } | undefined {
+    if (this.#ends.after === this.#ends) return undefined;
+    const { address, renewedAt } = this.#ends.after as Registered;
+    return { address, leaseEndsAt: renewedAt + this.#leaseMs };
+  }
+
+  /**
+   * The answer to `asker`: all registered peers in order of arrival, the asker last. If that is longer than
+   * `maxListBytes`, a new random sample that fits.
+   */
+  listFor(asker: Address, maxListBytes: number, random: Random): Address[] {
+    const ownBytes = this.#all.has(asker) ? 0 : asker.length + 1;
+    if (this.#listBytes + ownBytes - 1 <= maxListBytes) {
+      return [...this.addresses().filter((address) => address !== asker), asker];
+    }
+    const list: Address[] = [];
+    let room = maxListBytes - asker.length;
+    let [natives, classics] = [0, 0];
+    while (natives + classics < this.size) {
+      const isNative = random.below(this.size - natives - classics) < this.#natives.length - natives;
+      const { address } = isNative ? draw(this.#natives, natives++, random) : draw(this.#classics, classics++, random);
+      if (address === asker) continue;
+      room -= address.length + 1;
+      if (room < 0) break;
+      list.push(address);
+    }
+    return [...list, asker];
+  }
+
+  /**
+   * A random sample of the native peers, without the asker, in random order.
+   *
+   * @param isDoubted - whether a peer was reported dead: such peers are named only if there are too few others
+   */
+  sampleNatives(asker: PeerId, most: number, random: Random, isDoubted: (address: Address) => boolean): Contact[] {
+    const contacts: Contact[] = [];
+    const doubted: Contact[] = [];
+    for (let i = 0; i < this.#natives.length && contacts.length < most; i++) {
+      const { id, address } = draw(this.#natives, i, random);
+      if (id !== asker) (isDoubted(address) ? doubted : contacts).push({ id: id!, address });
+    }
+    return [...contacts, ...doubted].slice(0, most);
+  }
+
+  /** A random sample of the classic peers, in random order. */
+  sampleClassics(most: number, random: Random): Address[] {
+    const count = Math.min(most, this.#classics.length);
+    return Array.from({ length: count }, (_, i) => draw(this.#classics, i, random).address);
+  }
+
+  #add(now: number, address: Address): Registered {
+    const registered: Registered = {
+      id: undefined,
+      address,
+      epoch: 0,
+      since: now,
+      renewedAt: now,
+      nativeUntil: 0,
+      index: this.#classics.length,
+      before: this.#ends,
+      after: this.#ends,
+    };
+    this.#all.set(address, registered);
+    this.#classics.push(registered);
+    this.#chain(registered);
+    this.#listBytes += address.length + 1;
+    return registered;
+  }
+
+  #setId(registered: Registered, id: PeerId | undefined): void {
+    if (registered.id === id) return;
+    this.#unlist(registered);
+    registered.id = id;
+    registered.epoch = 0;
+    registered.index = this.#listOf(registered).push(registered) - 1;
+    if (id !== undefined) this.#byId.set(id, registered);
+  }
+
+  /** Removes a registration from the list of its dialect. The last one there takes its position. */
+  #unlist(registered: Registered): void {
+    const list = this.#listOf(registered);
+    const last = list.pop()!;
+    if (last !== registered) list[registered.index] = last;
+    last.index = registered.index;
+    if (registered.id !== undefined) this.#byId.delete(registered.id);
+  }
+
+  #listOf({ id }: Registered): Registered[] {
+    return id === undefined ? this.#classics : this.#natives;
+  }
+
+  #chain(place: Place): void {
+    place.before = this.#ends.before;
+    place.after = this.#ends;
+    place.before.after = this.#ends.before = place;
+  }
+}
+
+function unchain({ before, after }: Place): void {
+  before.after = after;
+  after.before = before;
+}
+
+const added: Outcome = { type: "new" };
+const renewed: Outcome = { type: "renewed" };
+const stale: Outcome = { type: "stale" };
+
+/**
+ * Draws a random element from position `from` on, and moves it there: one step of the Fisher–Yates shuffle. The order
+ * of the list has no meaning, so it needs no copy.
+ */
+function draw(list: Registered[], from: number, random: Random): Registered {
+  const drawn = list[from + random.below(list.length - from)]!;
+  const other = list[from]!;
+  [list[from], list[drawn.index]] = [drawn, other];
+  [drawn.index, other.index] = [from, drawn.index];
+  return drawn;
+}

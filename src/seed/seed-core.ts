@@ -1,0 +1,358 @@
+/**
+ * A seed registers peers of both dialects on one port, tells them of each other, and removes dead ones.
+ * - **Classic peers** see no difference from an original seed. But a registration is a lease. Hearsay's peers renew it,
+ *   so a restarted seed knows them again. Original peers do not: the seed tests them at the end of each lease, and they
+ *   stay as long as they answer. A death report alone removes no peer, see `checks.ts`.
+ * - **Native peers** say hello, and register by their id. They get a random sample of the others instead of a list.
+ *   They are on the classic list as well, because they answer both dialects on their port.
+ */
+import { type Address, isWildcard, splitAddress, withIp } from "../core/address.js";
+import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
+import { PageBudget, pageAfter } from "../core/directory/page.js";
+import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
+import type { Contact } from "../core/identity.js";
+import { type HelloSelf, helloOf } from "../core/links/handshake.js";
+import { type Hello, type Message, seedCapability } from "../core/message.js";
+import type { CredentialsEvent } from "../core/peer-events.js";
+import type { Random } from "../core/random.js";
+import { Checks, type Evidence, type Finding } from "./checks.js";
+import { type Outcome, type RegisteredView, Registry } from "./registry.js";
+
+export type { Evidence } from "./checks.js";
+export type { RegisteredView } from "./registry.js";
+
+/** Tunables of a seed. Times are milliseconds. */
+export interface SeedConfig {
+  /** How long a registration lasts without renewal. Then the seed tests the peer, since original peers never renew. */
+  readonly leaseMs: number;
+  /** Time limit for one test of a peer. */
+  readonly checkTimeoutMs: number;
+  /** The pause between two tests of a silent peer at the end of its lease. */
+  readonly recheckMs: number;
+  /** The most registrations. More are refused with an event. */
+  readonly registrationsMax: number;
+  /** How long a conversation with a peer may take, from its first bytes to its end. */
+  readonly conversationTimeoutMs: number;
+  /** Simultaneous conversations with peers. More are closed. */
+  readonly conversationsMax: number;
+}
+
+/** Suits original peers and Hearsay's. The values are those of the original seed, where it has any. */
+export const seedDefaults: SeedConfig = {
+  leaseMs: 25_000,
+  checkTimeoutMs: 2_000,
+  recheckMs: 5_000,
+  registrationsMax: 200_000,
+  conversationTimeoutMs: 5_000,
+  conversationsMax: 4_096,
+};
+
+/** The shortest time between two tests for ended leases. Limits the cost of 10,000 idle registrations. */
+const leaseCheckIntervalMs = 250;
+/** The longest list sent. Original peers read no more than this. */
+const maxListBytes = 10_240;
+/** Contacts in an answer to a native peer: twice the 30 of HyParView's passive view. The wire format allows no more. */
+const contactsMax = 64;
+/** Classic addresses in an answer to a native peer. A few are enough to reach all classic peers. */
+const classicMax = 32;
+/**
+ * Contacts, and classic addresses, for a peer that renews its registration when that is due: it knows other peers. A
+ * peer that comes sooner, or has restarted, needs help and gets the full number.
+ */
+const renewalMax = 8;
+
+/** Events of a seed. */
+export type SeedEvent =
+  /** A new peer has registered. */
+  | { readonly type: "registered"; readonly peer: Address; readonly dialect: Dialect }
+  /** A registered peer has registered again, and has a new lease. */
+  | { readonly type: "renewed"; readonly peer: Address; readonly dialect: Dialect }
+  /** A native peer has registered at another address than before. */
+  | { readonly type: "moved"; readonly peer: Address; readonly from: Address }
+  /** A native peer has left, and is no longer registered. */
+  | { readonly type: "unregistered"; readonly peer: Address }
+  /** A peer was reported dead. `known`: whether it is registered here; if so, it is being tested now. */
+  | { readonly type: "reported"; readonly report: DeathReport; readonly remote: Address; readonly known: boolean }
+  /** A peer was removed. `reporters`: how many reports led to the test; 0 if its lease had ended. */
+  | { readonly type: "removed"; readonly peer: Address; readonly evidence: Evidence; readonly reporters: number }
+  /** A reported peer has answered the seed, and stays registered. */
+  | { readonly type: "kept"; readonly peer: Address; readonly reporters: number; readonly roundTripMs: number }
+  /** A peer of another network has connected, and was told so. */
+  | { readonly type: "mismatched"; readonly remote: Address; readonly ours: string; readonly theirs: string }
+  | CredentialsEvent
+  /**
+   * A message was refused. `unexpected`: no seed answers such a message. `stale`: a later process of that peer is
+   * registered elsewhere. Otherwise there was no room.
+   */
+  | {
+      readonly type: "refused";
+      readonly remote: Address;
+      readonly what: ClassicMessage["type"] | Message["type"];
+      readonly why: "unexpected" | "stale" | "registrations-full" | "reports-full" | "conversations-full";
+    };
+
+/** A peer that has connected to the seed. */
+interface Visitor {
+  readonly link: LinkId;
+  readonly remote: Address;
+  readonly deadline: number;
+  /** Undefined before its hello, and in the classic dialect. */
+  peer: Contact | undefined;
+  epoch: number;
+  /** Whether it has registered or left. */
+  isDone: boolean;
+}
+
+/** A seed without clock and sockets, see {@link Core}. */
+export class SeedCore implements Core<Message | ClassicMessage> {
+  /** This seed's identity. Its address is what it calls itself: peers may reach it at another one. */
+  readonly self: HelloSelf;
+  readonly config: SeedConfig;
+  readonly #random: Random;
+  readonly #effects: Effects<Message | ClassicMessage, SeedEvent>;
+  readonly #registry: Registry;
+  readonly #checks: Checks;
+  readonly #questions = new PageBudget();
+  /** In order of arrival, which is also the order of their deadlines. */
+  readonly #visitors = new Map<LinkId, Visitor>();
+  readonly #canTest: boolean;
+  /** Infinity after this seed has left. */
+  #nextLeaseCheckAt = 0;
+
+  /**
+   * @param canTest - whether the seed can test peers. Tests need the classic dialect, which is off where links are
+   *   encrypted. Then a registration ends with its lease, which all peers of Hearsay renew
+   */
+  constructor(
+    self: HelloSelf,
+    config: SeedConfig,
+    random: Random,
+    effects: Effects<Message | ClassicMessage, SeedEvent>,
+    canTest = true,
+  ) {
+    this.#canTest = canTest;
+    this.self = self;
+    this.config = config;
+    this.#random = random;
+    this.#effects = effects;
+    this.#registry = new Registry(config.leaseMs);
+    const ownIp = splitAddress(self.contact.address).ip;
+    this.#checks = new Checks(ownIp, config, effects, (now, finding) => this.#found(now, finding));
+  }
+
+  /** Registered peers of both dialects, in order of arrival. */
+  peers(): Address[] {
+    return this.#registry.addresses();
+  }
+
+  /** In order of arrival. */
+  registrations(): Iterable<RegisteredView> {
+    return this.#registry.views();
+  }
+
+  /** How many peers are registered. */
+  get size(): number {
+    return this.#registry.size;
+  }
+
+  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect): void {
+    const { conversationsMax, conversationTimeoutMs } = this.config;
+    const { exchanges } = this.#checks;
+    const deadline = now + conversationTimeoutMs;
+    const visitor = { link, remote, deadline, peer: undefined, epoch: 0, isDone: false };
+    if (exchanges.has(link)) exchanges.linkUp(now, link);
+    else if (this.#visitors.size < conversationsMax) this.#visitors.set(link, visitor);
+    else this.#refuse(visitor, dialect === "native" ? "hello" : "registration", "conversations-full");
+  }
+
+  /**
+   * A peer that ends its side has sent everything, and has its answer or will still get it. So the seed closes the
+   * link. Original peers keep their side open until they have read the answer.
+   */
+  linkEnded(_now: number, link: LinkId): void {
+    if (this.#visitors.delete(link)) this.#effects.close(link);
+  }
+
+  linkDown(now: number, link: LinkId, reason: DownReason): void {
+    if (!this.#visitors.delete(link)) this.#checks.exchanges.linkDown(now, link, reason);
+  }
+
+  receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
+    const visitor = this.#visitors.get(link);
+    if (visitor === undefined) this.#checks.exchanges.receive(now, link, message as ClassicMessage);
+    else if (message.type === "registration") this.#registerClassic(now, visitor, message);
+    else if (message.type === "death-report") this.#reported(now, visitor, message);
+    else if (message.type === "hello" && visitor.peer === undefined) this.#greeted(visitor, message);
+    else if (visitor.peer === undefined || visitor.isDone) this.#refuse(visitor, message.type, "unexpected");
+    else this.#asked(now, visitor, visitor.peer, message);
+  }
+
+  wake(now: number): void {
+    const latenessMs = now - this.nextWake;
+    for (const { link, deadline } of this.#visitors.values()) {
+      if (deadline > now) break;
+      this.#close(link);
+    }
+    if (this.#nextLeaseWake() <= now) this.#checkNextLease(now);
+    this.#checks.wake(now, latenessMs);
+  }
+
+  get nextWake(): number {
+    const oldest = this.#visitors.values().next().value?.deadline ?? Number.POSITIVE_INFINITY;
+    return Math.min(this.#checks.nextWake, this.#nextLeaseWake(), oldest);
+  }
+
+  /** Ends everything under way. Registrations are not stored: peers renew them with the next process. */
+  leave(): void {
+    this.#checks.leave();
+    for (const link of this.#visitors.keys()) this.#close(link);
+    this.#nextLeaseCheckAt = Number.POSITIVE_INFINITY;
+  }
+
+  // Messages from peers
+
+  #greeted(visitor: Visitor, { network, version, self, epoch }: Hello): void {
+    const { link, remote } = visitor;
+    // Both sides introduce themselves, so that both can report a mismatch.
+    this.#effects.send(link, helloOf({ ...this.self, capabilities: seedCapability }));
+    if (network !== this.self.network) {
+      this.#close(link);
+      this.#effects.notify({ type: "mismatched", remote, ours: this.self.network, theirs: network });
+    } else if (version < 1) this.#refuse(visitor, "hello", "unexpected");
+    else {
+      // Other peers cannot use 0.0.0.0, so take the IP that the connection comes from.
+      const address = isWildcard(self.address) ? withIp(self.address, splitAddress(remote).ip)! : self.address;
+      visitor.peer = { id: self.id, address };
+      visitor.epoch = epoch;
+    }
+  }
+
+  #asked(now: number, visitor: Visitor, peer: Contact, message: Message | ClassicMessage): void {
+    if (message.type === "directory-request") this.#tellDirectory(now, visitor, message.after);
+    else if (message.type === "register") this.#register(now, visitor, peer);
+    else if (message.type === "unregister") {
+      visitor.isDone = true;
+      const address = this.#registry.removeNative(peer.id, visitor.epoch);
+      if (address !== undefined) this.#effects.notify({ type: "unregistered", peer: address });
+    } else this.#refuse(visitor, message.type, "unexpected");
+  }
+
+  #register(now: number, visitor: Visitor, peer: Contact): void {
+    const { leaseMs } = this.config;
+    const { link, remote, epoch } = visitor;
+    visitor.isDone = true;
+    if (this.#isFull && !this.#registry.knows(peer)) {
+      this.#refuse(visitor, "register", "registrations-full");
+      return;
+    }
+    const most = this.#registry.isRenewalDue(now, peer.id, epoch) ? renewalMax : contactsMax;
+    const outcome = this.#registry.registerNative(now, peer, epoch);
+    if (outcome.type === "stale") {
+      this.#refuse(visitor, "register", "stale");
+      return;
+    }
+    this.#tellRegistered(outcome, peer.address, "native");
+    const isDoubted = (other: Address) => this.#checks.has(other);
+    const contacts = this.#registry.sampleNatives(peer.id, most, this.#random, isDoubted);
+    const classic = this.#registry.sampleClassics(Math.min(most, classicMax), this.#random);
+    const observedIp = splitAddress(remote).ip;
+    this.#effects.send(link, { type: "registered", leaseMs, observedIp, contacts, classic });
+  }
+
+  #registerClassic(now: number, visitor: Visitor, message: Registration): void {
+    // The address in the message may be 0.0.0.0, or valid only for the peer itself. So take the IP that the connection
+    // comes from.
+    const peer = withIp(message.address, splitAddress(visitor.remote).ip)!;
+    if (this.#isFull && !this.#registry.has(peer)) {
+      this.#refuse(visitor, "registration", "registrations-full");
+      return;
+    }
+    this.#tellRegistered(this.#registry.register(now, peer), peer, "classic");
+    const peers = this.#registry.listFor(peer, maxListBytes, this.#random);
+    this.#effects.send(visitor.link, { type: "peer-list", peers });
+  }
+
+  get #isFull(): boolean {
+    return this.#registry.size >= this.config.registrationsMax;
+  }
+
+  #tellRegistered(outcome: Outcome, peer: Address, dialect: Dialect): void {
+    if (outcome.type === "moved") this.#effects.notify({ type: "moved", peer, from: outcome.from });
+    else this.#effects.notify({ type: outcome.type === "new" ? "registered" : "renewed", peer, dialect });
+  }
+
+  /** Sends one page of the registered peers. */
+  #tellDirectory(now: number, visitor: Visitor, after: string): void {
+    if (!this.#questions.take(now, this.#registry.size)) {
+      this.#refuse(visitor, "directory-request", "conversations-full");
+      return;
+    }
+    const page = pageAfter(this.#registry.views(), after, ({ id, address, epoch, since, renewedAt }) => ({
+      id,
+      address,
+      dialect: id === undefined ? "classic" : "native",
+      status: this.#checks.has(address) ? "suspect" : "alive",
+      epoch,
+      incarnation: 0,
+      forMs: Math.max(0, now - since),
+      seenAgoMs: Math.max(0, now - renewedAt),
+      rttMs: undefined,
+      tags: {},
+      secrets: [],
+    }));
+    this.#effects.send(visitor.link, page);
+  }
+
+  #refuse({ link, remote }: Visitor, what: Extract<SeedEvent, { type: "refused" }>["what"], why: Refusal): void {
+    this.#close(link);
+    this.#effects.notify({ type: "refused", remote, what, why });
+  }
+
+  #close(link: LinkId): void {
+    this.#visitors.delete(link);
+    this.#effects.close(link);
+  }
+
+  // Tests of peers
+
+  #reported(now: number, visitor: Visitor, report: DeathReport): void {
+    const { remote } = visitor;
+    const { dead, reporterIp } = report;
+    const known = this.#registry.has(dead);
+    if (known && this.#checks.areFull && !this.#checks.has(dead)) {
+      this.#refuse(visitor, "death-report", "reports-full");
+      return;
+    }
+    this.#effects.notify({ type: "reported", report, remote, known });
+    if (known) this.#checks.test(now, dead, `${splitAddress(remote).ip} ${reporterIp}`);
+  }
+
+  #checkNextLease(now: number): void {
+    this.#nextLeaseCheckAt = now + leaseCheckIntervalMs;
+    const { address } = this.#registry.nextToEnd()!;
+    if (!this.#canTest) {
+      this.#nextLeaseCheckAt = now;
+      this.#found(now, { peer: address, evidence: "silent", reporters: 0, roundTripMs: 0 });
+      return;
+    }
+    // The peer gets a new lease while it is being tested, so that the next one in line gets its turn.
+    this.#registry.renew(now, address);
+    this.#checks.test(now, address);
+  }
+
+  #nextLeaseWake(): number {
+    const next = this.#checks.areFull ? undefined : this.#registry.nextToEnd();
+    return next === undefined ? Number.POSITIVE_INFINITY : Math.max(next.leaseEndsAt, this.#nextLeaseCheckAt);
+  }
+
+  #found(now: number, { peer, evidence, reporters, roundTripMs }: Finding): void {
+    if (evidence !== "answered") {
+      if (this.#registry.remove(peer)) this.#effects.notify({ type: "removed", peer, evidence, reporters });
+      return;
+    }
+    this.#registry.renew(now, peer);
+    if (reporters > 0) this.#effects.notify({ type: "kept", peer, reporters, roundTripMs });
+  }
+}
+
+type Refusal = Extract<SeedEvent, { type: "refused" }>["why"];

@@ -1,0 +1,274 @@
+/**
+ * Collects the content of a spacetime diagram: the lifetimes of peers, and all messages between peers in a time window.
+ */
+
+import { usageFailure } from "../../cli/failure.js";
+import { type Batch, lastOfBatch } from "../../core/batch.js";
+import type { Travel } from "../network.js";
+import type { Scenario } from "../scenario/scenario.js";
+import type { AnyMessage } from "../virtual-peer.js";
+import { type MessageName, TraceNames } from "./trace-filter.js";
+import type { TraceLine } from "./trace-lines.js";
+
+/** A diagram with more rows or arrows is not readable. */
+export const spacetimePeersMax = 30;
+const arrowsMax = 4_000;
+/** Time shown before and after the publication of the highlighted message, unless a window is given. */
+const beforeMs = 100;
+const afterMs = 900;
+
+/** A message between two peers. Times are virtual milliseconds since the start of the run. */
+export interface Arrow {
+  readonly from: number;
+  readonly to: number;
+  readonly sentAt: number;
+  readonly at: number;
+  /** Whether it carries a published batch. Otherwise it is a message of the protocol. */
+  readonly isPayload: boolean;
+  readonly isHighlighted: boolean;
+}
+
+/** A state of a peer for some time. Peer 0 means the whole network. */
+export interface Spell {
+  readonly peer: number;
+  readonly kind: string;
+  readonly from: number;
+  readonly to: number;
+}
+
+/** An event of a peer at one moment. */
+export interface Mark {
+  readonly peer: number;
+  readonly kind: "published" | "delivered" | "started" | "crash" | "leave";
+  readonly at: number;
+}
+
+/** The content of a diagram. */
+export interface Spacetime {
+  readonly peers: readonly number[];
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly arrows: readonly Arrow[];
+  readonly spells: readonly Spell[];
+  readonly marks: readonly Mark[];
+  readonly lives: readonly { readonly peer: number; readonly from: number; readonly to: number }[];
+  /** The highlighted message as text. */
+  readonly highlight: string | undefined;
+}
+
+/** Options of a diagram. */
+export interface SpacetimeWanted {
+  readonly window?: readonly [fromMs: number, toMs: number] | undefined;
+  readonly highlight?: MessageName | undefined;
+}
+
+interface Sent {
+  readonly from: string;
+  readonly to: string;
+  readonly sentAt: number;
+  readonly at: number;
+  /** The batch in the message, if it has one. */
+  readonly batch: Batch | undefined;
+}
+
+/** The message to highlight. */
+interface Followed {
+  /** Id and epoch of its publisher. */
+  readonly life: string;
+  readonly peer: number;
+  readonly seq: number;
+  readonly at: number;
+}
+
+/** Collects the arrows to draw. Until the highlighted message is known, these are the arrows of the last moments. */
+export class SpacetimeRecorder {
+  readonly #scenario: Scenario;
+  readonly #wanted: SpacetimeWanted;
+  readonly #names = new TraceNames();
+  /** Peers of the start that are running but have not joined yet. */
+  readonly #awaited = new Set<number>();
+  readonly #seen = new Set<number>();
+  /** Number of peers of the start that have not started yet. */
+  #toStart: number;
+  /** Number of expected starts that belong to a `join` step. */
+  #toJoin = 0;
+  #sent: Sent[] = [];
+  #sentMax = arrowsMax;
+  #isTooMuch = false;
+  readonly #spells: Spell[] = [];
+  readonly #marks: Mark[] = [];
+  #delivered: Mark[] = [];
+  readonly #lives: { peer: number; from: number; to: number }[] = [];
+  /** The highlighted message. While it is only a candidate, the next message replaces it. */
+  #followed: Followed | undefined;
+  /** Time range of the diagram. Without any message, the beginning of the run. */
+  #window: readonly [fromMs: number, toMs: number];
+  /** Whether the window is final. */
+  #hasEnoughAccusers: boolean;
+  #openSplit: number | undefined;
+
+  /** @throws Failure if there are too many peers to draw */
+  constructor(scenario: Scenario, wanted: SpacetimeWanted) {
+    this.#scenario = scenario;
+    this.#wanted = wanted;
+    this.#toStart = scenario.peers;
+    this.#window = wanted.window ?? [0, Math.min(scenario.forMs + scenario.calmMs, beforeMs + afterMs)];
+    this.#hasEnoughAccusers = wanted.window !== undefined;
+    const joins = scenario.steps.reduce((sum, step) => sum + (step.do === "join" ? step.count : 0), 0);
+    const peers = scenario.peers + joins;
+    if (peers <= spacetimePeersMax) return;
+    throw usageFailure(`--spacetime draws at most ${spacetimePeersMax} peers, and this run has ${peers}`);
+  }
+
+  /** Takes a line of the run's trace. */
+  line(line: TraceLine): void {
+    const { at, peer, event } = line;
+    this.#names.note(line);
+    if (peer === 0) this.#fault(line);
+    else if (event === "started") {
+      this.#started(peer);
+      this.#marks.push({ peer, kind: "started", at });
+      this.#lives.push({ peer, from: at, to: Number.POSITIVE_INFINITY });
+    } else if (event === "joined") this.#awaited.delete(peer);
+    else if (event === "published") this.#published(line);
+    else if (
+      event === "arrived" &&
+      line.seq === this.#followed?.seq &&
+      this.#isFollowed({ origin: line.origin, epoch: line.epoch })
+    ) {
+      this.#delivered.push({ peer, kind: "delivered", at });
+    }
+  }
+
+  /** Takes a message that has arrived at a peer. */
+  travel({ from, to, sentAt, at, message }: Travel<AnyMessage>): void {
+    const sent: Sent = { from, to, sentAt, at, batch: "batch" in message ? message.batch : undefined };
+    if (this.#isTooMuch || (this.#hasEnoughAccusers && !this.#isInWindow(sent))) return;
+    this.#sent.push(sent);
+    if (this.#sent.length <= this.#sentMax) return;
+    if (this.#hasEnoughAccusers) this.#isTooMuch = true;
+    else this.#forget(at);
+  }
+
+  /** Returns the diagram. Throws a Failure if it has too many arrows, or no message to highlight was published. */
+  finish(lastedMs: number): Spacetime {
+    const { highlight } = this.#wanted;
+    if (highlight !== undefined && this.#followed === undefined) {
+      throw usageFailure(`no peer published ${highlight.origin}#${highlight.seq}`);
+    }
+    const [fromMs, toMs] = this.#window;
+    const inWindow = this.#sent.filter((one) => this.#isInWindow(one));
+    if (this.#isTooMuch || inWindow.length > arrowsMax) {
+      throw usageFailure(
+        `--spacetime draws at most ${arrowsMax} messages; from ${fromMs} to ${toMs} ms there are more: give a shorter --window`,
+      );
+    }
+    if (this.#openSplit !== undefined)
+      this.#spells.push({ peer: 0, kind: "partition", from: this.#openSplit, to: toMs });
+    const arrows: Arrow[] = [];
+    for (const { from, to, sentAt, at, batch } of inWindow) {
+      const [sender, receiver] = [this.#names.numberAt(from), this.#names.numberAt(to)];
+      if (sender === undefined || receiver === undefined) continue;
+      const isHighlighted = batch !== undefined && this.#isFollowed(batch) && isWithin(this.#followed!.seq, batch);
+      arrows.push({ from: sender, to: receiver, sentAt, at, isPayload: batch !== undefined, isHighlighted });
+    }
+    const isShown = (from: number, to: number) => to >= fromMs && from <= toMs;
+    const followed = this.#followed;
+    const published: Mark[] =
+      followed === undefined ? [] : [{ peer: followed.peer, kind: "published", at: followed.at }];
+    const peers = [...new Set(this.#lives.map(({ peer }) => peer))].sort((a, b) => a - b);
+    return {
+      peers,
+      fromMs,
+      toMs,
+      arrows,
+      spells: this.#spells.filter(({ from, to }) => isShown(from, to)),
+      marks: [...this.#marks, ...published, ...this.#delivered].filter(({ at }) => isShown(at, at)),
+      lives: this.#lives.map((life) => ({ ...life, to: Math.min(life.to, lastedMs) })),
+      highlight: followed === undefined ? undefined : `#${followed.seq} of peer ${followed.peer}`,
+    };
+  }
+
+  #started(peer: number): void {
+    if (this.#seen.has(peer)) return;
+    this.#seen.add(peer);
+    if (this.#toJoin > 0) this.#toJoin--;
+    else {
+      this.#toStart--;
+      this.#awaited.add(peer);
+    }
+  }
+
+  #published(line: TraceLine): void {
+    const { at, seq } = line;
+    const { highlight, window } = this.#wanted;
+    if (highlight !== undefined) {
+      const isIt = seq === highlight.seq && this.#names.isOrigin(String(line.id), highlight);
+      if (isIt && this.#followed === undefined) this.#follow(line, true);
+    } else if (window !== undefined) {
+      if (this.#followed === undefined && at >= window[0] && at <= window[1]) this.#follow(line, true);
+    } else if (!this.#hasEnoughAccusers) {
+      // Before all peers have joined, a message is only a candidate: the diagram would show mostly the joining.
+      this.#follow(line, this.#toStart === 0 && this.#awaited.size === 0);
+    }
+  }
+
+  #follow({ at, peer, id, epoch, seq }: TraceLine, hasEnoughAccusers: boolean): void {
+    this.#followed = { life: `${id}/${epoch}`, peer, seq: Number(seq), at };
+    this.#delivered = [];
+    this.#window = this.#wanted.window ?? [Math.max(0, at - beforeMs), at + afterMs];
+    this.#hasEnoughAccusers = hasEnoughAccusers;
+    if (!hasEnoughAccusers) return;
+    this.#sent = this.#sent.filter((one) => this.#isInWindow(one));
+    this.#sentMax = arrowsMax;
+  }
+
+  /** Whether a batch or trace line has the same publisher and epoch as the highlighted message. */
+  #isFollowed({ origin, epoch }: { readonly origin?: unknown; readonly epoch?: unknown }): boolean {
+    return `${origin}/${epoch}` === this.#followed?.life;
+  }
+
+  /** A message sent before the window may arrive in it. */
+  #isInWindow({ sentAt, at }: Sent): boolean {
+    return at >= this.#window[0] && sentAt <= this.#window[1];
+  }
+
+  /** Keeps the arrows of the window, and those of the last moments, because the next message may be highlighted. */
+  #forget(now: number): void {
+    this.#sent = this.#sent.filter((one) => this.#isInWindow(one) || one.at >= now - beforeMs);
+    // If all arrows were kept, the next cleanup must not come with the next message.
+    this.#sentMax = Math.max(arrowsMax, 2 * this.#sent.length);
+  }
+
+  #fault(line: TraceLine): void {
+    const { at, event } = line;
+    const peers = Array.isArray(line.peers) ? (line.peers as readonly number[]) : [];
+    const until = Math.min(at + Number(line.forMs ?? 0), this.#scenario.forMs);
+    if (event === "join") this.#toJoin += Number(line.count);
+    else if (event === "crash" || event === "leave") {
+      for (const peer of peers) {
+        this.#awaited.delete(peer);
+        this.#marks.push({ peer, kind: event, at });
+        const life = this.#lives.findLast((one) => one.peer === peer);
+        if (life !== undefined) life.to = at;
+      }
+    } else if (event === "partition" || event === "heal") {
+      if (this.#openSplit !== undefined)
+        this.#spells.push({ peer: 0, kind: "partition", from: this.#openSplit, to: at });
+      for (const [index, spell] of this.#spells.entries()) {
+        if (spell.kind === "cut off" && spell.to > at) this.#spells[index] = { ...spell, to: at };
+      }
+      // A partition without peers ends the current one.
+      this.#openSplit = event === "heal" || peers.length === 0 ? undefined : at;
+      if (event === "partition") {
+        for (const peer of peers) this.#spells.push({ peer, kind: "cut off", from: at, to: this.#scenario.forMs });
+      }
+    } else if (["freeze", "suspend", "slow", "clog", "bandwidth"].includes(event)) {
+      for (const peer of peers) this.#spells.push({ peer, kind: event, from: at, to: until });
+    }
+  }
+}
+
+function isWithin(number: number, batch: Batch): boolean {
+  return batch.seq <= number && number <= lastOfBatch(batch);
+}

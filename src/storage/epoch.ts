@@ -1,0 +1,78 @@
+/**
+ * The epoch of a peer that keeps its identity. Others tell the processes of one peer apart by their epochs, and take
+ * the highest one for the current process. So the last epoch is stored beside the identity, and each start gets a
+ * higher one, even if the machine's clock was set back.
+ */
+import { readFile, rename } from "node:fs/promises";
+import type { Address } from "../core/address.js";
+import type { PeerId } from "../core/identity.js";
+import { canBeOutdone } from "../core/record.js";
+import { now } from "../net/clock.js";
+import { queryDirectory } from "../net/directory-query.js";
+import type { Security } from "../net/security/security.js";
+import { writeWhole } from "./whole-file.js";
+
+/** Longest time for an answer. */
+const askMs = 1_000;
+/** How many of the peers that a seed names are asked too. */
+const namedMax = 4;
+
+/** Seeds and peers that may know the last epoch, if it can't be stored. */
+export interface EpochWitnesses {
+  readonly id: PeerId;
+  readonly network: string;
+  readonly addresses: readonly Address[];
+  readonly signal?: AbortSignal | undefined;
+  readonly security?: Security | undefined;
+}
+
+/**
+ * The epoch for this start: the current time, or one more than the last epoch if that is higher. It is stored in
+ * `<identity>.epoch`. If this file can't be written, as in a read-only folder, the seeds and peers are asked for the
+ * last epoch. They forget it ten minutes after the peer was last there.
+ *
+ * @param identity - path of the identity file
+ */
+export async function nextEpoch(identity: string, witnesses: EpochWitnesses): Promise<number> {
+  const path = `${identity}.epoch`;
+  const kept = epochIn(await readFile(path, "utf8").catch(() => ""));
+  const epoch = Math.max(now(), kept + 1);
+  try {
+    await writeWhole(path, `${epoch}\n`, (draft) => rename(draft, path));
+    return epoch;
+  } catch {
+    const known = await Promise.all(witnesses.addresses.map((address) => epochAt(address, witnesses)));
+    return Math.max(epoch, ...known.map((last) => last + 1));
+  }
+}
+
+function epochIn(text: string): number {
+  return /^\d{1,16}\n?$/.test(text) ? credible(Number(text)) : 0;
+}
+
+/** Replaces an epoch by 0 if it is so high that other peers would not believe the next one. */
+function credible(epoch: number): number {
+  return canBeOutdone(now(), epoch + 1) ? epoch : 0;
+}
+
+/**
+ * This peer's epoch in the directory at an address; 0 if nobody answers there, or the directory does not have it.
+ *
+ * @param isNamed - whether a seed named this address. Then no further peers are asked
+ */
+async function epochAt(address: Address, witnesses: EpochWitnesses, isNamed = false): Promise<number> {
+  const { id, network, signal, security } = witnesses;
+  const pageAfter = (key: string) =>
+    queryDirectory({ address, network, timeoutMs: askMs, signal, security, pageAfter: key });
+  try {
+    // The id without its last digit comes right before the id.
+    const { entries, isSeed } = await pageAfter(id.slice(0, -1));
+    const epoch = entries.find((entry) => entry.id === id)?.epoch ?? 0;
+    if (epoch > 0 || !isSeed || isNamed) return credible(epoch);
+    // A seed forgets a dead peer at once. The peers that it names remember it longer.
+    const named = (await pageAfter("")).entries.filter(({ dialect }) => dialect === "native").slice(0, namedMax);
+    return Math.max(0, ...(await Promise.all(named.map((other) => epochAt(other.address, witnesses, true)))));
+  } catch {
+    return 0;
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * A peer's identity: an Ed25519 key (RFC 8032). Other peers know the peer by a hash of the public key. Without the
+ * private key, nobody can pretend to be this peer.
+ */
+import { createHash, createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
+import { link, readFile, stat } from "node:fs/promises";
+import { type PeerId, parsePeerId, peerIdBytes } from "../core/identity.js";
+import { IdentityError } from "../net/errors.js";
+import { writeWhole } from "./whole-file.js";
+
+/** A peer's key, and its id. */
+export interface Identity {
+  /** The first 16 bytes of the SHA-256 of the public key, in hex. */
+  readonly id: PeerId;
+  /** The 32 bytes of the public key. */
+  readonly publicKey: Uint8Array;
+  /** For signing. It never leaves this process and the file that it was loaded from. */
+  readonly privateKey: KeyObject;
+}
+
+/** Creates a new, random identity. */
+export function createIdentity(): Identity {
+  // Not by `generateKeyPairSync`: Node.js 20 hangs forever if it collects garbage while it exports such a key.
+  return identityOf(ed25519KeyOf(randomBytes(32)));
+}
+
+/** The Ed25519 key for its 32 secret bytes. In PKCS #8 they follow a fixed header (RFC 8410). */
+export function ed25519KeyOf(secretBytes: Uint8Array): KeyObject {
+  const head = Buffer.from("302e020100300506032b657004220420", "hex");
+  return createPrivateKey({ key: Buffer.concat([head, secretBytes]), format: "der", type: "pkcs8" });
+}
+
+/**
+ * Loads the identity from a file. If there is no file, creates a new identity and stores it there, in PEM (PKCS #8),
+ * readable by the owner only. Two processes that create the file at the same time get the same identity. But they
+ * should not run at the same time: the network takes them for two starts of one peer.
+ *
+ * @throws {@link IdentityError}
+ */
+export async function loadIdentity(path: string): Promise<Identity> {
+  const kept = await read(path);
+  if (kept !== undefined) return kept;
+  const identity = createIdentity();
+  const isMine = await save(path, identity);
+  if (isMine) return identity;
+  const theirs = await read(path);
+  if (theirs === undefined)
+    throw new IdentityError(
+      "unreadable",
+      `the identity file ${path} was created and then removed by another program: try again`,
+    );
+  return theirs;
+}
+
+async function read(path: string): Promise<Identity | undefined> {
+  const text = await readText(path);
+  if (text === undefined) return undefined;
+  const { mode } = await stat(path);
+  if (process.platform !== "win32" && (mode & 0o077) !== 0) {
+    throw new IdentityError("exposed", `the identity file ${path} is open to other users: run chmod 600 on it`);
+  }
+  try {
+    const key = createPrivateKey(text);
+    if (key.asymmetricKeyType !== "ed25519") throw new TypeError(`a key of type ${key.asymmetricKeyType}`);
+    return identityOf(key);
+  } catch (error) {
+    throw new IdentityError(
+      "not-a-key",
+      `the identity file ${path} does not hold an Ed25519 private key in PEM`,
+      error,
+    );
+  }
+}
+
+async function readText(path: string): Promise<string | undefined> {
+  try {
+    return await readFile(path, "utf8");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw new IdentityError(
+      "unreadable",
+      `the identity file ${path} cannot be read: ${(error as Error).message}`,
+      error,
+    );
+  }
+}
+
+/** Creates the file. False if another process has created it meanwhile. Others never see it half written. */
+async function save(path: string, { privateKey }: Identity): Promise<boolean> {
+  try {
+    const pem = privateKey.export({ format: "pem", type: "pkcs8" }) as string;
+    await writeWhole(path, pem, (draft) => link(draft, path));
+    return true;
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === "EEXIST") return false;
+    throw new IdentityError("unwritable", `the identity file ${path} cannot be created: ${message}`, error);
+  }
+}
+
+/** The id for an Ed25519 key, private or public. */
+export function idOfKey(key: KeyObject): PeerId {
+  return identityOf(key).id;
+}
+
+/** The identity for an Ed25519 key. */
+export function identityOf(privateKey: KeyObject): Identity {
+  const { x } = privateKey.export({ format: "jwk" });
+  const publicKey = new Uint8Array(Buffer.from(x!, "base64url"));
+  const hash = createHash("sha256").update(publicKey).digest("hex");
+  return { id: parsePeerId(hash.slice(0, 2 * peerIdBytes))!, publicKey, privateKey };
+}

@@ -1,7 +1,0 @@
-import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
-import { version } from "../../src/net/version.js";
-
-test("peers tell the version that the package has", () => {
-  expect(version).toBe(JSON.parse(readFileSync("package.json", "utf8")).version);
-});

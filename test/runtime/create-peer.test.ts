@@ -1,0 +1,179 @@
+import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { createPeer, type PeerOptions } from "../../src/runtime/create-peer.js";
+import { type CreateSeedOptions, createSeed } from "../../src/runtime/create-seed.js";
+
+const ends: (() => Promise<unknown>)[] = [];
+afterEach(async () => {
+  await Promise.all(ends.splice(0).map((end) => end()));
+});
+
+async function start(options: PeerOptions) {
+  const peer = await createPeer({ listen: { host: "127.0.0.1" }, ...options });
+  ends.push(() => peer.close());
+  return peer;
+}
+
+test.each([
+  [{ seeds: ["nonsense"] }, `"nonsense" is no address: write ip:port or name:port`],
+  [{ peers: [5001] }, `"5001" is no address: write ip:port or name:port`],
+  [{ seeds: "127.0.0.1:5001" }, `seeds must be a list of addresses: ["ip:port"]`],
+  [{ listen: { port: 70_000 } }, "listen.port must be an integer from 0 to 65535, not 70000"],
+  [{ network: "" }, "a network's name must have 1 to 255 bytes of UTF-8"],
+  [{ history: "all" }, `history must be one of retained, none; not "all"`],
+  [{ config: { reconcile: { history: "all" } } }, `history must be one of retained, none; not "all"`],
+  [
+    { advertise: { port: 5001 } },
+    "advertise is no address that others could reach: write an IP, a name, or either with a port",
+  ],
+  [{ joinTimeoutMs: -1 }, "joinTimeoutMs must be 0 or more, not -1"],
+  [{ joinTimeoutMs: Number.NaN }, "joinTimeoutMs must be 0 or more, not NaN"],
+  [{ signal: true }, "signal must be an AbortSignal"],
+  [{ tags: ["worker"] }, "tags must be an object of strings"],
+  [{ tags: { weight: 3 } }, `the tag "weight" is a number, not a string`],
+  [{ preset: "moon" }, `preset must be one of lan, wan, local, classic; not "moon"`],
+  [{ directory: "half" }, `directory must be one of full, neighbors; not "half"`],
+  [{ config: { directory: { directory: "half" } } }, `directory must be one of full, neighbors; not "half"`],
+  [{ config: { directory: { sweepMs: 1 } } }, "there is no config.directory.sweepMs"],
+  [{ identity: "" }, "identity must be the path of a file"],
+  [
+    { seed: "127.0.0.1:5001" },
+    "there is no option seed; there are seeds, peers, listen, advertise, network, secret, tls, insecure, classic, history, tags, observer, preset, directory, identity, config, joinTimeoutMs, signal, randomSeed",
+  ],
+  [{ config: { overlay: { activeViewMx: 5 } } }, "there is no config.overlay.activeViewMx"],
+  [{ listen: "127.0.0.1:7946" }, expect.stringContaining("listen must be an object")],
+  [{ listen: { address: "127.0.0.1" } }, expect.stringContaining("listen must be an object")],
+])("an option that is impossible is named: %j", async (options, message) => {
+  await expect(start(options as unknown as PeerOptions)).rejects.toMatchObject({ code: "bad-option", message });
+});
+
+test("a peer that keeps its identity is the same one after a restart, in another life", async () => {
+  const folder = await mkdtemp(join(tmpdir(), "hearsay-identity-"));
+  ends.push(() => rm(folder, { recursive: true }));
+  const identity = join(folder, "peer.pem");
+  const elder = await start({});
+  const options = { peers: [elder.address], identity, tags: { role: "worker" } };
+  const first = await start(options);
+  await elder.ready();
+  await first.close();
+  const again = elder.once("join", { signal: AbortSignal.timeout(10_000) });
+  const second = await start(options);
+  expect(second.id).toBe(first.id);
+  expect((await again).peer).toMatchObject({ id: first.id, address: second.address, tags: { role: "worker" } });
+  const others = elder.peers({ where: { isSelf: false } });
+  expect(others).toMatchObject([{ id: first.id, status: "alive" }]);
+});
+
+test("with an identity an epoch is higher than the last one, whatever the clock says, and no nonsense is counted on from", async () => {
+  const folder = await mkdtemp(join(tmpdir(), "hearsay-identity-"));
+  ends.push(() => rm(folder, { recursive: true }));
+  const identity = join(folder, "peer.pem");
+  const epochOf = async () => (await start({ identity })).peers()[0]!.epoch;
+  const first = await epochOf();
+  expect(await epochOf()).toBeGreaterThan(first);
+  const tomorrow = Date.now() + 86_400_000;
+  await writeFile(`${identity}.epoch`, `${tomorrow}\n`);
+  expect(await epochOf()).toBe(tomorrow + 1);
+  expect(await epochOf()).toBe(tomorrow + 2);
+  for (const nonsense of ["", "soon", `${2 ** 53}`]) {
+    await writeFile(`${identity}.epoch`, nonsense);
+    expect(await epochOf()).toBeLessThan(tomorrow);
+  }
+});
+
+test("an identity that others may read is refused, and nothing is open", async () => {
+  const folder = await mkdtemp(join(tmpdir(), "hearsay-identity-"));
+  ends.push(() => rm(folder, { recursive: true }));
+  const identity = join(folder, "peer.pem");
+  await (await start({ identity })).close();
+  await chmod(identity, 0o644);
+  await expect(start({ identity })).rejects.toMatchObject({ name: "IdentityError", code: "exposed" });
+});
+
+test("what it gets of the past may be said among the tunables, too; the option of its own goes before", async () => {
+  const elder = await start({});
+  await elder.publish("news", "old", { allowAlone: true });
+  const peers = [elder.address];
+  const config = { reconcile: { history: "none" as const } };
+  const without = await start({ peers, config });
+  const withAll = await start({ peers, config, history: "retained" });
+  expect((await withAll.subscribe("news").next()).value?.text()).toBe("old");
+  await elder.publish("news", "new");
+  expect((await without.subscribe("news").next()).value?.text()).toBe("new");
+});
+
+test("who listens right after the start hears of all that happened until then, the first neighbor included", async () => {
+  const elder = await start({});
+  const peer = await start({ peers: [elder.address] });
+  const heard: string[] = [];
+  peer.on("join", ({ peer: other }) => heard.push(`join ${other.id}`));
+  peer.on("joined", ({ alone }) => heard.push(`joined ${alone}`));
+  peer.on("link", ({ neighbor }) => heard.push(`link ${neighbor.id}`));
+  await elder.publish("news", "by now all is told");
+  await peer.subscribe("news").next();
+  expect(heard.sort()).toEqual([`join ${elder.id}`, "joined false", `link ${elder.id}`]);
+});
+
+test("a start may wait for ever: until somebody is there, or there is nobody to ask", async () => {
+  const elder = await start({});
+  const peer = await start({ peers: [elder.address], joinTimeoutMs: Number.POSITIVE_INFINITY });
+  expect(peer.neighbors()).toHaveLength(1);
+});
+
+test("who is alone because a seed does not answer is told so", async () => {
+  const peer = await start({ seeds: ["127.0.0.1:1"] });
+  expect(peer.isAlone).toBe(true);
+  await expect(peer.publish("t", "x")).rejects.toMatchObject({
+    code: "alone",
+    message: expect.stringMatching(/; 127\.0\.0\.1:1 refuses connections$/),
+  });
+});
+
+test("the event alone, and its error, say what the last address did", async () => {
+  const peer = await start({ peers: ["127.0.0.1:1"] });
+  const message = expect.stringMatching(/; 127\.0\.0\.1:1 refuses connections$/);
+  await expect(peer.publish("t", "x")).rejects.toMatchObject({ code: "alone", message });
+});
+
+test("a seed that is named as a peer is used as a seed, and a peer that is named as a seed as a peer", async () => {
+  const seed = await createSeed({ listen: { host: "127.0.0.1" } });
+  ends.push(() => seed.close());
+  const address = `127.0.0.1:${seed.port}`;
+  const first = await start({ peers: [address] });
+  expect(first.isAlone).toBe(true);
+  expect(seed.peers()).toEqual([first.address]);
+  const second = await start({ peers: [address] });
+  const third = await start({ seeds: [first.address] });
+  expect(third.isAlone).toBe(false);
+  for (const peer of [first, second, third]) await peer.ready({ atLeast: 3, signal: AbortSignal.timeout(20_000) });
+  expect(seed.peers()).toEqual([first.address, second.address]);
+});
+
+test("a seed refuses options that it doesn't know", async () => {
+  await expect(createSeed({ port: 5001 } as CreateSeedOptions)).rejects.toMatchObject({
+    code: "bad-option",
+    message: expect.stringMatching(/^there is no option port; there are listen, network, /),
+  });
+});
+
+test.each([0, 10, 5_000, 200_000])("a payload of %i bytes is a Buffer that its reader may overwrite", async (bytes) => {
+  const expected = Buffer.alloc(bytes, "abc");
+  const value = expected.subarray(0, 5_000);
+  const read = async (peer: Awaited<ReturnType<typeof start>>) => {
+    const message = (await peer.subscribe("t").next()).value!;
+    await peer.latest("map").ready();
+    const payloads = [message.payload, message.copy().payload, peer.latest("map").get("key")!.payload];
+    expect([expected, expected, value].map((one, i) => payloads[i]!.equals(one))).toEqual([true, true, true]);
+    for (const { buffer } of payloads) new Uint8Array(buffer).fill(0);
+  };
+  const first = await start({});
+  first.latest("map").set("key", value);
+  await first.publish("t", expected, { allowAlone: true });
+  await read(first);
+  const second = await start({ peers: [first.address] });
+  await read(second);
+  await first.close();
+  await read(await start({ peers: [second.address] }));
+});

@@ -1,0 +1,65 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { type Contacts, readContacts } from "../../src/cli/options/contacts.js";
+import { createPeer } from "../../src/runtime/create-peer.js";
+import { createSeed } from "../../src/runtime/create-seed.js";
+import { environment, listenPlace, readListenPlace } from "../../src/runtime/environment.js";
+
+afterEach(() => void vi.unstubAllEnvs());
+
+function setVariables(values: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(values)) vi.stubEnv(`HEARSAY_${name}`, value);
+}
+
+test("variables stand in for options that are not given, of a seed and of a peer", async () => {
+  setVariables({ LISTEN: "127.0.0.1:0", NETWORK: "staging" });
+  await using seed = await createSeed();
+  expect(seed).toMatchObject({ network: "staging", address: `127.0.0.1:${seed.port}` });
+  setVariables({ SEEDS: ` 127.0.0.1:${seed.port},\n`, ADVERTISE: "localhost" });
+  await using peer = await createPeer();
+  expect(peer).toMatchObject({ network: "staging", address: expect.stringMatching(/^localhost:\d+$/) });
+  expect(seed.peers()).toEqual([peer.address]);
+  setVariables({ SEEDS: "", PEERS: peer.address });
+  await using other = await createPeer();
+  expect(other.neighbors()).toMatchObject([{ id: peer.id }]);
+  await using stranger = await createPeer({ peers: [], network: "other", advertise: "127.0.0.1" });
+  expect(stranger).toMatchObject({ network: "other", isAlone: true, address: expect.stringMatching(/^127\.0\.0\.1:/) });
+});
+
+test("without a variable or an option, the network is called hearsay", async () => {
+  setVariables({ NETWORK: "" });
+  await using seed = await createSeed();
+  await using peer = await createPeer();
+  expect([seed.network, peer.network]).toEqual(["hearsay", "hearsay"]);
+});
+
+test("a wrong value is named with its variable, and only where it is needed", async () => {
+  setVariables({ SEEDS: "10.0.0.1", LISTEN: "70000", ADVERTISE: "0.0.0.0", NETWORK: "n".repeat(256) });
+  for (const name of ["seeds", "listen", "advertise", "network"] as const) {
+    expect(() => environment[name]).toThrow(`the variable HEARSAY_${name.toUpperCase()} is "`);
+  }
+  expect(listenPlace({ port: 0, host: "::1" })).toEqual({ port: 0, host: "::1" });
+  await expect(createPeer()).rejects.toMatchObject({ code: "bad-option" });
+});
+
+test("where to listen: a port, an IP or name, or both", () => {
+  const places = ["7946", "0", "10.0.0.1", "10.0.0.1:0", "[::1]:80", "::1", "name:80"];
+  expect(places.map(readListenPlace)).toEqual([
+    { port: 7946 },
+    { port: 0 },
+    { host: "10.0.0.1" },
+    { host: "10.0.0.1", port: 0 },
+    { host: "::1", port: 80 },
+    { host: "::1" },
+    { host: "name", port: 80 },
+  ]);
+  for (const text of ["", ":80", "65536", "a b", "tcp://10.0.0.1:80"]) expect(readListenPlace(text)).toBeUndefined();
+});
+
+test("the command line takes seeds and peers from options, then variables, then config.txt", async () => {
+  setVariables({ SEEDS: "10.0.0.1:1 10.0.0.2:1", PEERS: "10.0.0.3:1" });
+  const contacts: Contacts = { seeds: environment.seeds!, peers: environment.peers! };
+  expect(contacts).toEqual({ seeds: ["10.0.0.1:1", "10.0.0.2:1"], peers: ["10.0.0.3:1"] });
+  expect(await readContacts({})).toEqual(contacts);
+  expect(await readContacts({ seed: contacts.peers })).toEqual({ seeds: contacts.peers, peers: contacts.peers });
+  expect(await readContacts({ peer: [] })).toEqual({ seeds: contacts.seeds, peers: [] });
+});
