@@ -28,7 +28,7 @@ import type { PartIo } from "../../src/core/part.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { Comparison, type ComparisonEvent } from "../../src/core/sync/comparison.js";
 import { noVersions } from "../../src/core/sync/versions.js";
-import { Timers, timerNames } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timers.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 
 /** Limits and intervals that differ from the defaults. */
@@ -161,14 +161,7 @@ export class ReconcilePeer {
   }
 
   wake(now: number): void {
-    for (const name of timerNames) {
-      if (this.timers.at(name) > now) continue;
-      if (name === "compare") this.#comparison.timeout(now);
-      else if (name === "serve") this.#serve.timeout(now);
-      else if (name === "gaps") this.#gaps.timeout(now);
-      else if (name === "retention") this.history.wake(now);
-      else this.#broadcast.timeout(now, name);
-    }
+    this.timers.run(now);
   }
 
   #on(now: number, event: BroadcastEvent | InventoryEvent | ServeEvent | ComparisonEvent): void {

@@ -24,7 +24,6 @@ import type { PeerRecord, PeerState, Tags } from "./record.js";
 import { feedNonceMin } from "./state/feed.js";
 import type { SharedState } from "./state/state.js";
 import type { StraightWay } from "./straight/straight.js";
-import { type TimerName, timerNames } from "./timers.js";
 
 export type { Beginning, PeerCounters, PeerSelf } from "./peer-events.js";
 export type { PeerEffects } from "./peer-parts.js";
@@ -71,7 +70,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** When to call {@link wake} next. */
   get nextWake(): number {
-    if (this.#hasLeft) return this.#parts.timers.at("registration");
+    if (this.#hasLeft) return this.#parts.registration.nextWake;
     return Math.min(this.#parts.timers.next, this.#parts.classic.nextWake);
   }
 
@@ -290,92 +289,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       return;
     }
     const { timers, classic } = this.#parts;
-    for (const name of timerNames) if (timers.at(name) <= now) this.#timeout(now, name);
+    timers.run(now);
     if (classic.nextWake <= now) classic.wake(now);
     this.#parts.checkJoined();
-  }
-
-  #timeout(now: number, name: TimerName): void {
-    switch (name) {
-      case "keepalive":
-        this.#parts.keepalive.timeout(now);
-        break;
-      case "handshake":
-      case "shuffle":
-      case "recall":
-      case "search":
-        this.#parts.overlay.timeout(now, name);
-        break;
-      case "registration":
-        this.#parts.registration.timeout(now);
-        break;
-      case "acks":
-        this.#parts.publisher.askAll(now);
-        break;
-      case "publish":
-        this.#parts.publisher.timeout(now);
-        break;
-      case "announce":
-      case "prune":
-      case "fetch":
-      case "inquire":
-      case "grow":
-        this.#parts.broadcast.timeout(now, name);
-        break;
-      case "compare":
-        this.#parts.comparison.timeout(now);
-        break;
-      case "serve":
-        this.#parts.serve.timeout(now);
-        break;
-      case "past":
-        this.#parts.catchUp.timeout(now);
-        break;
-      case "release-slice":
-        this.#parts.sequencer.timeout(now);
-        break;
-      case "look-at-watermarks":
-        this.#parts.watermarks.timeout(now);
-        break;
-      case "gaps":
-        this.#parts.gaps.timeout(now);
-        break;
-      case "retention":
-        this.#parts.history.wake(now);
-        break;
-      case "direct":
-        this.#parts.direct.timeout(now);
-        break;
-      case "entries":
-      case "tidy":
-      case "work-on-entries":
-      case "end-copy-search":
-      case "expire-flushes":
-        this.#parts.state.timeout(now, name);
-        break;
-      case "tend-links":
-      case "close-idle-links":
-        this.#parts.links.timeout(now, name);
-        break;
-      case "tell-interest":
-      case "write-held":
-      case "ask-all-readers":
-      case "dial-partners":
-      case "check-partners":
-        this.#parts.straight.timeout(now, name);
-        break;
-      case "check":
-        this.#parts.checker.timeout(now);
-        break;
-      case "sweep":
-        this.#parts.checker.sweep(now);
-        break;
-      case "suspicion":
-        this.#parts.suspicion.timeout(now);
-        break;
-      default:
-        this.#parts.directory.timeout(now, name);
-    }
   }
 
   /** The part that a link belongs to. The overlay gets all links that no part owns: another peer has just dialed. */

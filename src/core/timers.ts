@@ -1,21 +1,80 @@
-/** The timers of one peer. A part sets a timer by name, and the peer calls that part when it is due. */
+/** The timers of one peer. Each part adds its own with their handlers: search for a name to find the part. */
 
 /**
- * All timers, in the order in which they run if several are due. Keepalive comes first: it notices if this process was
- * stopped, and then others must not be judged.
+ * All timers, in the order in which they run if several are due.
+ *
+ * An idle peer runs only those marked IDLE. Periods are the defaults of `config.ts`
+ * where a setting is named. "Still" means that nothing has changed for 30 s.
  */
-export const timerNames = [
-  ...["keepalive", "handshake", "shuffle", "recall", "search", "acks", "publish", "registration"],
-  ...["refute", "pulse", "check", "sweep", "suspicion", "compare", "doubt", "forget", "stranger", "news"],
-  ...["direct", "entries", "tidy", "work-on-entries", "end-copy-search", "expire-flushes"],
-  ...["announce", "prune", "fetch", "inquire", "grow", "serve", "gaps", "retention", "past"],
-  ...["release-slice", "look-at-watermarks"],
-  ...["tend-links", "close-idle-links"],
-  ...["tell-interest", "write-held", "ask-all-readers", "dial-partners", "check-partners"],
+const timerNames = [
+  // It comes first: it notices if this process was stopped, and then others must not be judged.
+  "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`)
+
+  // membership/
+  "expire-handshakes",
+  "shuffle-contacts", // IDLE: every 10 s; 40 s while still
+  "redial-lost-peers", // for a day after a loss, with pauses that grow to 8 min
+  "search-neighbors", // IDLE while there is room for a neighbor: pauses grow to 60 s, or 2 s without any neighbor
+
+  // broadcast/publisher.ts
+  "ask-all-holders",
+  "expire-publishes",
+
+  // membership/registration.ts
+  "register-with-seeds", // IDLE if there are seeds: after two thirds of each lease, which the seed grants
+
+  // directory/, failure/, sync/
+  "refute-claims",
+  "send-pulse", // IDLE: every 10 s; 40 s while still. Only the peer with the lowest id sends it
+  "expire-checks",
+  "check-next-peer", // IDLE: every 2 s (`sweepIntervalMs`); 8 s while still
+  "judge-suspects",
+  "compare-with-neighbor", // IDLE: every 2 s (`reconcileIntervalMs`); 8 s while still
+  "bury-unmentioned-peers",
+  "forget-ended-peers", // every 10 s while the directory has dead peers, or those that left
+  "call-stranger",
+  "send-news", // IDLE: once for each pulse
+
+  // direct/
+  "retry-direct-messages",
+
+  // state/
+  "send-entries",
+  "tidy-entries", // IDLE if the maps have entries: every 60 s
+  "work-on-entries",
+  "end-copy-search",
+  "expire-flushes",
+
+  // broadcast/, history/
+  "send-announcements",
+  "prune-former-parents",
+  "fetch-missing",
+  "ask-for-announcements",
+  "grow-tree",
+  "send-repairs",
+  "give-up-holes",
+  "expire-history",
+  "check-catch-up",
+  "release-slice",
+  "look-at-watermarks",
+
+  // links/standing-links.ts
+  "tend-links", // IDLE: 1 s after a shuffle or a check has opened a channel
+  "close-idle-links", // IDLE while a standing link has no channel: every 10 s
+
+  // straight/
+  "tell-interest",
+  "write-held",
+  "ask-all-readers",
+  "dial-partners",
+  "check-partners",
 ] as const;
 
-/** The name of a timer. */
+/** The name of a timer: what it does when it is due. */
 export type TimerName = (typeof timerNames)[number];
+
+/** Runs when a timer is due. The timer still shows its time then: the handler must set it again, or clear it. */
+export type TimerHandler = (now: number) => void;
 
 /**
  * A timer later than this shows that this process was stopped. Answers may then wait unread, so everything overdue gets
@@ -25,45 +84,91 @@ export const lateMs = 500;
 
 const never = Number.POSITIVE_INFINITY;
 
-/** Times are milliseconds of the core's own clock. A timer at `Infinity` is off. */
+/** The times of all timers, by their place in {@link timerNames}. */
+class Schedule {
+  readonly times: number[] = timerNames.map(() => never);
+  /** The earliest time. After that timer was moved to a later time, `isStale` is set and this is too early. */
+  next = never;
+  isStale = false;
+}
+
+/** One timer. Times are milliseconds of the core's own clock. */
+class Timer {
+  readonly #schedule: Schedule;
+  readonly #place: number;
+
+  constructor(schedule: Schedule, name: TimerName) {
+    this.#schedule = schedule;
+    this.#place = timerNames.indexOf(name);
+  }
+
+  /** When it is due; `Infinity` if it is off. */
+  get at(): number {
+    return this.#schedule.times[this.#place]!;
+  }
+
+  get isOn(): boolean {
+    return this.at !== never;
+  }
+
+  set(at: number): void {
+    const schedule = this.#schedule;
+    if (at <= schedule.next) {
+      schedule.next = at;
+      schedule.isStale = false;
+    } else if (this.at === schedule.next) schedule.isStale = true;
+    schedule.times[this.#place] = at;
+  }
+
+  /** Sets it, unless it is due earlier. */
+  setBy(at: number): void {
+    if (at < this.at) this.set(at);
+  }
+
+  clear(): void {
+    this.set(never);
+  }
+}
+
+export type { Timer };
+
+/** All timers of one peer. */
 export class Timers {
-  readonly #times = new Map<TimerName, number>();
-  /** Undefined if it must be computed again, because the earliest timer was moved to a later time. */
-  #next: number | undefined = never;
+  readonly #schedule = new Schedule();
+  readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
-  /** When the earliest timer is due. Cached, because it is read after every input. */
+  /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
   get next(): number {
-    if (this.#next === undefined) {
-      this.#next = never;
-      for (const at of this.#times.values()) if (at < this.#next) this.#next = at;
+    const schedule = this.#schedule;
+    if (schedule.isStale) {
+      const { times } = schedule;
+      let next = never;
+      for (let place = 0; place < times.length; place++) if (times[place]! < next) next = times[place]!;
+      schedule.next = next;
+      schedule.isStale = false;
     }
-    return this.#next;
+    return schedule.next;
   }
 
-  /** When a timer is due; `Infinity` if it is off. */
-  at(name: TimerName): number {
-    return this.#times.get(name) ?? never;
+  /** Gives a timer its handler. The timer is off at first. */
+  add(name: TimerName, handler: TimerHandler): Timer {
+    this.#handlers[timerNames.indexOf(name)] = handler;
+    return this.get(name);
   }
 
-  isOn(name: TimerName): boolean {
-    return this.at(name) !== never;
+  /** A timer whose handler is in another part. Keep the result: the look-up is slow. */
+  get(name: TimerName): Timer {
+    return new Timer(this.#schedule, name);
   }
 
-  set(name: TimerName, at: number): void {
-    const before = this.at(name);
-    if (before === at) return;
-    this.#times.set(name, at);
-    if (this.#next === undefined) return;
-    if (at <= this.#next) this.#next = at;
-    else if (before === this.#next) this.#next = undefined;
-  }
-
-  /** Sets a timer, unless it is due earlier. */
-  setBy(name: TimerName, at: number): void {
-    if (at < this.at(name)) this.set(name, at);
-  }
-
-  clear(name: TimerName): void {
-    this.set(name, never);
+  /** Runs each due timer once. One that a handler makes due runs in this call only if it is later in the order. */
+  run(now: number): void {
+    const { times } = this.#schedule;
+    for (let place = 0; place < times.length; place++) {
+      if (times[place]! > now) continue;
+      const handler = this.#handlers[place];
+      if (handler === undefined) throw new Error(`no part handles the timer ${timerNames[place]}`);
+      handler(now);
+    }
   }
 }

@@ -12,18 +12,19 @@ const minuteMs = 60_000;
 /** The times of all calls, in minutes from the start, until a peer is found at `met`. */
 function callsOf(addresses: readonly Address[], known: readonly Contact[], met?: Address): number[] {
   const calls: number[] = [];
-  const { io, run } = partIo<never>();
+  const { io } = partIo<never>();
   const handshakes = new Handshakes({ contact: contactOf(1, 0), epoch: 1, network: "test" }, io);
   const reconnect = new Reconnect(handshakes, { known: () => known, knowsAll: true }, io);
   reconnect.expect(0, addresses);
-  run(Number.MAX_SAFE_INTEGER, (now) => {
-    reconnect.timeout(now);
+  while (io.timers.next !== Number.POSITIVE_INFINITY) {
+    const now = io.timers.next;
+    io.timers.run(now);
     for (const handshake of [...handshakes.all]) {
       calls.push(now / minuteMs);
       if (handshake.address === met) reconnect.found({ address: met });
       handshakes.close(handshake);
     }
-  });
+  }
   return calls;
 }
 

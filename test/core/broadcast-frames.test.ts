@@ -59,7 +59,7 @@ function peerWith(neighbors: number) {
       broadcast.receive(now, links[slot]!, { type: "beacons", beacons }),
     /** Wakes it as often as it wants, and takes what it has sent. */
     runTo(now: number) {
-      run(now, (at, name) => broadcast.timeout(at, name));
+      run(now);
       return take();
     },
   };

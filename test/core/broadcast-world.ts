@@ -13,7 +13,7 @@ import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import { Pace } from "../../src/core/pace.js";
 import { seededRandom } from "../../src/core/random.js";
-import { Timers, timerNames } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timers.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 
@@ -134,7 +134,7 @@ export class TreeCore implements Core<Message> {
   }
 
   wake(now: number): void {
-    for (const name of timerNames) if (this.#timers.at(name) <= now) this.broadcast.timeout(now, name);
+    this.#timers.run(now);
   }
 
   #send(link: LinkId, message: Message): void {

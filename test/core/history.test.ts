@@ -92,9 +92,9 @@ describe("the history", () => {
     const timers = new Timers();
     const history = new History({ ...config, holesMax: 3 }, timers);
     for (const seq of [3, 5, 7]) history.add(10, batch(1, 1, seq), 1, 0);
-    expect(timers.at("gaps")).toBeGreaterThan(20);
+    expect(timers.get("give-up-holes").at).toBeGreaterThan(20);
     history.add(20, batch(1, 1, 9), 1, 0);
-    expect(timers.at("gaps")).toBe(20);
+    expect(timers.get("give-up-holes").at).toBe(20);
     const [life] = history.holed;
     expect(history.hasTooManyHoles(life!)).toBe(true);
   });

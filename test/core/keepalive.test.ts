@@ -57,7 +57,7 @@ function scene(): Scene {
     health,
     now: 0,
     run(until) {
-      run(until, (now) => watch.timeout(now), this.now);
+      run(until, this.now);
       this.now = until;
     },
   };

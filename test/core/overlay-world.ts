@@ -5,7 +5,7 @@ import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.j
 import type { Neighbor } from "../../src/core/identity.js";
 import { type Contact, parsePeerId } from "../../src/core/identity.js";
 import type { HelloSelf } from "../../src/core/links/handshake.js";
-import { Overlay, type OverlayEvent, overlayTimers } from "../../src/core/membership/overlay.js";
+import { Overlay, type OverlayEvent } from "../../src/core/membership/overlay.js";
 import type { Message } from "../../src/core/message.js";
 import { type Random, sample, seededRandom } from "../../src/core/random.js";
 import { Timers } from "../../src/core/timers.js";
@@ -64,7 +64,7 @@ export class OverlayCore implements Core<Message> {
   }
 
   wake(now: number): void {
-    for (const name of overlayTimers) if (this.timers.at(name) <= now) this.overlay.timeout(now, name);
+    this.timers.run(now);
   }
 }
 

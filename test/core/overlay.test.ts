@@ -255,7 +255,7 @@ test("a neighbor that does not answer is called again later, and one that is of 
     world.run(60_000);
     const { process } = world.peers[7]!;
     process.call((core, now) => core.overlay.drop(now, core.overlay.neighbors[0]!, isLost));
-    expect(process.core.timers.isOn("recall")).toBe(isLost);
+    expect(process.core.timers.get("redial-lost-peers").isOn).toBe(isLost);
   }
 });
 

@@ -4,7 +4,7 @@ import type { LinkId } from "../../src/core/effects.js";
 import type { Message } from "../../src/core/message.js";
 import type { PartIo } from "../../src/core/part.js";
 import { seededRandom } from "../../src/core/random.js";
-import { type TimerName, Timers, timerNames } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timers.js";
 
 /** @param emit - is given what the part tells */
 export function partIo<Event>(emit: (now: number, event: Event) => void = () => {}) {
@@ -25,11 +25,11 @@ export function partIo<Event>(emit: (now: number, event: Event) => void = () => 
     sent,
     dialed,
     closed,
-    /** Lets time pass: calls the part when one of its timers is due. */
-    run(until: number, timeout: (now: number, name: TimerName) => void, from = 0): void {
+    /** Lets time pass: runs the part's timers when they are due. */
+    run(until: number, from = 0): void {
       for (let now = from; io.timers.next <= until; ) {
         now = Math.max(now, io.timers.next);
-        for (const name of timerNames) if (io.timers.at(name) <= now) timeout(now, name);
+        io.timers.run(now);
       }
     },
   };

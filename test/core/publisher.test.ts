@@ -59,8 +59,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
   );
   return Object.assign(world, {
     publisher,
-    run: (until: number) =>
-      run(until, (now, name) => (name === "acks" ? publisher.askAll(now) : publisher.timeout(now))),
+    run: (until: number) => run(until),
     publish(token: number, { bytes = 10, allowAlone = false, ack = true, now = 0 } = {}) {
       publisher.publish(now, { token, contents: [{ topic: "t", payload: new Uint8Array(bytes) }], allowAlone, ack });
     },

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { Neighbor, PeerId } from "../../src/core/identity.js";
 import type { Entry, Message } from "../../src/core/message.js";
 import { noSignatures } from "../../src/core/signatures.js";
-import { SharedState, type StateTimer } from "../../src/core/state/state.js";
+import { SharedState } from "../../src/core/state/state.js";
 import { partIo } from "./part-io.js";
 
 const self = { contact: { id: "1".repeat(32) as PeerId, address: "10.0.0.1:5000" }, epoch: 1_000, network: "test" };
@@ -26,7 +26,7 @@ function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
   const state = new SharedState(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
   state.alone(0);
   state.neighborUp(0, neighbor);
-  const pass = (from: number, until: number) => run(until, (now, name) => state.timeout(now, name as StateTimer), from);
+  const pass = (from: number, until: number) => run(until, from);
   return { state, sent, pass };
 }
 

@@ -12,7 +12,7 @@ import type { PeerId } from "../identity.js";
 import { bySlot, type Neighbor } from "../identity.js";
 import type { Announcement } from "../message.js";
 import type { Pace } from "../pace.js";
-import type { Timers } from "../timers.js";
+import type { Timer, TimerHandler, Timers } from "../timers.js";
 
 /** The longest wait of an announcement while no message is missing. */
 export const calmMs = 8_000;
@@ -64,16 +64,19 @@ const never = Number.POSITIVE_INFINITY;
 /** All announcements that wait. */
 export class Announcements {
   readonly #pace: Pace;
-  readonly #timers: Timers;
+  readonly #timer: Timer;
   readonly #batchCount: number;
   readonly #waiting: Waiting[] = [];
   #runs: Run[] = [];
   #unrestUntil = Number.NEGATIVE_INFINITY;
 
-  /** @param jitter - 0 to 1, different for each peer, so that neighbors do not announce at the same time */
-  constructor(config: BroadcastConfig, pace: Pace, jitter: number, timers: Timers) {
+  /**
+   * @param jitter - 0 to 1, different for each peer, so that neighbors do not announce at the same time
+   * @param send - sends the announcements that are {@link due}
+   */
+  constructor(config: BroadcastConfig, pace: Pace, jitter: number, timers: Timers, send: TimerHandler) {
     this.#pace = pace;
-    this.#timers = timers;
+    this.#timer = timers.add("send-announcements", send);
     this.#batchCount = Math.max(1, Math.round(config.ihaveBatchCount * (0.75 + jitter / 2)));
   }
 
@@ -125,7 +128,7 @@ export class Announcements {
   #flushBy(waiting: Waiting, at: number): void {
     if (at >= waiting.flushAt) return;
     waiting.flushAt = at;
-    this.#timers.setBy("announce", at);
+    this.#timer.setBy(at);
   }
 
   /** A message was missing, or a neighbor was lost: announce often for a while, beginning with all that waits now. */
@@ -144,7 +147,7 @@ export class Announcements {
   due(now: number): Neighbor[] {
     let next = never;
     for (const { flushAt } of this.#waiting) if (flushAt > now && flushAt < next) next = flushAt;
-    this.#timers.set("announce", next);
+    this.#timer.set(next);
     return this.#waiting.filter(({ flushAt }) => flushAt <= now).map(({ neighbor }) => neighbor);
   }
 

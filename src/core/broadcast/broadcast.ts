@@ -15,7 +15,7 @@ import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair }
 import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { intersect, subtract } from "../ranges.js";
-import type { TimerName } from "../timers.js";
+import type { Timer } from "../timers.js";
 import { Announcements } from "./announcements.js";
 import type { Tree } from "./trees.js";
 import { Trees } from "./trees.js";
@@ -34,6 +34,7 @@ const inquiriesMax = 3;
 export class Broadcast {
   readonly #history: History;
   readonly #io: PartIo<BroadcastEvent>;
+  readonly #inquiryTimer: Timer;
   readonly #neighbors: Neighbor[] = [];
   readonly #congested = new Set<Neighbor>();
   readonly #trees: Trees;
@@ -55,7 +56,12 @@ export class Broadcast {
     this.#fetch = fetch;
     this.#io = io;
     this.#trees = new Trees(self, this.#neighbors, io);
-    this.#announcements = new Announcements(config, pace, Number.parseInt(self.slice(-2), 16) / 255, io.timers);
+    const jitter = Number.parseInt(self.slice(-2), 16) / 255;
+    this.#announcements = new Announcements(config, pace, jitter, io.timers, (now) => {
+      for (const neighbor of this.#announcements.due(now)) this.#flush(neighbor);
+    });
+    io.timers.add("fetch-missing", (now) => this.#ask(now));
+    this.#inquiryTimer = io.timers.add("ask-for-announcements", (now) => this.#inquire(now));
   }
 
   /** Ordered by slot. */
@@ -102,10 +108,7 @@ export class Broadcast {
     for (const neighbor of this.#neighbors) this.#flush(neighbor, true);
     this.#inquiriesLeft--;
     const waits = 2 ** (inquiriesMax - this.#inquiriesLeft + 1);
-    this.#io.timers.set(
-      "inquire",
-      this.#inquiriesLeft === 0 ? Number.POSITIVE_INFINITY : now + waits * this.#fetch.waitMs,
-    );
+    this.#inquiryTimer.set(this.#inquiriesLeft === 0 ? Number.POSITIVE_INFINITY : now + waits * this.#fetch.waitMs);
   }
 
   /** How many trees in use would need a repair without this neighbor. */
@@ -177,14 +180,6 @@ export class Broadcast {
         this.#trees.pruned(now, neighbor, message.tree);
         break;
     }
-  }
-
-  timeout(now: number, name: TimerName): void {
-    if (name === "announce") for (const neighbor of this.#announcements.due(now)) this.#flush(neighbor);
-    else if (name === "prune") this.#trees.pruneFormerParents(now);
-    else if (name === "fetch") this.#ask(now);
-    else if (name === "inquire") this.#inquire(now);
-    else if (name === "grow") this.#trees.grow(now);
   }
 
   /** A requested batch has arrived. It continues on the tree that it was announced on, or else is announced. */

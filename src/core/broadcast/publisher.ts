@@ -16,7 +16,7 @@ import type { PartIo } from "../part.js";
 import type { PeerSelf, PublishFailure } from "../peer-events.js";
 import type { Signatures } from "../signatures.js";
 import type { StraightWay } from "../straight/straight.js";
-import { lateMs } from "../timers.js";
+import { lateMs, type Timer } from "../timers.js";
 import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
@@ -101,6 +101,8 @@ export class Publisher {
   readonly #config: PublishConfig;
   readonly #parts: PublisherParts;
   readonly #io: PartIo<PublisherEvent>;
+  readonly #askTimer: Timer;
+  readonly #deadlineTimer: Timer;
   #waiting: Waiting[] = [];
   /** Messages in `#waiting`, and their payload bytes. */
   #waitingCount = 0;
@@ -121,6 +123,8 @@ export class Publisher {
     this.#config = config;
     this.#parts = parts;
     this.#io = io;
+    this.#askTimer = io.timers.add("ask-all-holders", (now) => this.askAll(now));
+    this.#deadlineTimer = io.timers.add("expire-publishes", (now) => this.timeout(now));
   }
 
   /** Publishes, now or when there is room. */
@@ -140,7 +144,7 @@ export class Publisher {
       this.#waiting.push(waiting);
       this.#waitingCount += contents.length;
       this.#waitingBytes += bytes;
-      this.#io.timers.setBy("publish", waiting.deadline);
+      this.#deadlineTimer.setBy(waiting.deadline);
     }
   }
 
@@ -191,7 +195,7 @@ export class Publisher {
   neighborDown(now: number, neighbor: Neighbor): void {
     for (const sent of this.#sent.values()) {
       // Ask the other holders instead.
-      if (sent.asked.length === 1 && sent.asked[0] === neighbor) this.#io.timers.set("acks", now);
+      if (sent.asked.length === 1 && sent.asked[0] === neighbor) this.#askTimer.set(now);
       sent.holders = sent.holders.filter((other) => other !== neighbor);
       sent.asked = sent.asked.filter((other) => other !== neighbor);
     }
@@ -249,7 +253,7 @@ export class Publisher {
         sent.asked = holders;
       }
     }
-    this.#io.timers.set("acks", next);
+    this.#askTimer.set(next);
     // The newest mark covers everything sent so far.
     for (const neighbor of [...neighbors].sort((a, b) => a.slot - b.slot)) {
       this.#parts.keepalive.request(now, neighbor, this.#lastMark);
@@ -268,7 +272,7 @@ export class Publisher {
   }
 
   #setTimer(): void {
-    this.#io.timers.set("publish", Math.max(this.#deadline, this.#patientUntil));
+    this.#deadlineTimer.set(Math.max(this.#deadline, this.#patientUntil));
   }
 
   #failOverdue(now: number): void {
@@ -344,7 +348,7 @@ export class Publisher {
     batch.hold?.();
     this.#sent.set(batch.seq, sent);
     this.#sentBytes += batch.payloadBytes;
-    this.#io.timers.setBy("publish", deadline);
+    this.#deadlineTimer.setBy(deadline);
     if (holders.length > 0) this.#askOne(now, sent);
     else if (readers === undefined) this.#resend(now, sent);
   }
@@ -354,7 +358,7 @@ export class Publisher {
     if (neighbors === 0 || !ack) this.#io.emit(now, { type: "published", token, batch, neighbors });
     else {
       this.#unretained.set(batch.seq, { token, allowAlone, batch, deadline });
-      this.#io.timers.setBy("publish", deadline);
+      this.#deadlineTimer.setBy(deadline);
     }
   }
 
@@ -364,7 +368,7 @@ export class Publisher {
     const neighbor = this.#lastTaker !== undefined && holders.includes(this.#lastTaker) ? this.#lastTaker : holders[0]!;
     sent.asked = [neighbor];
     this.#parts.keepalive.request(now, neighbor, sent.mark);
-    this.#io.timers.setBy("acks", sent.askAllAt);
+    this.#askTimer.setBy(sent.askAllAt);
   }
 
   #resendOrphans(now: number): void {

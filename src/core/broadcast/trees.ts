@@ -12,6 +12,7 @@
 import { bySlot, type Neighbor, type PeerId } from "../identity.js";
 import type { Beacon } from "../message.js";
 import type { PartIo } from "../part.js";
+import type { Timer } from "../timers.js";
 
 /** A peer grows its own tree if all roots are farther away than this, in links of average length. */
 const borrowLinksMax = 3;
@@ -86,6 +87,8 @@ export class Trees {
   readonly #self: PeerId;
   readonly #neighbors: readonly Neighbor[];
   readonly #io: Pick<PartIo<never>, "send" | "timers" | "random">;
+  readonly #growTimer: Timer;
+  readonly #pruneTimer: Timer;
   readonly #trees = new Map<PeerId, Tree>();
   /** Former parents. They send until the new parents certainly do. */
   #formerParents: { readonly tree: Tree; readonly edge: Edge; readonly at: number }[] = [];
@@ -99,6 +102,8 @@ export class Trees {
     this.#self = self;
     this.#neighbors = neighbors;
     this.#io = io;
+    this.#growTimer = io.timers.add("grow-tree", (now) => this.grow(now));
+    this.#pruneTimer = io.timers.add("prune-former-parents", (now) => this.pruneFormerParents(now));
   }
 
   /** In no particular order. */
@@ -120,9 +125,9 @@ export class Trees {
     let tree = this.#trees.get(this.#self);
     if (tree === undefined || tree.readyAt > now) {
       tree = this.#nearest(now, true) ?? tree ?? this.#root(now, true, now);
-      const isGrowing = this.#io.timers.isOn("grow");
+      const isGrowing = this.#growTimer.isOn;
       if (!isGrowing && (tree.id === this.#self || tree.distance > this.#borrowMsMax)) {
-        this.#io.timers.set("grow", now + growDelayMs + this.#io.random.below(growDelayMs));
+        this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
       }
     }
     tree.usedAt = ++this.#uses;
@@ -132,7 +137,7 @@ export class Trees {
 
   /** Grows this peer's own tree by beacons, unless another root is near now. A flooded tree gets beacons as well. */
   grow(now: number): void {
-    this.#io.timers.clear("grow");
+    this.#growTimer.clear();
     let own = this.#trees.get(this.#self);
     if (own === undefined) {
       const nearest = this.#nearest(now, false);
@@ -253,7 +258,7 @@ export class Trees {
   pruneFormerParents(now: number): void {
     const due = this.#formerParents.filter(({ at }) => at <= now);
     this.#formerParents = this.#formerParents.filter(({ at }) => at > now);
-    this.#io.timers.set("prune", Math.min(...this.#formerParents.map(({ at }) => at)));
+    this.#pruneTimer.set(Math.min(...this.#formerParents.map(({ at }) => at)));
     for (const { tree, edge } of due) {
       const isSpare = !edge.isChild && edge.neighbor !== tree.parent && !isPruned(now, edge);
       if (isSpare && tree.edges.includes(edge)) this.#prune(now, tree, edge);
@@ -329,7 +334,7 @@ export class Trees {
     const edge = edgeTo(tree, old);
     edge.isEager = false;
     this.#formerParents.push({ tree, edge, at });
-    this.#io.timers.setBy("prune", at);
+    this.#pruneTimer.setBy(at);
   }
 
   #ask(now: number, tree: Tree, edge: Edge): void {

@@ -128,7 +128,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   #hasLeft = false;
 
   constructor(self: PeerSelf, sources: DirectSources, io: PartIo<DirectEvent>) {
-    super("direct", dialTimeoutMs, helloOf(self), io);
+    super("retry-direct-messages", dialTimeoutMs, helloOf(self), io);
     this.#self = self;
     this.#sources = sources;
   }
@@ -215,7 +215,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   /** Sends unconfirmed messages again, if necessary another way. */
   override timeout(now: number): void {
-    const latenessMs = now - this.io.timers.at("direct");
+    const latenessMs = now - this.timer.at;
     super.timeout(now);
     for (const outbox of this.#outboxes.values()) {
       // The time in which this process was stopped does not count against the receiver.

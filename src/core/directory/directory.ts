@@ -24,9 +24,6 @@ import { type DirectorySelf, OwnRecord } from "./own-record.js";
 import { type PartitionEvent, Partitions } from "./partitions.js";
 import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
 
-/** Timers of the directory. */
-export type DirectoryTimer = "refute" | "pulse" | "doubt" | "forget" | "stranger" | "news";
-
 /** Events of the directory. */
 export type DirectoryEvent =
   | PartitionEvent
@@ -75,12 +72,15 @@ export class Directory implements ComparedSet {
     this.#neighbors = neighbors;
     this.#io = io;
     this.#holdsAll = config.directory === "full";
-    this.#own = new OwnRecord(self, io.timers);
+    this.#own = new OwnRecord(self, io.timers, (now) => this.#say(now, this.#own.refute(now)));
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.#table = new DirectoryTable(config, io.timers, changed, self.retainedMaxAgeMs);
     this.#news = new NewsSpreader(config.newsHoldMs, this.#table, neighbors, io);
     this.#partitions = new Partitions(self.contact.id, this.#table, stillness, io);
+    io.timers.add("send-pulse", (now) => {
+      if (this.#partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));
+    });
   }
 
   get own(): PeerRecord {
@@ -234,29 +234,6 @@ export class Directory implements ComparedSet {
   compared(now: number, record: PeerRecord, { lower, upper }: Version, isOfNeighbor: boolean): void {
     const isSame = lower === this.versions.lower && upper === this.versions.upper;
     this.#partitions.compared(now, record, isSame || isOfNeighbor);
-  }
-
-  timeout(now: number, name: DirectoryTimer): void {
-    switch (name) {
-      case "refute":
-        this.#say(now, this.#own.refute(now));
-        break;
-      case "pulse":
-        if (this.#partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));
-        break;
-      case "doubt":
-        this.#table.endDoubt(now);
-        break;
-      case "forget":
-        this.#table.forget(now);
-        break;
-      case "stranger":
-        this.#partitions.callStranger(now);
-        break;
-      case "news":
-        this.#news.flush(now);
-        break;
-    }
   }
 
   // Statements of other peers

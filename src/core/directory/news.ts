@@ -8,6 +8,7 @@ import type { Neighbor, PeerId } from "../identity.js";
 import { type Ended, listMax, type News } from "../message.js";
 import type { PartIo } from "../part.js";
 import { type Accusation, type PeerRecord, proofBytes, recordBytes } from "../record.js";
+import type { Timer } from "../timers.js";
 import type { DirectoryTable } from "./table.js";
 
 interface Rumor<Word> {
@@ -25,6 +26,7 @@ export class NewsSpreader {
   readonly #table: DirectoryTable;
   readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<never>;
+  readonly #timer: Timer;
   readonly #records = new Map<string, Rumor<PeerRecord>>();
   readonly #accusations = new Map<string, Rumor<Accusation>>();
   #toldAt = Number.NEGATIVE_INFINITY;
@@ -35,6 +37,7 @@ export class NewsSpreader {
     this.#table = table;
     this.#neighbors = neighbors;
     this.#io = io;
+    this.#timer = io.timers.add("send-news", (now) => this.flush(now));
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */
@@ -48,7 +51,7 @@ export class NewsSpreader {
   }
 
   flush(now: number): void {
-    this.#io.timers.clear("news");
+    this.#timer.clear();
     if (this.#records.size + this.#accusations.size === 0) return;
     this.#toldAt = now;
     const records = [...this.#records.values()];
@@ -80,7 +83,7 @@ export class NewsSpreader {
     const to = this.#neighbors().filter((neighbor) => neighbor !== from);
     if (to.length === 0) return;
     rumors.set(key, { word, to });
-    this.#io.timers.setBy("news", Math.max(now, this.#toldAt + this.#holdMs));
+    this.#timer.setBy(Math.max(now, this.#toldAt + this.#holdMs));
   }
 
   #tell(

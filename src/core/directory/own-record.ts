@@ -5,7 +5,7 @@
 import type { Contact } from "../identity.js";
 import type { PeerRecord, Tags } from "../record.js";
 import type { Signatures } from "../signatures.js";
-import type { Timers } from "../timers.js";
+import type { Timer, TimerHandler, Timers } from "../timers.js";
 
 /** What a directory needs to know of its own peer. */
 export interface DirectorySelf {
@@ -30,16 +30,18 @@ const pauseMaxMs = 30_000;
 export class OwnRecord {
   #record: PeerRecord;
   readonly #signatures: Signatures;
-  readonly #timers: Timers;
+  readonly #refuteTimer: Timer;
   #refutedAt = Number.NEGATIVE_INFINITY;
   #pauseMs = pauseMinMs;
   /** The highest incarnation of a wrong claim. A refutation must exceed it. */
   #above = 0;
 
-  /** The first incarnation is the epoch. */
-  constructor({ contact: { id, address }, epoch, tags, secrets, signatures }: DirectorySelf, timers: Timers) {
+  /** The first incarnation is the epoch. `refute` calls {@link refute}, and spreads the result. */
+  constructor(self: DirectorySelf, timers: Timers, refute: TimerHandler) {
+    const { contact, epoch, tags, secrets, signatures } = self;
+    const { id, address } = contact;
     this.#signatures = signatures;
-    this.#timers = timers;
+    this.#refuteTimer = timers.add("refute-claims", refute);
     this.#record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, tags, secrets });
   }
 
@@ -70,7 +72,7 @@ export class OwnRecord {
   }
 
   change(changes: Partial<Pick<PeerRecord, "hasLeft" | "tags" | "secrets">>): PeerRecord {
-    this.#timers.clear("refute");
+    this.#refuteTimer.clear();
     const incarnation = Math.max(this.#record.incarnation, this.#above) + 1;
     this.#record = this.#signatures.sign({ ...this.#record, ...changes, incarnation });
     return this.#record;
@@ -78,6 +80,6 @@ export class OwnRecord {
 
   #contradicted(now: number, incarnation: number, pauseMs: number): void {
     this.#above = Math.max(this.#above, incarnation);
-    this.#timers.setBy("refute", Math.max(now, this.#refutedAt + pauseMs));
+    this.#refuteTimer.setBy(Math.max(now, this.#refutedAt + pauseMs));
   }
 }

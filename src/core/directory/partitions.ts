@@ -9,9 +9,11 @@
  *
  * One link joins the parts, so this peer then dials a peer of the other part.
  */
+
 import type { Contact, PeerId } from "../identity.js";
 import type { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
+import type { Timer } from "../timers.js";
 import type { DirectoryTable } from "./table.js";
 
 /** A peer belongs to another part of the network. This peer must link to it. */
@@ -37,6 +39,8 @@ export class Partitions {
   readonly #table: DirectoryTable;
   readonly #stillness: Stillness;
   readonly #io: PartIo<PartitionEvent>;
+  readonly #pulseTimer: Timer;
+  readonly #strangerTimer: Timer;
   readonly #strangers = new Map<PeerId, Contact>();
   #differences = 0;
 
@@ -45,15 +49,17 @@ export class Partitions {
     this.#table = table;
     this.#stillness = stillness;
     this.#io = io;
+    this.#pulseTimer = io.timers.get("send-pulse");
+    this.#strangerTimer = io.timers.add("call-stranger", (now) => this.callStranger(now));
   }
 
   start(now: number): void {
-    this.#io.timers.set("pulse", now + pulseMs);
+    this.#pulseTimer.set(now + pulseMs);
   }
 
   /** Whether this peer has the lowest id, and must renew its record. Most peers find a lower id after a few entries. */
   isPulseDue(now: number): boolean {
-    this.#io.timers.set("pulse", now + pulseMs * this.#stillness.factor(now));
+    this.#pulseTimer.set(now + pulseMs * this.#stillness.factor(now));
     for (const { id } of this.#table.records()) if (id < this.#ownId && this.#table.isPresent(id)) return false;
     return true;
   }
@@ -77,13 +83,13 @@ export class Partitions {
       if (this.#table.isPresent(contact.id) || this.#strangers.size >= strangersMax) continue;
       if (drawOf(this.#ownId, contact.id) * this.#table.present >= callersWanted) continue;
       this.#strangers.set(contact.id, contact);
-      if (this.#io.timers.at("stranger") === Number.POSITIVE_INFINITY) this.#setTimer(now);
+      if (!this.#strangerTimer.isOn) this.#setTimer(now);
     }
   }
 
   /** Calls the next peer that still is a stranger. */
   callStranger(now: number): void {
-    this.#io.timers.clear("stranger");
+    this.#strangerTimer.clear();
     for (const [id, contact] of this.#strangers) {
       this.#strangers.delete(id);
       if (this.#table.isPresent(id)) continue;
@@ -94,7 +100,7 @@ export class Partitions {
   }
 
   #setTimer(now: number): void {
-    this.#io.timers.set("stranger", now + newMs + this.#io.random.below(spreadMs));
+    this.#strangerTimer.set(now + newMs + this.#io.random.below(spreadMs));
   }
 }
 

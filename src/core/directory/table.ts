@@ -11,7 +11,7 @@ import type { PeerId } from "../identity.js";
 import type { Summary } from "../message.js";
 import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../record.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
-import type { Timers } from "../timers.js";
+import type { Timer, Timers } from "../timers.js";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";
@@ -51,7 +51,8 @@ export class DirectoryTable implements Members {
   /** When an entry last changed. A new incarnation without other changes does not count. */
   changedAt = Number.NEGATIVE_INFINITY;
   readonly #config: DirectoryConfig;
-  readonly #timers: Timers;
+  readonly #doubtTimer: Timer;
+  readonly #forgetTimer: Timer;
   readonly #told: Changed;
   readonly #records = new Map<PeerId, PeerRecord>();
   readonly #notes = new Map<PeerId, Note>();
@@ -65,7 +66,8 @@ export class DirectoryTable implements Members {
   constructor(config: DirectoryConfig, timers: Timers, changed: Changed, retainedMaxAgeMs = 0) {
     this.#config = config;
     this.endedMaxAgeMs = Math.max(endedMinAgeMs, Math.min(endedMostAgeMs, retainedMaxAgeMs));
-    this.#timers = timers;
+    this.#doubtTimer = timers.add("bury-unmentioned-peers", (now) => this.endDoubt(now));
+    this.#forgetTimer = timers.add("forget-ended-peers", (now) => this.forget(now));
     this.#told = changed;
   }
 
@@ -202,7 +204,7 @@ export class DirectoryTable implements Members {
       if (this.isPresent(id)) this.#doubtful.set(id, record);
       this.remove(id);
     }
-    if (this.#doubtful.size > 0) this.#timers.set("doubt", now + doubtMs);
+    if (this.#doubtful.size > 0) this.#doubtTimer.set(now + doubtMs);
   }
 
   /** Forgets a peer without telling the application. */
@@ -216,14 +218,14 @@ export class DirectoryTable implements Members {
 
   /** Declares peers dead that nobody has mentioned since {@link distrust}. */
   endDoubt(now: number): void {
-    this.#timers.clear("doubt");
+    this.#doubtTimer.clear();
     for (const record of this.#doubtful.values()) this.#changed(now, "dead", record);
     this.#doubtful.clear();
   }
 
   /** Forgets peers that died or left long ago. */
   forget(now: number): void {
-    this.#timers.set("forget", this.#ended > 0 ? nextLook(now) : Number.POSITIVE_INFINITY);
+    this.#forgetTimer.set(this.#ended > 0 ? nextLook(now) : Number.POSITIVE_INFINITY);
     for (const [id, note] of this.#notes) {
       if (note.status === "suspect") continue;
       if (note.isTold && now - note.since >= this.endedMaxAgeMs) this.#untell(id, note);
@@ -243,7 +245,7 @@ export class DirectoryTable implements Members {
   #note(now: number, { id }: PeerRecord, note: Note): void {
     this.#notes.set(id, note);
     if (now - note.since >= this.endedMaxAgeMs) note.isTold = false;
-    this.#timers.setBy("forget", nextLook(now));
+    this.#forgetTimer.setBy(nextLook(now));
   }
 
   #untell(id: PeerId, note: Note): void {

@@ -23,6 +23,7 @@ import { Budget, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
 import type { Evidence, PeerRecord } from "../record.js";
+import type { Timer } from "../timers.js";
 import type { Members, Suspicion } from "./suspicion.js";
 
 /** A checked peer sent the summary of its directory. */
@@ -81,6 +82,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   readonly #config: DirectoryConfig;
   readonly #hello: Hello;
   readonly #sources: CheckerSources;
+  readonly #sweepTimer: Timer;
   readonly #sightings = new Map<PeerId, Sighting>();
   /**
    * The peer last dialed at each address, and a budget for dialing another one there. Invented peers may all claim the
@@ -93,15 +95,16 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #isRunning = false;
 
   constructor(config: DirectoryConfig, hello: Hello, sources: CheckerSources, io: PartIo<CheckerEvent>) {
-    super("check", config.checkTimeoutMs, hello, io);
+    super("expire-checks", config.checkTimeoutMs, hello, io);
     this.#config = config;
     this.#hello = hello;
     this.#sources = sources;
+    this.#sweepTimer = io.timers.add("check-next-peer", (now) => this.#sweep(now));
   }
 
   start(now: number): void {
     this.#isRunning = true;
-    if (this.#config.directory === "full") this.io.timers.set("sweep", now + this.#sweepPauseMs(now));
+    if (this.#config.directory === "full") this.#sweepTimer.set(now + this.#sweepPauseMs(now));
   }
 
   /** Ends all checks, and starts no new ones. */
@@ -146,8 +149,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   /** Something has changed after a quiet time: the next sweep comes sooner. */
   stirred(now: number): void {
-    const { timers } = this.io;
-    if (timers.isOn("sweep")) timers.setBy("sweep", now + this.#sweepPauseMs(now));
+    if (this.#sweepTimer.isOn) this.#sweepTimer.setBy(now + this.#sweepPauseMs(now));
   }
 
   // Links
@@ -198,8 +200,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   /** Checks the next present peer that is not a neighbor. */
-  sweep(now: number): void {
-    this.io.timers.set("sweep", now + this.#sweepPauseMs(now));
+  #sweep(now: number): void {
+    this.#sweepTimer.set(now + this.#sweepPauseMs(now));
     const record = this.#nextInSweep();
     const check = record === undefined ? undefined : this.#begin(now, record, true);
     if (check !== undefined) check.isUrgent = check.isComparing = true;
@@ -303,7 +305,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #relax(now: number, { lower, upper }: Summary): void {
     const own = this.#sources.members.summary;
     if (lower !== own.lower || upper !== own.upper || now - this.#missedAt < troubleMs) return;
-    this.io.timers.set("sweep", now + nearly(this.io.random, this.#config.sweepIntervalMs * stillFactor));
+    this.#sweepTimer.set(now + nearly(this.io.random, this.#config.sweepIntervalMs * stillFactor));
   }
 
   #sweepPauseMs(now: number): number {

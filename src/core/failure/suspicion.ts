@@ -16,6 +16,7 @@ import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { Accusation, Evidence, PeerRecord, PeerStatus } from "../record.js";
 import type { Signatures } from "../signatures.js";
+import type { Timer } from "../timers.js";
 
 /** What failure detection reads of the directory. */
 export interface Members {
@@ -111,6 +112,7 @@ export class Suspicion {
   readonly #health: LocalHealth;
   readonly #pace: Pace;
   readonly #io: PartIo<SuspicionEvent>;
+  readonly #timer: Timer;
   readonly #credibility = new Credibility();
   readonly #cases = new Map<PeerId, Case>();
 
@@ -129,6 +131,7 @@ export class Suspicion {
     this.#health = health;
     this.#pace = pace;
     this.#io = io;
+    this.#timer = io.timers.add("judge-suspects", (now) => this.timeout(now));
   }
 
   /** Whether enough observers accuse a peer. */
@@ -176,12 +179,12 @@ export class Suspicion {
 
   clear(): void {
     this.#cases.clear();
-    this.#io.timers.clear("suspicion");
+    this.#timer.clear();
   }
 
   /** Decides the cases that are due, and asks for checks of suspects with too few accusers. */
   timeout(now: number): void {
-    this.#io.timers.clear("suspicion");
+    this.#timer.clear();
     for (const [id, one] of this.#cases) {
       const record = this.#members.get(id);
       if (one.decideAt <= now) one.decideAt = this.#decisionAt(now, one);
@@ -194,7 +197,7 @@ export class Suspicion {
           one.checkAt = this.#nextCheckAt(now);
           this.#io.emit(now, { type: "unclear", record });
         }
-        this.#io.timers.setBy("suspicion", Math.min(one.checkAt, one.decideAt));
+        this.#timer.setBy(Math.min(one.checkAt, one.decideAt));
       }
     }
   }
@@ -234,7 +237,7 @@ export class Suspicion {
       one.decideAt = Math.min(one.decideAt, now + graceMs);
       one.agreedAt = now;
     }
-    this.#io.timers.setBy("suspicion", Math.min(one.decideAt, one.checkAt));
+    this.#timer.setBy(Math.min(one.decideAt, one.checkAt));
     return accusations;
   }
 

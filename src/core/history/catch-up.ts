@@ -7,11 +7,13 @@
  * If all peers are new, nobody sends such a list. So new peers tell each other their distance from the nearest peer
  * that still waits for something. If there is none, the distances grow with each exchange, up to a limit.
  */
+
 import type { ReconcileConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import { countOf, lastOf, subtract } from "../ranges.js";
+import type { Timer } from "../timers.js";
 import type { Fetch } from "./fetch.js";
 import { type Gaps, patience } from "./gaps.js";
 import type { History } from "./history.js";
@@ -58,6 +60,7 @@ export class CatchUp {
   readonly #config: ReconcileConfig;
   readonly #parts: CatchUpParts;
   readonly #io: PartIo<CatchUpEvent>;
+  readonly #timer: Timer;
   readonly #past = new Map<string, Past>();
   /** What new neighbors have told. */
   readonly #distances = new WeakMap<Neighbor, number>();
@@ -74,6 +77,7 @@ export class CatchUp {
     this.#config = config;
     this.#parts = parts;
     this.#io = io;
+    this.#timer = io.timers.add("check-catch-up", (now) => this.timeout(now));
   }
 
   get isDone(): boolean {
@@ -83,7 +87,7 @@ export class CatchUp {
   neighborUp(now: number, neighbor: Neighbor): void {
     if (this.#isDone) return;
     this.#askForList(neighbor);
-    this.#io.timers.setBy("past", now + lookMs);
+    this.#timer.setBy(now + lookMs);
   }
 
   /** There is no other peer, so nothing more will come. */
@@ -118,7 +122,7 @@ export class CatchUp {
   timeout(now: number): void {
     const { fetch, gaps } = this.#parts;
     const neighbors = this.#parts.neighbors();
-    this.#io.timers.set("past", neighbors.length === 0 ? Number.POSITIVE_INFINITY : now + lookMs);
+    this.#timer.set(neighbors.length === 0 ? Number.POSITIVE_INFINITY : now + lookMs);
     let count = 0;
     for (const [key, past] of this.#past) {
       if (this.#isHere(past)) this.#past.delete(key);
@@ -184,7 +188,7 @@ export class CatchUp {
     const { inventory } = this.#parts;
     this.#isDone = true;
     this.#past.clear();
-    this.#io.timers.clear("past");
+    this.#timer.clear();
     inventory.known(now);
     for (const neighbor of this.#parts.neighbors()) {
       if (this.#distances.has(neighbor)) this.#list(now, neighbor);

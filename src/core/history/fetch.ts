@@ -7,7 +7,7 @@ import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import type { Pace } from "../pace.js";
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../ranges.js";
-import type { Timers } from "../timers.js";
+import type { Timer, Timers } from "../timers.js";
 import type { History } from "./history.js";
 
 /**
@@ -84,7 +84,7 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
 export class Fetch {
   readonly #history: History;
   readonly #pace: Pace;
-  readonly #timers: Timers;
+  readonly #timer: Timer;
   readonly #missing = new Map<string, Missing>();
   readonly #asked = new Map<Neighbor, Asked>();
   readonly #isComing: IsComing;
@@ -96,7 +96,7 @@ export class Fetch {
     this.#isComing = isComing;
     this.#history = history;
     this.#pace = pace;
-    this.#timers = timers;
+    this.#timer = timers.get("fetch-missing");
   }
 
   /** Number of epochs with missing batches. */
@@ -142,7 +142,7 @@ export class Fetch {
     missing.sources.push({ neighbor, seqs: news, tree, knownSince: now, dueAt, askedAt: undefined });
     missing.dueAt = Math.min(missing.dueAt, dueAt);
     this.#rangesHeld += news.length / 2;
-    this.#timers.setBy("fetch", dueAt);
+    this.#timer.setBy(dueAt);
   }
 
   /** The history has taken a batch from a neighbor. @returns what was known of the batch */
@@ -182,7 +182,7 @@ export class Fetch {
     if (!wasAsked) return;
     for (const source of missing.sources) if (source.askedAt === undefined) source.dueAt = now;
     missing.dueAt = now;
-    this.#timers.setBy("fetch", now);
+    this.#timer.setBy(now);
   }
 
   takeDue(now: number): Request[] {
@@ -192,7 +192,7 @@ export class Fetch {
       if (missing.dueAt <= now) this.#look(now, missing, requests);
       next = Math.min(next, missing.dueAt);
     }
-    this.#timers.set("fetch", next);
+    this.#timer.set(next);
     return requests;
   }
 

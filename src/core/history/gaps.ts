@@ -20,6 +20,7 @@ import type { Neighbor, PeerId } from "../identity.js";
 import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../ranges.js";
+import type { Timer } from "../timers.js";
 import type { Fetch } from "./fetch.js";
 import { type EpochView, type Gap, gapOf, type History, holeLookMs } from "./history.js";
 
@@ -58,6 +59,7 @@ export class Gaps {
   readonly #fetch: Fetch;
   readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<GapsEvent>;
+  readonly #timer: Timer;
   readonly #holes = new Map<EpochView, Hole>();
   /** By epoch: numbers that were not given up, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
@@ -77,11 +79,12 @@ export class Gaps {
     this.#neighbors = neighbors;
     this.#io = io;
     this.#isNew = config.history === "none";
+    this.#timer = io.timers.add("give-up-holes", (now) => this.timeout(now));
   }
 
   /** Asks neighbors about holes, and gives up those that are due. */
   timeout(now: number): void {
-    this.#io.timers.clear("gaps");
+    this.#timer.clear();
     for (const log of this.#holes.keys()) {
       if (log.seen.isWhole || this.#history.epoch(log.origin, log.epoch) !== log) this.#holes.delete(log);
     }
@@ -89,7 +92,7 @@ export class Gaps {
     for (const log of [...this.#history.holed]) {
       while (this.#history.hasTooManyHoles(log)) this.giveUp(now, log, log.seen.lowestHole!);
       for (const neighbor of this.#look(now, log)) unclear.get(neighbor)!.add(log.origin);
-      this.#io.timers.setBy("gaps", now + holeLookMs);
+      this.#timer.setBy(now + holeLookMs);
     }
     for (const [neighbor, ids] of unclear) this.#ask(neighbor, [...ids]);
   }

@@ -16,7 +16,7 @@ import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../ranges.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
-import { Timers } from "../timers.js";
+import { type Timer, Timers } from "../timers.js";
 import { Reserve, reserveMs } from "./reserve.js";
 import { TopicIndex } from "./topic-index.js";
 
@@ -119,7 +119,8 @@ export class History {
   readonly #versions = new Versions();
   /** Epochs that have changed since their versions were computed. */
   readonly #changed = new Set<EpochLog>();
-  readonly #timers: Timers;
+  readonly #expiryTimer: Timer;
+  readonly #holeTimer: Timer;
   /** All kept batches, in order of arrival. */
   readonly #kept = new Set<Kept>();
   /** An iterator at the oldest kept batch. A new one would have to pass all entries that were deleted recently. */
@@ -141,7 +142,7 @@ export class History {
   #added = 0;
 
   /**
-   * @param timers - `retention` is set to the next {@link wake}, and `gaps` to when holes need attention
+   * @param timers - `give-up-holes` is set to when holes need attention
    * @param lost - called with each hole of an epoch that had to be forgotten
    */
   constructor(
@@ -152,7 +153,8 @@ export class History {
   ) {
     this.#dropped = dropped;
     this.#reserve = new Reserve(config.retainedMaxBytes / 2);
-    this.#timers = timers;
+    this.#expiryTimer = timers.add("expire-history", (now) => this.wake(now));
+    this.#holeTimer = timers.get("give-up-holes");
     this.#lost = lost;
     this.#config = { holesMax: 250, originsMax: 20_000, ...config };
     this.#stepMs = Math.max(1, Math.ceil(config.retainedMaxAgeMs / ageSteps));
@@ -305,7 +307,7 @@ export class History {
       if (dueAt <= now) this.#drop(now, kept);
       else if (dueAt < next) next = dueAt;
     }
-    this.#timers.set("retention", next);
+    this.#expiryTimer.set(next);
   }
 
   /**
@@ -422,7 +424,7 @@ export class History {
     }
     if (!this.#holed.has(log)) log.holedAt = now;
     this.#holed.add(log);
-    this.#timers.setBy("gaps", this.hasTooManyHoles(log) ? now : now + holeLookMs);
+    this.#holeTimer.setBy(this.hasTooManyHoles(log) ? now : now + holeLookMs);
   }
 
   #keep(now: number, kept: Kept): void {
@@ -440,7 +442,7 @@ export class History {
     this.#bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
     this.#byTopic.add(batch.topics, kept);
-    this.#timers.setBy("retention", this.#dueAt(arrivedAt));
+    this.#expiryTimer.setBy(this.#dueAt(arrivedAt));
     const { retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
     while (log.count > retainedPerOriginMax && batches.length > 1) this.#evict(now, batches[0]!);
@@ -487,7 +489,7 @@ export class History {
     const { log, arrivedAt } = kept;
     if (now - Math.min(arrivedAt, log.announcedAt) < reserveMs) {
       this.#reserve.add(now, log, kept);
-      this.#timers.setBy("retention", this.#reserve.dueAt);
+      this.#expiryTimer.setBy(this.#reserve.dueAt);
     }
     this.#drop(now, kept);
   }

@@ -11,7 +11,7 @@ import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { HistoryConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
-import type { Timers } from "../timers.js";
+import type { Timer, Timers } from "../timers.js";
 import type { History } from "./history.js";
 import { reserveMs } from "./reserve.js";
 
@@ -47,7 +47,7 @@ export class Sequencer {
   readonly #owner: SequencerOwner;
   /** The epoch that has waited for longest comes first. */
   readonly #waiting = new Map<string, Waiting>();
-  readonly #timers: Timers | undefined;
+  readonly #timer: Timer | undefined;
   /** When the last batch arrived, or the last slice began. */
   #now = 0;
   #count = 0;
@@ -57,7 +57,7 @@ export class Sequencer {
 
   /** @param timers - for {@link timeout}. Without them there are no slices, and young holes get no more room */
   constructor(config: HistoryConfig, history: History, owner: SequencerOwner, timers?: Timers) {
-    this.#timers = timers;
+    this.#timer = timers?.add("release-slice", (now) => this.timeout(now));
     this.#config = config;
     this.#history = history;
     this.#owner = owner;
@@ -105,7 +105,7 @@ export class Sequencer {
   /** Releases the next slice. */
   timeout(now: number): void {
     this.#now = now;
-    this.#timers?.clear("release-slice");
+    this.#timer?.clear();
     this.#sliceShare = 0;
     for (const { origin, epoch } of [...this.#waiting.values()]) this.skipped(origin, epoch);
   }
@@ -122,10 +122,10 @@ export class Sequencer {
     while (this.#count > reorderMax || this.#bytes > reorderMaxBytes) {
       // Gives up the lowest hole of the epoch that has waited for longest.
       const [longest] = this.#waiting.values();
-      const isYoung = this.#timers !== undefined && now - longest!.movedAt < reserveMs;
+      const isYoung = this.#timer !== undefined && now - longest!.movedAt < reserveMs;
       if (isYoung && this.#bytes + this.#count <= 2 * reorderMaxBytes) break;
       // The next slice makes room.
-      if (this.#timers?.isOn("release-slice")) break;
+      if (this.#timer?.isOn) break;
       const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
       if (hole === undefined) break;
       this.#owner.giveUp(now, longest!, hole);
@@ -143,8 +143,8 @@ export class Sequencer {
 
   /** @returns false if the slice is full. The next one follows when subscribers have had a turn */
   #takeRoomInSlice({ count, payloadBytes }: Batch): boolean {
-    if (this.#timers !== undefined && this.#sliceShare >= 1) {
-      this.#timers.setBy("release-slice", this.#now + 1);
+    if (this.#timer !== undefined && this.#sliceShare >= 1) {
+      this.#timer.setBy(this.#now + 1);
       return false;
     }
     const { reorderMax, reorderMaxBytes } = this.#config;

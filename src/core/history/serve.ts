@@ -11,6 +11,7 @@ import { epochKey, type Ranges, type Repair, type Want } from "../message.js";
 import type { PartIo } from "../part.js";
 import { intersect, noRanges, subtract, union } from "../ranges.js";
 import { noSignatures, type Signatures } from "../signatures.js";
+import type { Timer } from "../timers.js";
 import { firstHand, type History, type Retained } from "./history.js";
 
 /** Events of serving. */
@@ -60,6 +61,7 @@ const overheadBytes = 100;
 export class Serve {
   readonly #history: History;
   readonly #io: PartIo<ServeEvent>;
+  readonly #timer: Timer;
   /** The neighbor that was served last comes last. */
   readonly #askers = new Map<Neighbor, Asker>();
   readonly #signatures: Signatures;
@@ -71,6 +73,7 @@ export class Serve {
     this.#signatures = signatures;
     this.#history = history;
     this.#io = io;
+    this.#timer = io.timers.add("send-repairs", (now) => this.timeout(now));
   }
 
   neighborUp(neighbor: Neighbor): void {
@@ -112,7 +115,7 @@ export class Serve {
     }
     this.#follow(now, neighbor, asker);
     // Not at once: if others confirm in the same moment, the first one would take most of this millisecond's bytes.
-    if (asker.wants.size > 0) this.#io.timers.setBy("serve", now);
+    if (asker.wants.size > 0) this.#timer.setBy(now);
   }
 
   wanted(now: number, neighbor: Neighbor, want: Want): void {
@@ -123,20 +126,20 @@ export class Serve {
     const seqs = subtract(intersect(want.seqs, offered), sent.get(key) ?? noRanges);
     if (seqs.length === 0) return;
     wants.set(key, { ...want, seqs: union(wants.get(key)?.seqs ?? noRanges, seqs) });
-    if (!this.#io.timers.isOn("serve")) this.timeout(now);
+    if (!this.#timer.isOn) this.timeout(now);
   }
 
   /** Sends as much as this millisecond allows. */
   timeout(now: number): void {
     if (now > this.#at) this.#sentBytes = 0;
     this.#at = now;
-    this.#io.timers.clear("serve");
+    this.#timer.clear();
     for (let isDone = false; !isDone; ) {
       isDone = true;
       for (const [neighbor, asker] of [...this.#askers]) {
         if (asker.wants.size === 0 || asker.isCongested || asker.openBytes >= asker.windowBytes) continue;
         if (this.#sentBytes >= sentMaxBytes) {
-          this.#io.timers.set("serve", now + 1);
+          this.#timer.set(now + 1);
           return;
         }
         isDone = false;

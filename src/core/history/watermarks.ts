@@ -7,6 +7,7 @@
  *
  * Watermarks have no signature. So they only cause reports: their numbers do not count as seen.
  */
+
 import { lastOfBatch } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isCapable, type Neighbor } from "../identity.js";
@@ -14,6 +15,7 @@ import { epochKey, historyCapability, listMax, type Watermark, type WatermarkLis
 import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
 import { lastOf } from "../ranges.js";
+import type { Timer } from "../timers.js";
 import { Absence } from "./absence.js";
 import type { Fetch } from "./fetch.js";
 import { type Gaps, patience } from "./gaps.js";
@@ -46,6 +48,7 @@ export class Watermarks {
   readonly #config: PeerConfig;
   readonly #parts: WatermarkParts;
   readonly #io: PartIo<never>;
+  readonly #timer: Timer;
   /** The one that changed last is at the end. */
   readonly #marks = new Map<string, Mark>();
   /** For each neighbor that understands watermarks: the keys of those that it must still be told. */
@@ -62,6 +65,7 @@ export class Watermarks {
     this.#parts = parts;
     this.#io = io;
     this.absence = new Absence(config.links);
+    this.#timer = io.timers.add("look-at-watermarks", (now) => this.timeout(now));
   }
 
   start(now: number): void {
@@ -104,7 +108,7 @@ export class Watermarks {
   }
 
   timeout(now: number): void {
-    this.#io.timers.clear("look-at-watermarks");
+    this.#timer.clear();
     for (const [neighbor, untold] of this.#untold) {
       const keys = [...untold];
       untold.clear();
@@ -122,7 +126,7 @@ export class Watermarks {
       if (first <= last && mayCome) {
         if (looks === 0) unasked.push(mark);
         this.#missing.set(key, looks + 1);
-        this.#io.timers.setBy("look-at-watermarks", now + lookMs);
+        this.#timer.setBy(now + lookMs);
         continue;
       }
       this.#missing.delete(key);
@@ -163,7 +167,7 @@ export class Watermarks {
 
   #spread(now: number, key: string): void {
     for (const untold of this.#untold.values()) untold.add(key);
-    this.#io.timers.setBy("look-at-watermarks", now + lookMs);
+    this.#timer.setBy(now + lookMs);
   }
 
   #send(now: number, { link }: Neighbor, keys: readonly string[]): void {

@@ -11,7 +11,7 @@ import type { Contact, PeerId } from "../identity.js";
 import { type Hello, type Message, seedCapability } from "../message.js";
 import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { lateMs, type TimerName } from "../timers.js";
+import { lateMs, type Timer, type TimerName } from "../timers.js";
 
 /** The version of the protocol that this code speaks. */
 export const nativeVersion = 1;
@@ -46,14 +46,14 @@ export abstract class Conversations<One extends Conversation, Event = never> {
   /** Oldest first. Read-only outside. */
   readonly all: One[] = [];
   protected readonly io: PartIo<Event>;
-  readonly #timer: TimerName;
+  protected readonly timer: Timer;
   readonly #timeoutMs: number;
   readonly #hello: Hello;
 
   /** @param timeoutMs - limit for a dial and its hello together, and then for each answer */
   constructor(timer: TimerName, timeoutMs: number, hello: Hello, io: PartIo<Event>) {
     this.io = io;
-    this.#timer = timer;
+    this.timer = io.timers.add(timer, (now) => this.timeout(now));
     this.#timeoutMs = timeoutMs;
     this.#hello = hello;
   }
@@ -94,7 +94,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
 
   /** Ends overdue conversations. */
   timeout(now: number): void {
-    const isLate = now - this.io.timers.at(this.#timer) > lateMs;
+    const isLate = now - this.timer.at > lateMs;
     for (const one of [...this.all]) {
       // The failure of one conversation may have ended others.
       if (one.deadline > now || !this.all.includes(one)) continue;
@@ -133,7 +133,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
   }
 
   protected setTimer(): void {
-    this.io.timers.set(this.#timer, this.nextAt);
+    this.timer.set(this.nextAt);
   }
 
   /** When {@link timeout} must run next. */
@@ -194,7 +194,7 @@ export class Handshakes extends Conversations<Handshake> {
   readonly #searches = new Budget(10, 100);
 
   constructor(self: HelloSelf, io: PartIo<never>, onFailed: Handshakes["failed"] = () => {}) {
-    super("handshake", timeoutMs, helloOf(self), io);
+    super("expire-handshakes", timeoutMs, helloOf(self), io);
     this.#self = self;
     this.#onFailed = onFailed;
   }

@@ -17,6 +17,7 @@ import type { LocalHealth } from "../local-health.js";
 import type { Ack, Probe } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { NeighborState } from "../peer-events.js";
+import type { Timer } from "../timers.js";
 
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
@@ -88,12 +89,14 @@ export class Keepalive {
   readonly #config: LinkConfig;
   readonly #health: LocalHealth;
   readonly #io: PartIo<KeepaliveEvent>;
+  readonly #timer: Timer;
   #lastNonce = 0;
 
   constructor(config: LinkConfig, health: LocalHealth, io: PartIo<KeepaliveEvent>) {
     this.#config = config;
     this.#health = health;
     this.#io = io;
+    this.#timer = io.timers.add("probe-neighbors", (now) => this.timeout(now));
   }
 
   stateOf(neighbor: Neighbor): NeighborState {
@@ -131,7 +134,7 @@ export class Keepalive {
     const index = this.#all.findIndex((watched) => watched.neighbor === neighbor);
     if (index >= 0) this.#all.splice(index, 1);
     // If neighbors remain, the timer may fire too early, which does no harm.
-    if (this.#all.length === 0) this.#io.timers.clear("keepalive");
+    if (this.#all.length === 0) this.#timer.clear();
   }
 
   heard(now: number, neighbor: Neighbor): void {
@@ -195,7 +198,7 @@ export class Keepalive {
 
   /** Probes silent neighbors, and gives up those that have been silent for too long. */
   timeout(now: number): void {
-    const latenessMs = now - this.#io.timers.at("keepalive");
+    const latenessMs = now - this.#timer.at;
     if (this.#health.timerLate(now, latenessMs)) {
       for (const watched of this.#all) this.#forgive(now, watched);
       this.#io.emit(now, { type: "was-away", forMs: latenessMs });
@@ -268,7 +271,7 @@ export class Keepalive {
       const givenUpAt = this.#givenUpAt(watched);
       next = Math.min(next, this.#dueAt(watched), givenUpAt > now ? givenUpAt : never);
     }
-    this.#io.timers.set("keepalive", next);
+    this.#timer.set(next);
   }
 
   /** When a neighbor is given up as slow or unresponsive, if nothing changes. */

@@ -11,7 +11,7 @@ import type { Address } from "../address.js";
 import type { DownReason, Effects, LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
 import { type Channel, type Hello, type Message, type StraightMessage, straightCapability } from "../message.js";
-import type { Timers } from "../timers.js";
+import type { Timer, Timers } from "../timers.js";
 import type { HelloSelf } from "./handshake.js";
 
 /** A connection to a peer that knows channels. */
@@ -91,7 +91,8 @@ export class StandingLinks {
   owner!: LinkOwner;
   readonly #self: HelloSelf;
   readonly #effects: Pick<Effects<Message, never>, "dial" | "send" | "close">;
-  readonly #timers: Timers;
+  readonly #tendTimer: Timer;
+  readonly #idleTimer: Timer;
   /** By the driver's id. */
   readonly #connections = new Map<LinkId, Connection>();
   /** Standing links, the newest last. */
@@ -111,7 +112,15 @@ export class StandingLinks {
   constructor(self: HelloSelf, effects: Pick<Effects<Message, never>, "dial" | "send" | "close">, timers: Timers) {
     this.#self = self;
     this.#effects = effects;
-    this.#timers = timers;
+    this.#tendTimer = timers.add("tend-links", (now) => {
+      this.#tendTimer.clear();
+      this.#tend(now);
+    });
+    this.#idleTimer = timers.add("close-idle-links", (now) => {
+      this.#idleTimer.clear();
+      this.#closeIdle();
+      this.#tend(now);
+    });
   }
 
   // For the parts
@@ -127,7 +136,7 @@ export class StandingLinks {
     connection.nextNumber += 2;
     this.#place(link, connection, number);
     this.#opening.set(link, { address, deadline: this.now + acceptMs });
-    this.#timers.setBy("tend-links", this.now + acceptMs);
+    this.#tendTimer.setBy(this.now + acceptMs);
     this.#say(connection, "open", number);
     return link;
   }
@@ -259,11 +268,10 @@ export class StandingLinks {
     return [...connection.channels.values()];
   }
 
-  timeout(now: number, name: "tend-links" | "close-idle-links"): void {
-    this.#timers.clear(name);
-    if (name === "close-idle-links") this.#closeIdle();
+  /** Dials for channels that were not accepted in time, and tells the users of closed connections. */
+  #tend(now: number): void {
     for (const [link, { deadline }] of this.#opening) {
-      if (deadline > now) this.#timers.setBy("tend-links", deadline);
+      if (deadline > now) this.#tendTimer.setBy(deadline);
       else {
         const { address } = this.#opening.get(link)!;
         this.close(link);
@@ -349,7 +357,7 @@ export class StandingLinks {
   #closeSpares({ hello }: Connection): void {
     const { id } = hello!.self;
     const all = this.#byPeer.get(id) ?? [];
-    if (all.some(({ channels }) => channels.size === 0)) this.#timers.setBy("close-idle-links", this.now + tidyMs);
+    if (all.some(({ channels }) => channels.size === 0)) this.#idleTimer.setBy(this.now + tidyMs);
     if (all.length <= (this.#self.contact.id < id ? 1 : sparesMax)) return;
     const best = this.#usable(id);
     for (const other of all) if (other !== best && other.channels.size === 0) this.#close(other);
@@ -382,7 +390,7 @@ export class StandingLinks {
     this.#remove(connection);
     if (!connection.isStanding && connection.channels.size === 0) return;
     this.#closed.push(connection);
-    this.#timers.setBy("tend-links", this.now);
+    this.#tendTimer.setBy(this.now);
   }
 
   #remove(connection: Connection): void {

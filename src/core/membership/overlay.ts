@@ -9,6 +9,7 @@
  * - **Nearness**: a full peer replaces a neighbor by a much nearer one, because delays count, not hops. It keeps the
  *   farthest neighbor. (*X-BOT*: Leitão, Marques, Pereira, Rodrigues, SRDS 2009, needs more messages for that.)
  */
+
 import { type Address, splitAddress } from "../address.js";
 import type { OverlayConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
@@ -18,6 +19,7 @@ import type { Direct, Hello, Message, Receipt } from "../message.js";
 import { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { jittered, nearly, sample } from "../random.js";
+import type { Timer } from "../timers.js";
 import { Reconnect, type ReconnectQuestions } from "./reconnect.js";
 import { Views } from "./views.js";
 
@@ -40,8 +42,6 @@ const hurryMs = 250;
  * may all be near each other.
  */
 const exchangeAfterMs = 5_000;
-/** The overlay's timers. */
-export const overlayTimers = ["handshake", "shuffle", "recall", "search"] as const;
 
 /**
  * How a neighbor was lost. `parted`: one side said goodbye. `closed`: the other side closed the link without a goodbye.
@@ -93,6 +93,8 @@ export class Overlay {
   readonly #self: Contact;
   readonly #ask: OverlayQuestions;
   readonly #io: PartIo<OverlayEvent>;
+  readonly #shuffleTimer: Timer;
+  readonly #searchTimer: Timer;
   readonly #views: Views;
   readonly #handshakes: Handshakes;
   readonly #reconnect: Reconnect;
@@ -122,6 +124,8 @@ export class Overlay {
     this.passive = this.#views.passive;
     this.#handshakes = new Handshakes(self, io, (now, handshake, reason) => this.#failed(now, handshake, reason));
     this.#reconnect = new Reconnect(this.#handshakes, ask, io);
+    this.#shuffleTimer = io.timers.add("shuffle-contacts", (now) => this.#shuffleNext(now));
+    this.#searchTimer = io.timers.add("search-neighbors", (now) => this.#searchAnew(now));
   }
 
   /** Whether this peer knows no other peer, and the seeds named none. */
@@ -196,7 +200,7 @@ export class Overlay {
   /** A peer has joined, left or failed somewhere. If nothing had changed for long, the next shuffle comes sooner. */
   stir(now: number): void {
     // At a random time, so that peers that start together do not shuffle together.
-    if (this.#stillness.stir(now)) this.#io.timers.setBy("shuffle", now + this.#io.random.below(shuffleMs));
+    if (this.#stillness.stir(now)) this.#shuffleTimer.setBy(now + this.#io.random.below(shuffleMs));
   }
 
   linkUp(now: number, link: LinkId, remote: Address): void {
@@ -248,14 +252,9 @@ export class Overlay {
     this.#isStarted = false;
     for (const neighbor of [...this.neighbors]) this.#dismiss(now, neighbor);
     for (const handshake of [...this.#handshakes.all]) this.#handshakes.close(handshake);
-    for (const name of overlayTimers) this.#io.timers.clear(name);
-  }
-
-  timeout(now: number, name: (typeof overlayTimers)[number]): void {
-    if (name === "handshake") this.#handshakes.timeout(now);
-    else if (name === "shuffle") this.#shuffleNext(now);
-    else if (name === "recall") this.#reconnect.timeout(now);
-    else this.#searchAnew(now);
+    this.#reconnect.leave();
+    this.#shuffleTimer.clear();
+    this.#searchTimer.clear();
   }
 
   /**
@@ -438,7 +437,7 @@ export class Overlay {
     this.#joined(now);
     this.#reconnect.found(contact);
     this.#fruitless = 0;
-    if (this.#views.isFull) this.#io.timers.clear("search");
+    if (this.#views.isFull) this.#searchTimer.clear();
     else this.#search(now);
   }
 
@@ -483,7 +482,7 @@ export class Overlay {
       // Many peers may have failed. A peer whose contacts are all dead can only be found by others, so this one
       // shuffles with every contact that it knows.
       this.#toShuffle = this.#views.withOusted();
-      this.#io.timers.setBy("shuffle", now + jittered(this.#io.random, hurryMs));
+      this.#shuffleTimer.setBy(now + jittered(this.#io.random, hurryMs));
     }
     this.#searchAnew(now);
   }
@@ -491,10 +490,10 @@ export class Overlay {
   // Shuffles
 
   #shuffleNext(now: number): void {
-    const { random, timers } = this.#io;
+    const { random } = this.#io;
     const next = this.#toShuffle.pop();
     const pauseMs = nearly(random, shuffleMs * this.#stillness.factor(now));
-    timers.set("shuffle", now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
+    this.#shuffleTimer.set(now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
     const contact = next ?? this.#views.anyContact();
     if (contact === undefined || !this.#views.isFull || now < this.#exchangeAt) this.#shuffle(now, contact);
     else {
@@ -524,7 +523,7 @@ export class Overlay {
 
   /** Restarts the search for neighbors. All contacts may be tried again, except `butNot`. */
   #searchAnew(now: number, butNot?: PeerId): void {
-    this.#io.timers.clear("search");
+    this.#searchTimer.clear();
     this.#refusals = 0;
     this.#views.newSearch();
     if (butNot !== undefined) this.#views.markTried(butNot);
@@ -535,7 +534,7 @@ export class Overlay {
   #search(now: number): void {
     const { neighborsMax, isFull } = this.#views;
     const count = this.neighbors.length;
-    if (!this.#isStarted || isFull || this.#io.timers.isOn("search")) return;
+    if (!this.#isStarted || isFull || this.#searchTimer.isOn) return;
     let searches = this.#handshakes.searches().filter(({ purpose }) => purpose === "search").length;
     while (searches < searchesMax && count + searches < neighborsMax) {
       if (this.#refusals >= refusalsMax && count > 0) break;
@@ -562,7 +561,7 @@ export class Overlay {
   #searchLater(now: number): void {
     const maxMs = this.neighbors.length === 0 ? retryAloneMaxMs : retryMaxMs;
     const pauseMs = Math.min(maxMs, retryMinMs * 2 ** this.#fruitless++);
-    this.#io.timers.set("search", now + jittered(this.#io.random, pauseMs));
+    this.#searchTimer.set(now + jittered(this.#io.random, pauseMs));
   }
 
   #fail(now: number, handshake: Handshake, reason: DownReason | HelloFailure): void {

@@ -5,11 +5,13 @@
  * So a peer remembers addresses where a peer should be: those of lost neighbors, and those it was started with, if it
  * knows no peer there. It dials these addresses for a day, with growing pauses. One link between two parts joins them.
  */
+
 import type { Address } from "../address.js";
 import type { Contact, Neighbor } from "../identity.js";
 import type { Handshake, Handshakes } from "../links/handshake.js";
 import type { PartIo } from "../part.js";
 import { jittered } from "../random.js";
+import type { Timer } from "../timers.js";
 
 /** The most addresses remembered. */
 const placesMax = 32;
@@ -46,6 +48,7 @@ export class Reconnect {
   readonly #handshakes: Handshakes;
   readonly #ask: ReconnectQuestions;
   readonly #io: PartIo<never>;
+  readonly #timer: Timer;
   /** Oldest first. */
   readonly #places = new Map<Address, Place>();
 
@@ -53,6 +56,7 @@ export class Reconnect {
     this.#handshakes = handshakes;
     this.#ask = ask;
     this.#io = io;
+    this.#timer = io.timers.add("redial-lost-peers", (now) => this.timeout(now));
   }
 
   /** Remembers addresses where peers should be. */
@@ -92,6 +96,10 @@ export class Reconnect {
     return isCutOff;
   }
 
+  leave(): void {
+    this.#timer.clear();
+  }
+
   /** Dials all addresses that are due. */
   timeout(now: number): void {
     for (const [address, place] of this.#places) {
@@ -119,6 +127,6 @@ export class Reconnect {
   }
 
   #setTimer(): void {
-    this.#io.timers.set("recall", Math.min(...[...this.#places.values()].map(({ callAt }) => callAt)));
+    this.#timer.set(Math.min(...[...this.#places.values()].map(({ callAt }) => callAt)));
   }
 }

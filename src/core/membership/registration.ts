@@ -90,7 +90,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
   #failure = "";
 
   constructor(self: HelloSelf, io: PartIo<RegistrationEvent>) {
-    super("registration", timeoutMs, helloOf(self), io);
+    super("register-with-seeds", timeoutMs, helloOf(self), io);
     this.#self = self;
   }
 
@@ -117,6 +117,11 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
   /** Links to seeds that are open or being dialed. While a peer leaves: seeds that do not know it yet. */
   get openLinks(): number {
     return this.all.length;
+  }
+
+  /** When {@link timeout} is due. After {@link leave}, a peer has no other timer. */
+  get nextWake(): number {
+    return this.timer.at;
   }
 
   /** Registers with a random majority of these seeds. */

@@ -7,9 +7,11 @@
  * In a new network no peer has all entries, so the distances grow to their limit. Then a peer copies what all its
  * neighbors have. A silent neighbor counts as near: the wait for it ends with its link, not with a timer.
  */
+
 import { isCapable, type Neighbor } from "../identity.js";
 import { type CopyOffer, copiesCapability } from "../message.js";
 import type { PartIo } from "../part.js";
+import type { Timer } from "../timers.js";
 
 /** More hops than any two peers are apart. */
 const distanceMax = 12;
@@ -23,6 +25,8 @@ const largerFactor = 1.1;
 
 /** What the first copy needs of the rest of the peer. */
 export interface FirstCopySources {
+  /** Runs {@link FirstCopy.timeout}. */
+  readonly timer: Timer;
   /** Number of entries that this peer holds. */
   count(): number;
   /** Whether this peer waits for a seed or a dialed peer. */
@@ -41,7 +45,7 @@ interface Source {
 /** One peer's way to its first copy. */
 export class FirstCopy {
   readonly #sources: FirstCopySources;
-  readonly #io: Pick<PartIo<never>, "send" | "timers">;
+  readonly #io: Pick<PartIo<never>, "send">;
   readonly #neighbors = new Map<Neighbor, Source>();
   #distance = 1;
   /** The largest offer of a whole copy that has arrived; undefined before the first. */
@@ -52,7 +56,7 @@ export class FirstCopy {
   #linkedAt: number | undefined;
   #hasSearched = false;
 
-  constructor(sources: FirstCopySources, io: Pick<PartIo<never>, "send" | "timers">) {
+  constructor(sources: FirstCopySources, io: Pick<PartIo<never>, "send">) {
     this.#sources = sources;
     this.#io = io;
   }
@@ -66,7 +70,7 @@ export class FirstCopy {
     this.#offer(neighbor);
     if (this.isDone) return;
     this.#neighbors.set(neighbor, { offer: undefined, asked: "nothing", isCopying: false, isWhole: false });
-    if (this.#linkedAt === undefined) this.#io.timers.set("end-copy-search", now + searchMinMs);
+    if (this.#linkedAt === undefined) this.#sources.timer.set(now + searchMinMs);
     this.#linkedAt ??= now;
     this.#proceed();
   }
@@ -102,7 +106,7 @@ export class FirstCopy {
 
   timeout(now: number): void {
     this.#hasSearched = !this.#sources.isSearching() || now - this.#linkedAt! >= searchMaxMs;
-    this.#io.timers.set("end-copy-search", this.#hasSearched ? Number.POSITIVE_INFINITY : now + searchStepMs);
+    this.#sources.timer.set(this.#hasSearched ? Number.POSITIVE_INFINITY : now + searchStepMs);
     this.#proceed();
   }
 
@@ -156,7 +160,7 @@ export class FirstCopy {
     for (const neighbor of this.#neighbors.keys()) this.#offer(neighbor);
     if (!this.isDone) return;
     this.#neighbors.clear();
-    this.#io.timers.clear("end-copy-search");
+    this.#sources.timer.clear();
   }
 
   #offer(neighbor: Neighbor): void {

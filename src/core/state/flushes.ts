@@ -1,5 +1,5 @@
 /** Finds out when this peer's writes are at another peer. */
-import { lateMs, type Timers } from "../timers.js";
+import { lateMs, type Timer } from "../timers.js";
 import type { Held } from "./entry.js";
 import type { Feed } from "./feed.js";
 
@@ -11,7 +11,8 @@ export const flushTimeoutMs = 5_000;
 
 /** What flushes need of the rest of the peer. */
 export interface FlushSources {
-  readonly timers: Timers;
+  /** Runs {@link Flushes.timeout}. */
+  readonly timer: Timer;
   feeds(): Iterable<Feed>;
   /** Whether a neighbor stays, and so keeps what it confirms. An observer may leave at any moment. */
   keeps(feed: Feed): boolean;
@@ -48,7 +49,7 @@ export class Flushes {
       const positions = new Map(Array.from(this.#sources.feeds(), (feed) => [feed, feed.writtenPosition]));
       this.#open.add({ positions, end, since: now, hadKeeper: hasKeeper === true });
       for (const feed of positions.keys()) feed.send(now);
-      this.#sources.timers.setBy("expire-flushes", now + flushTimeoutMs);
+      this.#sources.timer.setBy(now + flushTimeoutMs);
     }
   }
 
@@ -80,20 +81,19 @@ export class Flushes {
   }
 
   timeout(now: number): void {
-    const { timers } = this.#sources;
     // This process was stopped or blocked, so it has not sent or read anything.
-    if (now - timers.at("expire-flushes") > lateMs) this.#progressAt = now;
-    timers.clear("expire-flushes");
+    if (now - this.#sources.timer.at > lateMs) this.#progressAt = now;
+    this.#sources.timer.clear();
     for (const flush of this.#open) {
       const deadline = Math.max(flush.since, this.#progressAt) + flushTimeoutMs;
-      if (deadline > now) timers.setBy("expire-flushes", deadline);
+      if (deadline > now) this.#sources.timer.setBy(deadline);
       else this.#end(flush, this.unconfirmed.size === 0 ? "confirmed" : "timeout");
     }
   }
 
   #end(flush: Flush, outcome: FlushOutcome): void {
     this.#open.delete(flush);
-    if (this.#open.size === 0) this.#sources.timers.clear("expire-flushes");
+    if (this.#open.size === 0) this.#sources.timer.clear();
     flush.end(outcome);
   }
 }

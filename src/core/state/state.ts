@@ -4,6 +4,7 @@
  * Changes travel from neighbor to neighbor (`feed.ts`). A newcomer gets a copy (`first-copy.ts`). Comparisons find
  * what gets lost. `replica.ts` decides which entry wins.
  */
+
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -11,6 +12,7 @@ import type { PeerSelf } from "../peer-events.js";
 import { costs, type Job, Slices } from "../slices.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import type { ComparedVersions } from "../sync/versions.js";
+import type { Timer, TimerHandler, TimerName } from "../timers.js";
 import { type Arrival, Arrivals } from "./arrivals.js";
 import { type Held, rosterMap } from "./entry.js";
 import { type CopySource, Feed } from "./feed.js";
@@ -28,9 +30,6 @@ export type StateEvent =
   | { readonly type: "state-known" }
   /** A neighbor that should have checked an entry has passed on a forged one. */
   | { readonly type: "forged-entry"; readonly neighbor: Neighbor };
-
-/** Timers of the shared state. */
-export type StateTimer = "entries" | "tidy" | "work-on-entries" | "end-copy-search" | "expire-flushes";
 
 /** What the shared state needs of the rest of the peer. */
 export interface StateSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
@@ -69,6 +68,8 @@ export class SharedState implements ComparedSet {
   readonly #id: PeerId;
   readonly #sources: StateSources;
   readonly #io: PartIo<StateEvent>;
+  readonly #sendTimer: Timer;
+  readonly #tidyTimer: Timer;
   readonly #slices: Slices;
   readonly #feeds = new Map<Neighbor, Feed>();
   readonly #arrivals = new Arrivals();
@@ -86,7 +87,20 @@ export class SharedState implements ComparedSet {
     this.#id = contact.id;
     this.#sources = sources;
     this.#io = io;
-    this.#slices = new Slices(sources.workLater ?? ((now) => io.timers.set("work-on-entries", now + 1)));
+    const addTimer = (name: TimerName, handler: TimerHandler): Timer =>
+      io.timers.add(name, (now) => {
+        handler(now);
+        this.#progressed(now);
+      });
+    this.#sendTimer = addTimer("send-entries", (now) => this.#sendChanges(now));
+    this.#tidyTimer = addTimer("tidy-entries", (now) => this.#tidy(now));
+    const workTimer = addTimer("work-on-entries", (now) => {
+      workTimer.clear();
+      this.#slices.work(now);
+    });
+    const searchTimer = addTimer("end-copy-search", (now) => this.#firstCopy.timeout(now));
+    const flushTimer = addTimer("expire-flushes", (now) => this.#flushes.timeout(now));
+    this.#slices = new Slices(sources.workLater ?? ((now) => workTimer.set(now + 1)));
     this.replica = new Replica({
       ...sources,
       origin: contact.id,
@@ -97,12 +111,12 @@ export class SharedState implements ComparedSet {
       showing: (held, next, peer) => this.watcher?.showing(held, next, peer),
     });
     const count = (): number => this.size + this.#arrivals.size;
-    this.#firstCopy = new FirstCopy({ count, isSearching: sources.isSearching }, io);
+    this.#firstCopy = new FirstCopy({ timer: searchTimer, count, isSearching: sources.isSearching }, io);
     const feeds = (): Iterable<Feed> => this.#feeds.values();
     const keeps = ({ neighbor }: Feed): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
     const hasKeeper = (): boolean | undefined =>
       [...feeds()].some(keeps) || sources.hasOthers() || (this.#firstCopy.isDone ? false : undefined);
-    this.#flushes = new Flushes({ timers: io.timers, feeds, keeps, hasKeeper });
+    this.#flushes = new Flushes({ timer: flushTimer, feeds, keeps, hasKeeper });
   }
 
   /** Number of entries, deleted keys included. */
@@ -242,18 +256,6 @@ export class SharedState implements ComparedSet {
     this.#progressed(now);
   }
 
-  timeout(now: number, name: StateTimer): void {
-    if (name === "expire-flushes") this.#flushes.timeout(now);
-    else if (name === "end-copy-search") this.#firstCopy.timeout(now);
-    else {
-      this.#io.timers.clear(name);
-      if (name === "tidy") this.#tidy(now);
-      else if (name === "entries") this.#sendChanges(now);
-      else this.#slices.work(now);
-    }
-    this.#progressed(now);
-  }
-
   // Comparisons
 
   /** See {@link ComparedSet}. */
@@ -370,7 +372,6 @@ export class SharedState implements ComparedSet {
 
   #stored(now: number, held: Held, cause: Cause): void {
     const { entry } = held;
-    const { timers } = this.#io;
     const arrival = typeof cause === "object" ? cause : undefined;
     if (cause === "write") this.#flushes.unconfirmed.add(held);
     else this.#flushes.unconfirmed.delete(held);
@@ -382,12 +383,13 @@ export class SharedState implements ComparedSet {
       // A roster stands in for tombstones that a flush waits for.
       if (cause === "write" && entry.map === rosterMap) this.#flushes.extend(feed);
     }
-    if (this.#feeds.size > 0) timers.setBy("entries", Math.max(now, this.#toldAt + holdMs));
+    if (this.#feeds.size > 0) this.#sendTimer.setBy(Math.max(now, this.#toldAt + holdMs));
     this.#tidyLater(now);
     if (entry.map !== rosterMap) this.#io.emit(now, { type: "entry", entry });
   }
 
   #sendChanges(now: number): void {
+    this.#sendTimer.clear();
     this.#toldAt = now;
     for (const feed of this.#feeds.values()) feed.send(now);
     this.#requestLegacyCopies(now);
@@ -396,11 +398,12 @@ export class SharedState implements ComparedSet {
   #requestLegacyCopies(now: number): void {
     for (const copy of this.#legacyCopies.values()) {
       if (copy.dueAt <= now) copy.request(now);
-      this.#io.timers.setBy("entries", copy.dueAt);
+      this.#sendTimer.setBy(copy.dueAt);
     }
   }
 
   #tidy(now: number): void {
+    this.#tidyTimer.clear();
     if (this.size > 0) this.#tidyLater(now);
     this.replica.tidy(now);
     this.#compact(now, 1);
@@ -408,7 +411,7 @@ export class SharedState implements ComparedSet {
 
   /** A newcomer may be waiting for the record of an owner that all others have forgotten. */
   #tidyLater(now: number): void {
-    this.#io.timers.setBy("tidy", now + (this.#isKnown ? tidyMs : unknownMaxMs));
+    this.#tidyTimer.setBy(now + (this.#isKnown ? tidyMs : unknownMaxMs));
   }
 
   #compact(now: number, tombstonesMin: number): void {

@@ -5,7 +5,7 @@
  * An unretained batch goes only to those that read it.
  */
 import type { Batch } from "../batch.js";
-import type { Timers } from "../timers.js";
+import type { Timer, Timers } from "../timers.js";
 import type { Detours } from "./detours.js";
 import type { Partner } from "./partner.js";
 import type { Partners } from "./partners.js";
@@ -46,11 +46,22 @@ export class Dispatch {
   /** The reader that sent the last awaited receipt: it is alive and quick. */
   #quickest: Partner | undefined;
   readonly #uplink: Uplink;
+  readonly #holdTimer: Timer;
+  readonly #askTimer: Timer;
+  readonly #checkTimer: Timer;
 
   constructor(partners: Partners, sources: DispatchSources) {
     this.#partners = partners;
     this.#sources = sources;
     this.#uplink = new Uplink(sources.neighborsMax);
+    this.#holdTimer = sources.timers.add("write-held", (now) => this.writeHeld(now));
+    this.#askTimer = sources.timers.add("ask-all-readers", (now) => this.askAll(now));
+    this.#checkTimer = sources.timers.get("check-partners");
+  }
+
+  /** Whether a batch may be held for a peer that does not read it. */
+  get isHolding(): boolean {
+    return this.#holdTimer.isOn;
   }
 
   /** False while a healthy reader is far behind. One that stops reading is not waited for again. */
@@ -61,7 +72,7 @@ export class Dispatch {
       if (isBehind && now >= deadline) partner.isLagging = true;
       if (!isBehind || partner.isLagging) this.#behind.delete(partner);
       else {
-        this.#sources.timers.setBy("check-partners", deadline);
+        this.#checkTimer.setBy(deadline);
         return false;
       }
     }
@@ -83,7 +94,6 @@ export class Dispatch {
 
   /** Sends a batch. `wantsReceipt`: one reader must confirm it at once. @returns the number of its readers */
   send(now: number, batch: Batch, isRetained: boolean, wantsReceipt: boolean): number {
-    const { timers } = this.#sources;
     const { topics } = batch;
     const present = this.#partners.present(now);
     const readers = isRetained ? present : present.filter((one) => one.reads(topics));
@@ -114,14 +124,14 @@ export class Dispatch {
         continue;
       }
       const isDue = reader === parcel.asked || !isRetained || reader.reads(topics);
-      if (reader.add(now, parcel, isDue)) timers.setBy("write-held", now + holdMs);
+      if (reader.add(now, parcel, isDue)) this.#holdTimer.setBy(now + holdMs);
       if (reader.queue.bytes >= backlogBytes && !this.#behind.has(reader)) this.#behind.set(reader, now);
       if (reader.link === undefined) this.#partners.connect(now, reader);
     }
     if (!isRetained) for (const absent of this.#partners.absent) if (absent.reads(topics)) absent.lose(parcel);
     if (parcel.isAwaited && readers.length > 0) {
       this.#awaited.add(parcel);
-      timers.setBy("ask-all-readers", now + askAllAfterMs);
+      this.#askTimer.setBy(now + askAllAfterMs);
     }
     return readers.length;
   }
@@ -147,7 +157,7 @@ export class Dispatch {
   }
 
   writeHeld(now: number): void {
-    this.#sources.timers.clear("write-held");
+    this.#holdTimer.clear();
     for (const partner of this.#partners.known()) {
       partner.release(now);
       if (partner.link === undefined) this.#partners.connect(now, partner);
@@ -158,7 +168,7 @@ export class Dispatch {
   askAll(now: number, isUrgent = false): void {
     const [oldest] = this.#awaited;
     const dueAt = (oldest?.publishedAt ?? Number.POSITIVE_INFINITY) + askAllAfterMs;
-    this.#sources.timers.set("ask-all-readers", dueAt > now ? dueAt : Number.POSITIVE_INFINITY);
+    this.#askTimer.set(dueAt > now ? dueAt : Number.POSITIVE_INFINITY);
     if (dueAt > now && !isUrgent) return;
     for (const parcel of this.#awaited) parcel.asked = undefined;
     this.#awaited.clear();

@@ -123,7 +123,7 @@ export class Partners extends Conversations<Dial> {
     else if (!partner.isPresent || !partner.isAwaited || this.all.some((dial) => dial.partner === partner)) return;
     else if (now < partner.dialAt || this.all.length >= dialsMax) {
       this.#undialed.add(partner);
-      if (this.all.length < dialsMax) this.io.timers.setBy("dial-partners", partner.dialAt);
+      if (this.all.length < dialsMax) this.timer.setBy(partner.dialAt);
     } else {
       // The wait for a free dial was not its fault.
       if (partner.dials === 0 && partner.reach === "fine") partner.waitingSince = now;

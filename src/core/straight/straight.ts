@@ -5,6 +5,7 @@
  * Gossip is the safety net. If a reader stops confirming, the others announce what it lacks, and then trees take over.
  * `dispatch.ts` publishes, `partner.ts` holds what is due to one process, and `partners.ts` finds the links.
  */
+
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
@@ -13,6 +14,7 @@ import type { StandingLink } from "../links/standing-links.js";
 import type { Direct, Hello, Straight, StraightMessage } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { Gap, PeerSelf } from "../peer-events.js";
+import type { Timer } from "../timers.js";
 import { type DetourSources, Detours } from "./detours.js";
 import { Dispatch, holdMs } from "./dispatch.js";
 import { OwnInterest } from "./interest.js";
@@ -32,9 +34,6 @@ export type StraightEvent =
   /** Some peer may lack these messages, so they must be announced. */
   | ({ readonly type: "incomplete"; readonly count: number } & MessageId)
   | { readonly type: "gap"; readonly gap: Gap };
-
-/** Timers of the straight way. */
-export type StraightTimer = "write-held" | "ask-all-readers" | "tell-interest" | "check-partners" | "dial-partners";
 
 /** What the straight way needs of the other parts. */
 export interface StraightSources
@@ -70,6 +69,8 @@ export class StraightWay {
   readonly #config: PeerConfig;
   readonly #sources: StraightSources;
   readonly #io: PartIo<StraightEvent>;
+  readonly #interestTimer: Timer;
+  readonly #checkTimer: Timer;
   readonly #dispatch: Dispatch;
   readonly #detours: Detours;
   readonly #interest = new OwnInterest();
@@ -111,6 +112,8 @@ export class StraightWay {
       isSuspect: (partner) => sources.isSuspect(partner.process.id),
       isObserver: (partner) => isObserver(sources.members.get(partner.process.id) ?? { tags: {} }),
     });
+    this.#interestTimer = io.timers.add("tell-interest", (now) => this.#tellInterest(now));
+    this.#checkTimer = io.timers.add("check-partners", (now) => this.#check(now));
   }
 
   /** Whether the network is small enough for the straight way. */
@@ -141,7 +144,7 @@ export class StraightWay {
     const isVisit = members.present > neighbors().length + 1 && isObserver({ tags: this.#self.tags ?? {} });
     if (this.isSmall && this.#sources.isDirectoryKnown() && !isVisit && this.#dispatch.suits(now, batch))
       return this.#dispatch.send(now, batch, true, isAwaited);
-    if (this.#io.timers.isOn("write-held")) this.#dispatch.writeHeld(now);
+    if (this.#dispatch.isHolding) this.#dispatch.writeHeld(now);
     return undefined;
   }
 
@@ -149,7 +152,7 @@ export class StraightWay {
   publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
     const readers = this.#dispatch.send(now, batch, false, isAwaited);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
-    if (this.#dispatch.confirmed.length > 0) this.#io.timers.setBy("check-partners", now);
+    if (this.#dispatch.confirmed.length > 0) this.#checkTimer.setBy(now);
     return readers;
   }
 
@@ -157,7 +160,7 @@ export class StraightWay {
   detourEnded(now: number, token: number, hasArrived: boolean): boolean {
     const isDetour = this.#detours.ended(now, token, hasArrived);
     // The direct messages are in the middle of their work.
-    if (isDetour) this.#io.timers.setBy("check-partners", now);
+    if (isDetour) this.#checkTimer.setBy(now);
     return isDetour;
   }
 
@@ -184,7 +187,7 @@ export class StraightWay {
 
   /** A subscription has begun. `*` stands for all topics. */
   subscribed(now: number, topic: string): void {
-    if (this.#interest.count(topic, 1)) this.#io.timers.setBy("tell-interest", now);
+    if (this.#interest.count(topic, 1)) this.#interestTimer.setBy(now);
   }
 
   /** A subscription has ended. This is no input: others are told when the next batch comes. */
@@ -195,7 +198,7 @@ export class StraightWay {
   /** Calls back when all living peers know this peer's interest, or send it everything. */
   tellAll(now: number, end: () => void): void {
     this.#untold.push(end);
-    this.#io.timers.setBy("check-partners", now);
+    this.#checkTimer.setBy(now);
   }
 
   /** Calls back when the batches have come that publishers hold for this peer. */
@@ -222,7 +225,7 @@ export class StraightWay {
     switch (message.type) {
       case "straight":
         this.#take(now, standing, partner, message);
-        if (this.#interest.hasChanged) this.#io.timers.setBy("tell-interest", now + holdMs);
+        if (this.#interest.hasChanged) this.#interestTimer.setBy(now + holdMs);
         partner.confirm(now, message.heard);
         break;
       case "straight-receipt":
@@ -278,20 +281,12 @@ export class StraightWay {
   /** The directory or the neighbors have changed. */
   moved(now: number): void {
     this.partners.outdate();
-    if (this.partners.size + this.#early.size > 0) this.#io.timers.setBy("check-partners", now);
+    if (this.partners.size + this.#early.size > 0) this.#checkTimer.setBy(now);
   }
 
   /** This process was stopped or blocked. Receipts may wait unread. */
   wasAway(now: number): void {
     for (const partner of this.partners.known()) if (partner.waitingSince < now) partner.waitingSince = now;
-  }
-
-  timeout(now: number, name: StraightTimer): void {
-    if (name === "write-held") this.#dispatch.writeHeld(now);
-    else if (name === "ask-all-readers") this.#dispatch.askAll(now);
-    else if (name === "tell-interest") this.#tellInterest(now);
-    else if (name === "dial-partners") this.partners.timeout(now);
-    else this.#check(now);
   }
 
   #take(now: number, standing: StandingLink, partner: Partner, message: Straight): void {
@@ -330,7 +325,7 @@ export class StraightWay {
   }
 
   #tellInterest(now: number): void {
-    this.#io.timers.clear("tell-interest");
+    this.#interestTimer.clear();
     const pages = this.#interest.takeChanges();
     for (const partner of this.partners.known()) {
       if (!partner.isWatching) continue;
@@ -360,8 +355,8 @@ export class StraightWay {
       return;
     }
     this.#rounds.push({ version: this.#interest.version + 1, partners, deadline, end });
-    this.#io.timers.setBy("tell-interest", now);
-    this.#io.timers.setBy("check-partners", now);
+    this.#interestTimer.setBy(now);
+    this.#checkTimer.setBy(now);
   }
 
   /** Emits at the end of an input, because the publisher goes on at once. */
@@ -391,12 +386,12 @@ export class StraightWay {
   }
 
   #checkBy(at: number): void {
-    this.#io.timers.setBy("check-partners", Math.ceil(at / gridMs) * gridMs);
+    this.#checkTimer.setBy(Math.ceil(at / gridMs) * gridMs);
   }
 
   /** Sends the receipts that found no ride, and gives up on partners that confirm nothing. */
   #check(now: number): void {
-    this.#io.timers.clear("check-partners");
+    this.#checkTimer.clear();
     for (const standing of [...this.#early.keys()]) {
       if (this.#sources.members.get(standing.hello.self.id) === undefined) continue;
       for (const message of this.#takeEarly(standing)) this.receive(now, standing, message);
@@ -459,7 +454,7 @@ export class StraightWay {
         this.#dispatch.unwanted(parcel);
       }
     }
-    this.#io.timers.setBy("check-partners", now);
+    this.#checkTimer.setBy(now);
   }
 
   /** Asks all others to announce the retained batches that a partner has not confirmed. */

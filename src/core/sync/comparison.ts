@@ -7,6 +7,7 @@
  * prefixes of ids, where these differ. Where few ids are left, they exchange versions, and then send each other what
  * differs. No step depends on an earlier one, so a broken link leaves nothing to clean up.
  */
+
 import type { Neighbor, PeerId } from "../identity.js";
 import {
   type Ask,
@@ -21,6 +22,7 @@ import {
 import { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly } from "../random.js";
+import type { Timer } from "../timers.js";
 import type { ComparedVersions, Version } from "./versions.js";
 
 /** A set that neighbors compare. */
@@ -83,6 +85,7 @@ export class Comparison {
   readonly #intervalMs: number;
   readonly #sets: Readonly<Record<SetName, ComparedSet>>;
   readonly #io: PartIo<ComparisonEvent>;
+  readonly #timer: Timer;
   readonly #stillness = new Stillness();
   /** The neighbor that was compared with last is at the end. */
   readonly #sides = new Map<Neighbor, Side>();
@@ -93,6 +96,7 @@ export class Comparison {
     this.#intervalMs = intervalMs;
     this.#sets = sets;
     this.#io = io;
+    this.#timer = io.timers.add("compare-with-neighbor", (now) => this.timeout(now));
   }
 
   /** Adds a neighbor. `goesFirst`: whether this side starts the comparison. */
@@ -101,13 +105,13 @@ export class Comparison {
     const toldAllAt = new Map<SetName, number>();
     this.#sides.set(neighbor, { upAt: now, isCongested: false, answersLeft, toldAllAt, last: undefined, lastAt: 0 });
     this.stir(now);
-    if (!this.#io.timers.isOn("compare")) this.#io.timers.set("compare", this.#nextTurn(now));
+    if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
     if (goesFirst) this.compare(neighbor);
   }
 
   neighborDown(neighbor: Neighbor): void {
     this.#sides.delete(neighbor);
-    if (this.#sides.size === 0) this.#io.timers.clear("compare");
+    if (this.#sides.size === 0) this.#timer.clear();
   }
 
   /** A congested neighbor is not compared with. When it has room again, a comparison follows at once. */
@@ -118,7 +122,7 @@ export class Comparison {
 
   /** Something has changed here, or is different elsewhere. After a quiet time the next comparison comes sooner. */
   stir(now: number): void {
-    if (this.#stillness.stir(now) && this.#sides.size > 0) this.#io.timers.setBy("compare", this.#nextTurn(now));
+    if (this.#stillness.stir(now) && this.#sides.size > 0) this.#timer.setBy(this.#nextTurn(now));
   }
 
   /** Whether any neighbor has sent this directory sum since then. */
@@ -135,7 +139,7 @@ export class Comparison {
 
   /** Compares with the next neighbor. */
   timeout(now: number): void {
-    this.#io.timers.set("compare", this.#nextTurn(now));
+    this.#timer.set(this.#nextTurn(now));
     for (const side of this.#sides.values()) side.answersLeft = answersMax;
     for (const [neighbor, side] of this.#sides) {
       if (side.isCongested) continue;

@@ -31,13 +31,13 @@ describe("a pulse", () => {
     stillness.stir(0);
     const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, id(number), stillness));
     fourth!.partitions.start(1_000);
-    expect(fourth!.io.timers.at("pulse")).toBe(11_000);
+    expect(fourth!.io.timers.get("send-pulse").at).toBe(11_000);
     expect(fourth!.partitions.isPulseDue(11_000)).toBe(true);
-    expect(fourth!.io.timers.at("pulse")).toBe(21_000);
+    expect(fourth!.io.timers.get("send-pulse").at).toBe(21_000);
     expect(fifth!.partitions.isPulseDue(11_000)).toBe(false);
     expect(third!.partitions.isPulseDue(11_000)).toBe(true);
     expect(fourth!.partitions.isPulseDue(31_000)).toBe(true);
-    expect(fourth!.io.timers.at("pulse")).toBe(71_000);
+    expect(fourth!.io.timers.get("send-pulse").at).toBe(71_000);
   });
 
   test("gets everywhere, and is no news to an application", () => {
@@ -89,7 +89,7 @@ describe("a peer that only a seed knows", () => {
     const contacts = [7, 8].map((number) => ({ id: id(number) }) as Contact);
     partitions.named(0, contacts);
     present.add(id(7));
-    run(60_000, (now) => partitions.callStranger(now));
+    run(60_000);
     expect(told.map(([type]) => type)).toEqual(["separated"]);
     expect(told[0]![1]).toBeGreaterThanOrEqual(5_000);
   });

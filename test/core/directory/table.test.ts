@@ -97,7 +97,7 @@ describe("a directory's table", () => {
     table.distrust(1_000, record(1).id);
     expect([table.statusOf(record(1).id), table.statusOf(record(2).id)]).toEqual(["alive", undefined]);
     table.put(1_100, record(2));
-    table.endDoubt(timers.at("doubt"));
+    table.endDoubt(timers.get("bury-unmentioned-peers").at);
     expect(told).toEqual(["dead 3"]);
     expectSums(table);
   });

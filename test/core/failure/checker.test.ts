@@ -51,8 +51,8 @@ function scene() {
   const part = partIo<CheckerEvent>();
   const checker = new Checker(directoryDefaults, helloOf(), sources, part.io);
   checker.start(1_000);
-  part.io.timers.clear("sweep");
-  const run = (until: number) => part.run(until, (now) => checker.timeout(now), 1_000);
+  part.io.timers.get("check-next-peer").clear();
+  const run = (until: number) => part.run(until, 1_000);
   return { checker, table, neighbors, accused, found, ...part, run };
 }
 

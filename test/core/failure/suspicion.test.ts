@@ -73,7 +73,7 @@ class Scene {
   run(until: number, hears = true): void {
     for (let now = this.#now; now <= until; now = Math.min(now + 1_000, until)) {
       if (hears) this.health.heard(now);
-      this.#io.run(now, (at) => this.suspicion.timeout(at), this.#now);
+      this.#io.run(now, this.#now);
       this.#now = now;
       if (now === until) break;
     }

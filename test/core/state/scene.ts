@@ -2,7 +2,7 @@
 import type { Neighbor, PeerId } from "../../../src/core/identity.js";
 import { copiesCapability, type Entry } from "../../../src/core/message.js";
 import { noSignatures, type Signatures } from "../../../src/core/signatures.js";
-import { SharedState, type StateEvent, type StateTimer } from "../../../src/core/state/state.js";
+import { SharedState, type StateEvent } from "../../../src/core/state/state.js";
 import { partIo } from "../part-io.js";
 
 export const epoch = 1_000;
@@ -42,7 +42,7 @@ export function stateScene(neighbors: readonly Neighbor[], { signatures = noSign
     sent,
     now: 2_000,
     pass(forMs: number): void {
-      run(scene.now + forMs, (now, name) => state.timeout(now, name as StateTimer), scene.now);
+      run(scene.now + forMs, scene.now);
       scene.now += forMs;
     },
     hear: (from: Neighbor, entries: readonly Entry[]) =>

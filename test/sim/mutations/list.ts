@@ -84,7 +84,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "the accused does not refute",
     file: "core/directory/own-record.js",
-    from: 'this.#timers.setBy("refute", Math.max(now, this.#refutedAt + pauseMs));',
+    from: "this.#refuteTimer.setBy(Math.max(now, this.#refutedAt + pauseMs));",
     to: "",
     promise: "everyone agrees",
     foundBy: 2_856,

@@ -1,0 +1,47 @@
+import { readFileSync } from "node:fs";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { seededRandom } from "../../src/core/random.js";
+import { type TimerName, Timers } from "../../src/core/timers.js";
+import { PeerWorld } from "./peer-world.js";
+
+test("due timers run once each, in the order of the list", () => {
+  const timers = new Timers();
+  const ran: TimerName[] = [];
+  const add = (name: TimerName) => timers.add(name, () => ran.push(name));
+  add("write-held").set(5);
+  add("send-news").set(11);
+  add("probe-neighbors").set(10);
+  timers.run(10);
+  expect(ran).toEqual(["probe-neighbors", "write-held"]);
+});
+
+test("the next wake is the earliest time, however timers are moved", () => {
+  const timers = new Timers();
+  const all = (["probe-neighbors", "send-news", "write-held"] as const).map((name) => timers.get(name));
+  const random = seededRandom(1);
+  for (let step = 0; step < 2_000; step++) {
+    const timer = all[random.below(all.length)]!;
+    timer[(["set", "setBy", "clear"] as const)[random.below(3)]!](random.below(6));
+    if (random.below(3) === 0) expect(timers.next).toBe(Math.min(...all.map(({ at }) => at)));
+  }
+});
+
+test("an idle peer runs only the timers that the list marks as idle", () => {
+  const ran = new Set<string>();
+  const { add } = Timers.prototype;
+  const spy = vi.spyOn(Timers.prototype, "add").mockImplementation(function (this: Timers, name, handler) {
+    return add.call(this, name, (now) => {
+      ran.add(name);
+      handler(now);
+    });
+  });
+  onTestFinished(() => spy.mockRestore());
+  const world = new PeerWorld(1);
+  world.grow(8, 60_000);
+  ran.clear();
+  world.network.run(100_000);
+  const source = readFileSync(new URL("../../src/core/timers.ts", import.meta.url), "utf8");
+  const marked = Array.from(source.matchAll(/"([a-z-]+)", \/\/ IDLE/g), ([, name]) => name);
+  expect(ran).toContain("probe-neighbors");
+  expect([...ran].filter((name) => !marked.includes(name))).toEqual([]);
+});
