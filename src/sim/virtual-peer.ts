@@ -26,6 +26,8 @@ export interface VirtualPeerOptions {
   readonly onActivity: () => void;
   /** Waits in virtual time. */
   readonly settle: PeerRunner["settle"];
+  /** Reads the clock of its machine. Default: the time of the network. */
+  readonly clockMs?: () => number;
 }
 
 /** A virtual peer, and functions that disturb it. */
@@ -36,11 +38,11 @@ export class VirtualPeer {
 
   /** Starts the peer. Throws like {@link VirtualNetwork.start}. */
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualPeerOptions) {
-    const { self, config, beginning, onActivity } = options;
+    const { self, config, beginning, onActivity, clockMs = () => network.now } = options;
     this.process = network.start<PeerCore, PeerEvent>(
       self.contact.address,
       (effects, random) =>
-        new PeerCore(self, config, ClassicBridge, random, effectsOn(effects, this.#inbox, onActivity)),
+        new PeerCore(self, config, ClassicBridge, random, { ...effectsOn(effects, this.#inbox, onActivity), clockMs }),
       (event) => {
         this.#inbox.notify(event);
         onActivity();

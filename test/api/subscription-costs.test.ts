@@ -8,8 +8,8 @@ import { TopicIndex } from "../../src/core/history/topic-index.js";
 import { seededRandom } from "../../src/core/random.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
 import { sealedBatch } from "../../src/wire/native/batch.js";
-import { batch } from "../core/batches.js";
 import { seededRuns } from "../seeded.js";
+import { batch } from "../support/numbered.js";
 
 test("subscribing looks at the batches of its own topics only, in their order", async () => {
   const network = await createTestNetwork({ peers: 1 });

@@ -5,7 +5,7 @@ import { type Gap, History } from "../../src/core/history/history.js";
 import { seededRandom } from "../../src/core/random.js";
 import { Timers } from "../../src/core/timers.js";
 import { seededRuns } from "../seeded.js";
-import { batch, idOf } from "./batches.js";
+import { batch, idOf } from "../support/numbered.js";
 
 const config = { ...historyDefaults, retainedMax: 100, holesMax: 8, originsMax: 50 };
 

@@ -5,7 +5,7 @@ import type { PeerId } from "../../src/core/identity.js";
 import { type Random, sample, seededRandom } from "../../src/core/random.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { seededRuns } from "../seeded.js";
-import { batch, idOf } from "./batches.js";
+import { batch, idOf } from "../support/numbered.js";
 
 const epoch = 1_700_000_000_000;
 

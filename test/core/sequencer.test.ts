@@ -6,7 +6,7 @@ import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { PeerId } from "../../src/core/identity.js";
 import { sample, seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
-import { batch, idOf } from "./batches.js";
+import { batch, idOf } from "../support/numbered.js";
 
 function make(config: Partial<HistoryConfig & HistoryLimits> = {}) {
   const limits = { ...historyDefaults, ...config };

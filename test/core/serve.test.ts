@@ -4,7 +4,7 @@ import type { LinkId } from "../../src/core/effects.js";
 import { History } from "../../src/core/history/history.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
 import type { Want } from "../../src/core/message.js";
-import { batch, idOf } from "./batches.js";
+import { batch, idOf } from "../support/numbered.js";
 import { neighborOf } from "./broadcast-world.js";
 import { partIo } from "./part-io.js";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Message, Watermark } from "../../src/core/message.js";
-import { idOf } from "./batches.js";
+import { idOf } from "../support/numbered.js";
 import { Foe } from "./foe.js";
 import { PeerWorld } from "./peer-world.js";
 

@@ -1,8 +1,9 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, test } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
+import type { Answers } from "../../src/api/requests.js";
 import { createTestNetwork, type TestNetworkOptions } from "../../src/sim/test-network.js";
-import { AskingWorld, outcomeOf } from "./asking-world.js";
+import { ApiWorld } from "../support/api-world.js";
 
 async function scene(options: TestNetworkOptions = {}) {
   const network = await createTestNetwork({ peers: 3, latencyMs: [1, 2], ...options });
@@ -21,28 +22,33 @@ function answerLater(peer: Peer): () => void {
   return finish;
 }
 
+/** The text of the only answer, or the reason why it is missing. */
+function outcomeOf({ answers, missing }: Answers): string {
+  return answers[0]?.text() ?? missing[0]!.reason;
+}
+
 const keys = Array.from({ length: 60 }, (_, index) => `job-${index}`);
 
 describe("an answer", () => {
   test("does not reach the asker's next process, even if it is addressed as in release 0.2", async () => {
-    const world = new AskingWorld(2);
-    const bank = world.peers[0]!;
+    const world = new ApiWorld({ isSigning: false });
+    const [bank, asker] = [world.start(0), world.start(1)];
     const numbers: number[] = [];
     bank.peer.answer("echo", ({ seq }) => new Promise(() => numbers.push(seq)));
-    await world.advance(1_000);
-    void world.peers[1]!.peer.ask("echo");
-    await world.advance(500);
+    await world.run(1_000);
+    void asker.peer.ask("echo");
+    await world.run(500);
     const { peer } = world.start(1);
-    await world.advance(500);
+    await world.run(500);
     const asking = peer.ask("echo");
-    await world.advance(500);
+    await world.run(500);
     for (const [index, about] of numbers.entries()) {
       const contents = [{ topic: "echo", payload: Buffer.from(`for process ${index + 1}`) }];
       bank.process.call((core, now) =>
         core.send(now, { token: 0, to: peer.id, kind: "answer", about, contents, publishedAt: now }),
       );
     }
-    await world.advance(500);
+    await world.run(500);
     expect(outcomeOf(await asking)).toBe("for process 2");
   });
 

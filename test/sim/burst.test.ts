@@ -5,7 +5,7 @@ import { Sequencer } from "../../src/core/history/sequencer.js";
 import { Timers } from "../../src/core/timers.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { at, scenario } from "../../src/sim/scenario/scenario.js";
-import { batch, idOf } from "../core/batches.js";
+import { batch, idOf } from "../support/numbered.js";
 
 test.each([
   [3, 0],

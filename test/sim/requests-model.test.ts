@@ -4,13 +4,13 @@ import { expect } from "vitest";
 import type { Answers } from "../../src/api/requests.js";
 import type { VirtualPeer } from "../../src/sim/virtual-peer.js";
 import { seededRuns } from "../seeded.js";
-import { AskingWorld } from "./asking-world.js";
+import { ApiWorld } from "../support/api-world.js";
 
-const peers = 3;
+const places = [0, 1, 2];
 const weekMs = 7 * 86_400_000;
 /** After this time without faults, a network is healthy again. */
 const recoveryMs = 120_000;
-const who = fc.nat(peers - 1);
+const who = fc.nat(places.length - 1);
 const ask = fc.record({
   do: fc.constant("ask"),
   who,
@@ -61,7 +61,7 @@ function judged({ answers, missing }: Answers, { question, ends, bytes }: Asked)
 }
 
 async function play(steps: readonly Step[], randomSeed: number): Promise<Asked[]> {
-  const world = new AskingWorld(peers, randomSeed);
+  const world = new ApiWorld({ randomSeed, isSigning: false });
   const model: Asked[] = [];
   const slow = new Map<() => void, VirtualPeer>();
   const serve = (one: VirtualPeer) =>
@@ -78,16 +78,16 @@ async function play(steps: readonly Step[], randomSeed: number): Promise<Asked[]
     for (const asked of model)
       asked.mayFail ||= asked.outcome === undefined && asked.ends.some((end) => hit.includes(end));
   };
-  world.peers.forEach(serve);
-  await world.advance(3_000);
+  for (const place of places) serve(world.start(place, places));
+  await world.run(3_000);
   for (const step of steps) {
-    const one = world.peers[step.who]!;
+    const one = world.members[step.who]!;
     switch (step.do) {
       case "ask":
         for (let i = 0; i < step.size.count; i++) {
           const question = Buffer.concat([Buffer.alloc(4), step.payload]);
           question.writeUInt32BE(model.length);
-          const ends = [one, world.peers[step.to]!] as const;
+          const ends = [one, world.members[step.to]!] as const;
           const asked: Asked = {
             ends,
             question,
@@ -104,44 +104,44 @@ async function play(steps: readonly Step[], randomSeed: number): Promise<Asked[]
               asked.outcome = judged(result, asked);
             });
         }
-        await world.advance(50);
+        await world.run(50);
         break;
       case "finish":
         finish();
-        await world.advance(0);
+        await world.run(0);
         break;
       case "wait":
-        await world.advance(70_000);
+        await world.run(70_000);
         break;
       case "restart":
         excuse(one);
         serve(world.start(step.who));
-        await world.advance(500);
+        await world.run(500);
         break;
       case "reset":
         world.network.resetLinks(one.peer.address);
-        await world.advance(5_000);
+        await world.run(5_000);
         break;
       case "jump":
-        excuse(...world.peers);
+        excuse(...world.members);
         world.jump((1 + step.who) * weekMs);
-        await world.advance(recoveryMs);
+        await world.run(recoveryMs);
         break;
       default:
         excuse(one);
         if (step.do === "freeze") one.process.freeze();
         else world.network.partition([[one.peer.address]]);
-        await world.advance(step.forMs / 4);
+        await world.run(step.forMs / 4);
         finish();
-        await world.advance(step.forMs);
+        await world.run(step.forMs);
         one.process.thaw();
         world.network.heal();
-        await world.advance(recoveryMs);
+        await world.run(recoveryMs);
     }
   }
-  await world.advance(5_000);
+  await world.run(5_000);
   finish();
-  await world.advance(10_000);
+  await world.run(10_000);
   return model;
 }
 

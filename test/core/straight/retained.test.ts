@@ -1,7 +1,8 @@
 import { describe, expect, test, vi } from "vitest";
 import { NewBatch } from "../../../src/core/batch.js";
 import { forgeryMark } from "../../../src/sim/scenario/forgeries.js";
-import { settled, stateOf, trees, upTo } from "./world.js";
+import { stateOf } from "../../support/api-world.js";
+import { settled, trees, upTo } from "./streams.js";
 
 describe("in a small network", () => {
   test("each pair has one link, which messages, questions, checks and shuffles share", async () => {

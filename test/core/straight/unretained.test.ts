@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { straightCapability } from "../../../src/core/message.js";
 import { Interest, OwnInterest } from "../../../src/core/straight/interest.js";
-import { StraightWorld, settled, stateOf, trees, upTo } from "./world.js";
+import { stateOf } from "../../support/api-world.js";
+import { StraightWorld, settled, trees, upTo } from "./streams.js";
 
 const retain = false;
 

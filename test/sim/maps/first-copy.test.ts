@@ -1,13 +1,14 @@
 import { expect, test } from "vitest";
-import { forKeys, MapWorld } from "./world.js";
+import { ApiWorld } from "../../support/api-world.js";
+import { forKeys, sentEntries } from "./keys.js";
 
 /** Peers that all have a map of this size, which the first has written. */
 async function filled(peers: number, count: number, valueBytes = 10) {
-  const world = new MapWorld();
+  const world = new ApiWorld();
   const writer = await world.join();
   forKeys(count, (key) => writer.peer.latest("large").set(key, new Uint8Array(valueBytes)));
   while (world.members.length < peers) await world.join();
-  await world.advance(1_000);
+  await world.run(1_000);
   return { world, writer };
 }
 
@@ -20,7 +21,7 @@ test("a map larger than a link's queue is whole when it is ready, and no link br
   await world.until(map.ready());
   expect([map.entries().length, unlinks]).toEqual([1_200, []]);
   // Only what was sent before the request for the copy travels twice.
-  expect(world.sentEntries).toBeLessThan(1_250);
+  expect(sentEntries(world)).toBeLessThan(1_250);
 });
 
 test("ready waits for a neighbor that pauses in the middle", async () => {
@@ -30,7 +31,7 @@ test("ready waits for a neighbor that pauses in the middle", async () => {
   const count = map.ready().then(() => map.entries().length);
   world.network.runUntil(() => process.core.state.size > 0, 1_000);
   writer.process.freeze();
-  await world.advance(2_200);
+  await world.run(2_200);
   writer.process.thaw();
   expect(await world.until(count)).toBe(2_000);
 });
@@ -39,7 +40,7 @@ test.each(["dies", "freezes"])("a newcomer whose source %s gets the rest from an
   const { world, writer } = await filled(3, 2_000);
   const { peer, process } = world.start(3, [0]);
   world.network.runUntil(() => process.core.state.size > 0, 1_000);
-  if (fault === "dies") writer.kill();
+  if (fault === "dies") writer.crash();
   else writer.process.freeze();
   await world.until(peer.latest("large").ready());
   expect(peer.latest("large").entries()).toHaveLength(2_000);
@@ -49,7 +50,7 @@ test("a newcomer whose only peer dies is alone, and so ready", async () => {
   const { world, writer } = await filled(1, 2_000);
   const { peer, process } = world.start(1);
   world.network.runUntil(() => process.core.state.size > 0, 1_000);
-  writer.kill();
+  writer.crash();
   await expect(world.until(peer.latest("large").ready())).resolves.toBeUndefined();
 });
 
@@ -76,7 +77,7 @@ test("a newcomer does not settle for the copy of a peer that has started alone",
   await writer.peer.close();
   const lonely = world.start(2, []).peer.latest("other");
   forKeys(1_000, (key) => lonely.set(key, ""));
-  await world.advance(1_000);
+  await world.run(1_000);
   const map = world.start(3, [2, 1]).peer.latest("large");
   await world.until(map.ready());
   expect(map.entries()).toHaveLength(2_000);

@@ -1,12 +1,13 @@
 import { describe, expect, test } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
 import { createTestNetwork } from "../../../src/sim/test-network.js";
-import { forKeys, MapWorld } from "./world.js";
+import { ApiWorld } from "../../support/api-world.js";
+import { forKeys } from "./keys.js";
 
 async function pair() {
-  const world = new MapWorld();
+  const world = new ApiWorld();
   const [writer, other] = [await world.join(), await world.join()];
-  await world.advance(1_000);
+  await world.run(1_000);
   return { world, writer, other, map: writer.peer.latest("prices") };
 }
 
@@ -29,7 +30,7 @@ describe("flush", () => {
     const { world, other, map } = await pair();
     map.set("tea", "1");
     const first = map.flush();
-    await world.advance(2);
+    await world.run(2);
     map.set("tea", "2");
     await world.until(first.then(() => map.flush()));
     expect(other.peer.latest("prices").get("tea")?.text()).toBe("2");
@@ -44,7 +45,7 @@ describe("flush", () => {
   });
 
   test("resolves when the search finds no other peer", async () => {
-    const world = new MapWorld();
+    const world = new ApiWorld();
     const map = world.start(0, [1]).peer.latest("prices");
     map.set("tea", "1");
     await expect(world.until(map.flush())).resolves.toBeUndefined();
@@ -56,7 +57,7 @@ describe("flush", () => {
     map.set("tea", "1");
     await expect(world.until(map.flush())).rejects.toMatchObject({ code: "timeout" });
     other.process.thaw();
-    await world.advance(30_000);
+    await world.run(30_000);
     expect(other.peer.latest("prices").get("tea")?.text()).toBe("1");
   });
 
@@ -98,7 +99,7 @@ describe("flush", () => {
     const controller = new AbortController();
     const outcomes = Promise.allSettled([map.flush(controller), map.flush()]);
     controller.abort();
-    writer.kill();
+    writer.crash();
     expect(await outcomes).toMatchObject([{ reason: { code: "aborted" } }, { reason: { code: "closed" } }]);
   });
 
@@ -110,7 +111,7 @@ describe("flush", () => {
     forKeys(10_000, (key) => room.untrack(key));
     await world.until(room.flush());
     writer.process.freeze();
-    await world.advance(100);
+    await world.run(100);
     expect(other.peer.presence("room").list()).toHaveLength(0);
   });
 });
@@ -140,7 +141,7 @@ describe("close", () => {
   });
 
   test("of the only peer reports nothing", async () => {
-    const { peer } = await new MapWorld().join();
+    const { peer } = await new ApiWorld().join();
     const losses = lossesOf(peer);
     peer.latest("prices").set("tea", "1");
     await peer.close();

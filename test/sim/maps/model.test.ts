@@ -6,7 +6,8 @@ import { Flushes } from "../../../src/core/state/flushes.js";
 import { Replica } from "../../../src/core/state/replica.js";
 import { SharedState } from "../../../src/core/state/state.js";
 import { seededRuns } from "../../seeded.js";
-import { dayMs, forKeys, MapWorld } from "./world.js";
+import { ApiWorld } from "../../support/api-world.js";
+import { dayMs, forKeys } from "./keys.js";
 
 const places = [0, 1, 2, 3];
 /** The first places have a file. Only one place is away at a time, so one file is always current. */
@@ -54,14 +55,14 @@ function mirrorOf(changes: AsyncIterable<Change<SharedValue>>, values: Values): 
 }
 
 class Play {
-  readonly #world: MapWorld;
+  readonly #world: ApiWorld;
   readonly #settings: Values = new Map();
   readonly #present: Values = new Map();
   readonly #apps: { settings: Latest; mirrors: [Values, Values] }[] = [];
   #away: number | undefined;
   #quietMs = 0;
 
-  constructor(world: MapWorld) {
+  constructor(world: ApiWorld) {
     this.#world = world;
     for (const place of places) this.#start(place);
     world.network.run(spreadMs);
@@ -75,7 +76,7 @@ class Play {
   async take({ do: action, place, key, payload, forMs }: Step): Promise<void> {
     const world = this.#world;
     // Of two writes in the same millisecond, either may win.
-    await world.advance(2);
+    await world.run(2);
     if (!world.members[place]!.process.alive && action !== "restart all") return;
     switch (action) {
       case "set":
@@ -89,7 +90,7 @@ class Play {
       case "crowd":
         return forKeys(40, (user, index) => this.#track(place, user, (payload[index] ?? 0) % 2 ? undefined : payload));
       case "wait":
-        return world.advance(forMs);
+        return world.run(forMs);
       case "jump":
         this.#quietMs = recoveryMs;
         return world.jump(21 * dayMs);
@@ -99,9 +100,9 @@ class Play {
       case "stop":
         await this.check();
         this.#away = place;
-        if (action === "stop") world.members[place]!.kill();
+        if (action === "stop") world.members[place]!.crash();
         else world.network.partition([[world.members[place]!.peer.address]]);
-        return world.advance(forMs);
+        return world.run(forMs);
       case "restart all":
         return this.#restartAll(place, key, forMs);
       default:
@@ -132,7 +133,7 @@ class Play {
 
   async #recover(): Promise<void> {
     this.#world.network.heal();
-    await this.#world.advance(spreadMs + (this.#away === undefined ? this.#quietMs : recoveryMs));
+    await this.#world.run(spreadMs + (this.#away === undefined ? this.#quietMs : recoveryMs));
     this.#away = undefined;
     this.#quietMs = 0;
   }
@@ -140,13 +141,13 @@ class Play {
   /** A place that was stopped comes back with an old file. */
   async #restartAll(first: number, key: string, pauseMs: number): Promise<void> {
     await this.#recover();
-    for (const { kill } of this.#world.members) kill();
+    for (const member of this.#world.members) member.crash();
     this.#world.jump(14 * dayMs);
     for (const offset of places) {
       const place = (first + offset) % places.length;
       this.#start(place);
       this.#setDefault(place, key);
-      await this.#world.advance(pauseMs);
+      await this.#world.run(pauseMs);
     }
     this.#quietMs = recoveryMs;
   }
@@ -184,7 +185,7 @@ class Play {
 function agreement(randomSeed: number, isLarge = false) {
   const steps = fc.array(step, { minLength: isLarge ? 10 : 0, maxLength: isLarge ? 10 : 30, size: "max" });
   return fc.asyncProperty(steps, fc.boolean(), async (history, isSigning) => {
-    const play = new Play(new MapWorld({ randomSeed, isSigning }));
+    const play = new Play(new ApiWorld({ randomSeed, isSigning }));
     if (isLarge) play.fill();
     for (const one of history) await play.take(one);
     await play.check();
