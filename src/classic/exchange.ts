@@ -9,7 +9,9 @@
  * Messages without an answer wait in a queue for each address. A few connections at a time carry them, and failures are
  * retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
  */
+
 import type { Address } from "../core/address.js";
+import { backoffMs } from "../core/backoff.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { DownReason, Effects, LinkId } from "../core/effects.js";
 import { lateMs } from "../core/timers.js";
@@ -202,7 +204,7 @@ export class Exchanges {
     if (this.#queues.get(queue.to) !== queue) return;
     queue.underWay--;
     queue.failures = hasArrived ? 0 : queue.failures + 1;
-    queue.retryAt = hasArrived ? now : now + Math.min(retryMaxMs, retryMinMs * 2 ** (queue.failures - 1));
+    queue.retryAt = hasArrived ? now : now + backoffMs(queue.failures - 1, retryMinMs, retryMaxMs);
     if (!hasArrived) {
       queue.waiting.unshift(message);
       const dropped = queue.failures < failuresMax ? [] : queue.waiting.splice(0);

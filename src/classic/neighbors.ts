@@ -8,7 +8,9 @@
  * 3. Need: a peer that asks again after a refusal found no room elsewhere, and is accepted, up to {@link inNeedMax}.
  * 4. Renewal: the other side may have restarted or dropped the link, so Hearsay programs keep asking their neighbors.
  */
+
 import type { Address } from "../core/address.js";
+import { backoffMs } from "../core/backoff.js";
 import { type ClassicPeerConfig, classicTimestamp, type DeathReport, ipField } from "../core/classic.js";
 import { nearly, type Random, sample } from "../core/random.js";
 import type { Exchanges, Outcome } from "./exchange.js";
@@ -321,7 +323,7 @@ export class Neighbors {
 
   #retryLater(now: number): void {
     const { retryMinMs, retryMaxMs } = this.#config;
-    const retryInMs = nearly(this.#random, 0.8 * Math.min(retryMaxMs, retryMinMs * 2 ** this.#fruitless));
+    const retryInMs = nearly(this.#random, 0.8 * backoffMs(this.#fruitless, retryMinMs, retryMaxMs));
     this.#fruitless++;
     this.#retryAt = now + retryInMs;
     if (this.#reachable() > 0) return;

@@ -5,7 +5,9 @@
  * no peers until they register. Registrations are renewed, except with original seeds, which would list the peer twice.
  * A Hearsay seed closes the connection when the peer has ended its side, and an original never does.
  */
+
 import type { Address } from "../core/address.js";
+import { backoffMs } from "../core/backoff.js";
 import type { ClassicPeerConfig } from "../core/classic.js";
 import { nearly, type Random, sample } from "../core/random.js";
 import type { Exchanges, Failure, Outcome } from "./exchange.js";
@@ -154,7 +156,7 @@ export class Registrations {
     const { retryMinMs, retryMaxMs, renewIntervalMs } = this.#config;
     // Never longer than a renewal interval. So a restarted seed knows all its peers after that time.
     const longestMs = Math.min(retryMaxMs, renewIntervalMs);
-    const retryInMs = this.#pause(Math.min(longestMs, retryMinMs * 2 ** seed.failures));
+    const retryInMs = this.#pause(backoffMs(seed.failures, retryMinMs, longestMs));
     seed.isRegistered = false;
     seed.failures++;
     seed.askAt = now + retryInMs;

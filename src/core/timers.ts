@@ -21,7 +21,7 @@ const timerNames = [
   "expire-publishes",
 
   // membership/registration.ts
-  "register-with-seeds", // IDLE if there are seeds: after two thirds of each lease, which the seed grants
+  "register-with-seeds", // IDLE if there are seeds: every 17 s or so, after two thirds of a lease
 
   // directory/, failure/, sync/
   "refute-claims",

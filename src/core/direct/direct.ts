@@ -10,9 +10,10 @@
  * there, or may be taken for dead and still wait. An answer that can't be delivered is replaced by a short failure,
  * which is kept until the asker is back.
  */
+import { backoffMs } from "../backoff.js";
 import { type Content, lastOfBatch, NewBatch } from "../batch.js";
+import type { Members } from "../directory/members.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { Members } from "../failure/suspicion.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations, helloOf } from "../links/handshake.js";
 import { type Direct, type DirectKind, epochKey, type Message, type Receipt } from "../message.js";
@@ -399,7 +400,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   #retryLater(now: number, outbox: Outbox): void {
     const transferMs = Math.floor((outbox.window[0]?.batch.payloadBytes ?? 0) / slowBytesPerMs);
-    outbox.retryAt = now + Math.min(retryMs * 2 ** outbox.retries + transferMs, retryMaxMs);
+    outbox.retryAt = now + Math.min(backoffMs(outbox.retries, retryMs, retryMaxMs) + transferMs, retryMaxMs);
   }
 
   /**

@@ -8,7 +8,7 @@
  */
 
 import type { DirectoryConfig } from "../config.js";
-import { accusersMax, isAbout, type Members, outweighs, saysUnresponsive } from "../failure/suspicion.js";
+import { accusersMax, isAbout, outweighs, saysUnresponsive } from "../failure/suspicion.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import type { News } from "../message.js";
 import type { Stillness } from "../pace.js";
@@ -18,6 +18,7 @@ import type { Signatures, Statement } from "../signatures.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Version, type Versions } from "../sync/versions.js";
 import { Introductions } from "./introductions.js";
+import type { Members } from "./members.js";
 import { NewsSpreader } from "./news.js";
 import { applicationTags, isObserver } from "./observer.js";
 import { type DirectorySelf, OwnRecord } from "./own-record.js";

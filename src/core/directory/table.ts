@@ -6,12 +6,12 @@
  * forget them at about the same time, no matter when each heard of the end.
  */
 import type { DirectoryConfig } from "../config.js";
-import type { Members } from "../failure/suspicion.js";
 import type { PeerId } from "../identity.js";
 import type { Summary } from "../message.js";
 import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../record.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
 import type { Timer, Timers } from "../timers.js";
+import type { Members } from "./members.js";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";

@@ -12,6 +12,7 @@
 
 import type { Address } from "../address.js";
 import type { DirectoryConfig } from "../config.js";
+import type { Members } from "../directory/members.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
@@ -24,7 +25,7 @@ import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
 import type { Evidence, PeerRecord } from "../record.js";
 import type { Timer } from "../timers.js";
-import type { Members, Suspicion } from "./suspicion.js";
+import type { Suspicion } from "./suspicion.js";
 
 /** A checked peer sent the summary of its directory. */
 export interface CheckerEvent {

@@ -10,6 +10,7 @@
  * resumes after a stop looks the same.
  */
 
+import { backoffMs } from "../backoff.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
@@ -129,6 +130,7 @@ export class FlapDamping {
   }
 
   #calmMs({ wasUnresponsive, count }: Death): number {
-    return wasUnresponsive && count > 1 ? this.#config.flapDampingMs * 2 ** Math.min(count - 2, doublingsMax) : 0;
+    const { flapDampingMs } = this.#config;
+    return wasUnresponsive && count > 1 ? backoffMs(count - 2, flapDampingMs, flapDampingMs * 2 ** doublingsMax) : 0;
   }
 }

@@ -9,33 +9,14 @@
  */
 
 import type { DirectoryConfig } from "../config.js";
+import type { Members } from "../directory/members.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { LocalHealth } from "../local-health.js";
-import type { Summary } from "../message.js";
 import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
-import type { Accusation, Evidence, PeerRecord, PeerStatus } from "../record.js";
+import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import type { Signatures } from "../signatures.js";
 import type { Timer } from "../timers.js";
-
-/** What failure detection reads of the directory. */
-export interface Members {
-  /** Peers that can accuse another peer. 1 if directories hold neighbors only: then each peer judges alone. */
-  readonly observers: number;
-  /** Number of peers that are alive or suspect. */
-  readonly present: number;
-  /** Summary of the directory, for comparison with other peers. */
-  readonly summary: Summary;
-  get(id: PeerId): PeerRecord | undefined;
-  /** Undefined for an unknown peer. */
-  statusOf(id: PeerId): PeerStatus | undefined;
-  /** Whether a peer is alive or suspect. */
-  isPresent(id: PeerId): boolean;
-  /** The accusations behind a suspicion or a death. */
-  accusationsOf(id: PeerId): readonly Accusation[];
-  /** The next record in an endless cycle over all peers, dead and left ones included. Undefined if there is none. */
-  next(): PeerRecord | undefined;
-}
 
 /** Events of the suspicion. */
 export type SuspicionEvent =

@@ -11,6 +11,7 @@
  */
 
 import { type Address, splitAddress } from "../address.js";
+import { backoffMs } from "../backoff.js";
 import type { OverlayConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
@@ -560,7 +561,7 @@ export class Overlay {
 
   #searchLater(now: number): void {
     const maxMs = this.neighbors.length === 0 ? retryAloneMaxMs : retryMaxMs;
-    const pauseMs = Math.min(maxMs, retryMinMs * 2 ** this.#fruitless++);
+    const pauseMs = backoffMs(this.#fruitless++, retryMinMs, maxMs);
     this.#searchTimer.set(now + jittered(this.#io.random, pauseMs));
   }
 

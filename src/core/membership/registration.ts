@@ -8,6 +8,7 @@
  */
 
 import { type Address, isWildcard } from "../address.js";
+import { backoffMs } from "../backoff.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf, helloOf } from "../links/handshake.js";
@@ -147,7 +148,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     if (now < this.#helpAt || !this.isSettled) return;
     // The last call was long ago, and had another cause: begin with short pauses again.
     if (now >= this.#helpAt + 2 * retryMaxMs) this.#helps = 0;
-    this.#helpAt = now + jittered(this.io.random, Math.min(retryMaxMs, retryMinMs * 2 ** this.#helps++));
+    this.#helpAt = now + jittered(this.io.random, backoffMs(this.#helps++, retryMinMs, retryMaxMs));
     for (const seed of this.#seeds) {
       if (seed.state !== "classic" && this.all.every((one) => one.seed !== seed)) seed.askAt = now;
     }
@@ -284,7 +285,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
   #pauseAfter(seed: Seed, state: "failed" | "classic", minMs: number, maxMs: number): number {
     seed.repeats = seed.state === state ? seed.repeats + 1 : 0;
     seed.state = state;
-    return jittered(this.io.random, Math.min(maxMs, minMs * 2 ** seed.repeats));
+    return jittered(this.io.random, backoffMs(seed.repeats, minMs, maxMs));
   }
 
   /** Two thirds of the lease, and up to a tenth less, so that peers that start together do not renew together. */

@@ -1,4 +1,5 @@
 /** The processes that this peer sends to or hears from straight, and the dials for their links. */
+import { backoffMs } from "../backoff.js";
 import { keyOf, type PeerProcess } from "../direct/outbox.js";
 import type { Directory } from "../directory/directory.js";
 import type { DownReason, LinkId } from "../effects.js";
@@ -127,7 +128,7 @@ export class Partners extends Conversations<Dial> {
     } else {
       // The wait for a free dial was not its fault.
       if (partner.dials === 0 && partner.reach === "fine") partner.waitingSince = now;
-      partner.dialAt = now + Math.min(redialMaxMs, redialMinMs * 2 ** partner.dials++);
+      partner.dialAt = now + backoffMs(partner.dials++, redialMinMs, redialMaxMs);
       this.begin({ partner, links: [this.io.dial(address)], state: "dialing", deadline: now + dialTimeoutMs });
     }
   }

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { directoryDefaults } from "../../../src/core/config.js";
+import type { Members } from "../../../src/core/directory/members.js";
 import {
   accusersNeeded,
   Credibility,
-  type Members,
   Suspicion,
   type SuspicionEvent,
   suspicionMaxMs,

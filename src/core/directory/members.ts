@@ -1,0 +1,22 @@
+import type { PeerId } from "../identity.js";
+import type { Summary } from "../message.js";
+import type { Accusation, PeerRecord, PeerStatus } from "../record.js";
+
+/** What other parts read of the directory. */
+export interface Members {
+  /** Peers that can accuse another peer. 1 if directories hold neighbors only: then each peer judges alone. */
+  readonly observers: number;
+  /** Number of peers that are alive or suspect. */
+  readonly present: number;
+  /** Summary of the directory, for comparison with other peers. */
+  readonly summary: Summary;
+  get(id: PeerId): PeerRecord | undefined;
+  /** Undefined for an unknown peer. */
+  statusOf(id: PeerId): PeerStatus | undefined;
+  /** Whether a peer is alive or suspect. */
+  isPresent(id: PeerId): boolean;
+  /** The accusations behind a suspicion or a death. */
+  accusationsOf(id: PeerId): readonly Accusation[];
+  /** The next record in an endless cycle over all peers, dead and left ones included. Undefined if there is none. */
+  next(): PeerRecord | undefined;
+}
