@@ -1,6 +1,9 @@
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
+import * as library from "../../src/index.js";
+import * as simulator from "../../src/sim/index.js";
 
 /** What an installed file loads: packages by name, also those within the files, and the sources that these were made of. */
 function loadedBy(entry: string): {
@@ -30,23 +33,26 @@ function loadedBy(entry: string): {
 
 const ofEndpoint = (name: string) => /^src\/http\/|^(?:@hono|hono|prom-client|zod)\b/.test(name);
 
-test('import "hearsay" loads nothing of the admin endpoint, and no package at all', () => {
+test('import "hearsay" loads no admin endpoint, no scenarios, and no package at all', () => {
   const { sources, packages } = loadedBy("lib/index.js");
   expect(sources).toContain("src/core/peer-core.ts");
   expect(sources.length).toBeGreaterThan(50);
   expect(sources.filter(ofEndpoint)).toEqual([]);
+  expect(sources.filter((path) => /^src\/(?:sim\/scenario|cli|local-network|adapters)\//.test(path))).toEqual([]);
   expect(packages.filter((name) => !name.startsWith("node:"))).toEqual([]);
 });
 
-test("it is a few files, which export what their sources do", async () => {
+test("it is a few files, because each one more delays every start", () => {
   expect(loadedBy("lib/index.js").files.length).toBeLessThanOrEqual(4);
-  for (const [entry, source] of [
-    ["lib/index.js", "src/index.ts"],
-    ["lib/sim/index.js", "src/sim/index.ts"],
-  ] as const) {
-    const [built, written] = await Promise.all([import(resolve(entry)), import(resolve(source))]);
-    expect(Object.keys(built).sort()).toEqual(Object.keys(written).sort());
-  }
+});
+
+test.each([
+  ["hearsay", library],
+  ["hearsay/sim", simulator],
+])("%s is found by that name, and exports what its source does", (name, source) => {
+  const code = `console.log(Object.keys(await import("${name}")).sort().join())`;
+  const stdout = execFileSync(process.execPath, ["--input-type=module", "--eval", code], { encoding: "utf8" });
+  expect(stdout.trim().split(",")).toEqual(Object.keys(source).sort());
 });
 
 test('import "hearsay/sim" loads nothing of Node.js, so no sockets and no files, and no package', () => {

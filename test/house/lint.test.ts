@@ -1,0 +1,71 @@
+/** `npm run lint` checks the arrows and the purity of the core. Here it gets violations of each kind, and must refuse them. */
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+
+type Planted = readonly [path: string, code: string, rule: string];
+
+const refused: readonly Planted[] = [
+  ["src/core/up.ts", 'import "../wire/x.js";', "plugin"],
+  ["src/wire/native/types.ts", 'export type { X } from "../../net/x.js";', "plugin"],
+  ["src/net/dynamic.ts", 'await import("../runtime/x.js");', "plugin"],
+  ["src/sim/sockets.ts", 'import "../net/x.js";', "plugin"],
+  ["src/cli/entry.ts", 'import "../index.js";', "plugin"],
+  ["src/adapters/inside.ts", 'import "../api/x.js";', "plugin"],
+  ["src/cli/commands/peer/out.ts", 'import "../../../../test/x.js";', "plugin"],
+  ["src/unlisted/any.ts", 'import "../core/x.js";', "plugin"],
+  ["src/core/links/down.ts", 'import "../directory/x.js";', "plugin"],
+  ["src/core/direct/down.ts", 'import "../broadcast/x.js";', "plugin"],
+  ["src/core/state/owner.ts", 'import "../peer-core.js";', "plugin"],
+  ["src/core/state/out.ts", 'import "../../api/x.js";', "plugin"],
+  ["lab/experiments/sockets.ts", 'import "../../src/net/x.js";', "plugin"],
+  ["web/graph/page.ts", 'import "../dashboard/x.js";', "plugin"],
+  ["web/dashboard/core.ts", 'import "../../src/core/x.js";', "plugin"],
+  ["web/dashboard/values.tsx", 'import { x } from "../../src/http/schemas.js";\nx();', "plugin"],
+  ["web/dashboard/files.ts", 'import "node:fs";', "noNodejsModules"],
+  ["src/core/direct/node.ts", 'import "node:timers/promises";', "noRestrictedImports"],
+  ["src/wire/package.ts", 'import "@scope/package";', "noRestrictedImports"],
+  ["src/core/state/clock.ts", "Date.now();", "noRestrictedGlobals"],
+  ["src/seed/timer.ts", "setTimeout(() => {});", "noRestrictedGlobals"],
+  ["src/sim/clock.ts", "performance.now();", "noRestrictedGlobals"],
+  ["src/classic/random.ts", "Math.random();", "noJsRestrictedProperties"],
+  ["src/api/hen.ts", 'import type { Egg } from "./egg.js";\nexport type Hen = Egg[];', "noImportCycles"],
+  ["src/api/egg.ts", 'import type { Hen } from "./hen.js";\nexport type Egg = Hen[];', "noImportCycles"],
+  ["test/alone.test.ts", 'test.only("alone", () => {});', "noFocusedTests"],
+];
+
+const accepted = {
+  "src/core/broadcast/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
+  "src/net/security/fine.ts": 'import "node:tls";\nimport "../../wire/x.js";\nimport "../x.js";\nDate.now();',
+  "web/dashboard/fine.ts": 'import type { X } from "../../src/http/schemas.js";\nexport type Y = X;',
+};
+
+const folder = mkdtempSync(join(tmpdir(), "hearsay-lint-"));
+let complaints: readonly { readonly category: string; readonly location: { readonly path: string } }[];
+
+beforeAll(() => {
+  for (const path of ["biome.jsonc", "build/arrows.grit"]) cpSync(path, join(folder, path));
+  for (const [path, code] of [...refused, ...Object.entries(accepted)]) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), code);
+  }
+  const lint = [resolve("node_modules/@biomejs/biome/bin/biome"), "lint", "--reporter=json", "--max-diagnostics=none"];
+  complaints = JSON.parse(spawnSync(process.execPath, lint, { cwd: folder, encoding: "utf8" }).stdout).diagnostics;
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function rulesBrokenBy(path: string): string[] {
+  return complaints
+    .filter(({ location }) => location.path.replaceAll("\\", "/") === path)
+    .map(({ category }) => category.replace(/.*\//, ""));
+}
+
+test.each(refused)("the linter refuses %s", (path, _code, rule) => {
+  expect(rulesBrokenBy(path)).toEqual([rule]);
+});
+
+test.each(Object.keys(accepted))("the linter accepts %s", (path) => {
+  expect(rulesBrokenBy(path)).toEqual([]);
+});
