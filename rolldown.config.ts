@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { defineConfig } from "rolldown";
+import type { BuildOptions } from "rolldown";
 import { declarations } from "./build/declarations.js";
-import { licenses, smallPackages } from "./build/packages.js";
+import { isPackage, licenses, smallPackages } from "./build/packages.js";
 import packageJson from "./package.json" with { type: "json" };
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
@@ -31,8 +31,9 @@ const adapters = Object.fromEntries(
     return existsSync(path) ? [[`adapters/${name.slice(2)}`, path]] : [];
   }),
 );
-const common = { platform: "node", external: /^node:/ } as const;
-const forAdapters = { platform: "node", external: /^[^./]/, input: adapters } as const;
+// On a busy machine, warnings about slow plugins mean nothing.
+const common = { platform: "node", external: /^node:/, checks: { pluginTimings: false } } as const;
+const forAdapters = { ...common, external: isPackage, input: adapters } as const;
 const commonJs = {
   dir: "lib",
   format: "cjs",
@@ -41,7 +42,7 @@ const commonJs = {
   chunkFileNames: "chunks/[name]-[hash].cjs",
 } as const;
 
-export default defineConfig([
+export default [
   // What is installed is a few files: loading a hundred and fifty small ones took three times as long as all they do at the
   // start. `dist` has every module beside it, with its types, for benches.
   {
@@ -71,7 +72,12 @@ export default defineConfig([
             includeDependenciesRecursively: false,
           },
           { name: "library", test: (id) => library.has(id), includeDependenciesRecursively: false },
-          { name: "packages", test: /\/node_modules\//, entriesAware: true, includeDependenciesRecursively: false },
+          {
+            name: "packages",
+            test: /[/\\]node_modules[/\\]/,
+            entriesAware: true,
+            includeDependenciesRecursively: false,
+          },
         ],
       },
     },
@@ -96,4 +102,4 @@ export default defineConfig([
     output: { dir: "lib", format: "esm", comments: false, chunkFileNames: "chunks/[name]-[hash].js" },
   },
   { ...forAdapters, plugins: [declarations("dist")], output: commonJs },
-]);
+] satisfies BuildOptions[];

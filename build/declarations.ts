@@ -6,7 +6,7 @@
  */
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { basename, dirname, join, normalize, resolve } from "node:path";
+import { basename, dirname, join, posix, resolve } from "node:path";
 import type { Plugin } from "rolldown";
 
 /** Plugin for the build of CommonJS entries. `from` is the folder with all declarations of the compiler. */
@@ -57,7 +57,8 @@ async function copyReached(entries: readonly string[], from: string, to: string)
 async function read(file: string, folder: string): Promise<[text: string, needed: string[]]> {
   const text = await readFile(join(folder, file), "utf8");
   const names = text.matchAll(/(?:from |import\()"(\.[^"]+)\.js"/g);
-  return [text, Array.from(names, ([, name]) => normalize(join(dirname(file), `${name}.d.ts`)))];
+  // The bundler's names have forward slashes on every system, and these are compared with them.
+  return [text, Array.from(names, ([, name]) => posix.join(posix.dirname(file), `${name}.d.ts`))];
 }
 
 function referringTo(exported: object, name: string): string {

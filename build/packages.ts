@@ -3,12 +3,22 @@
  * install them.
  */
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { isAbsolute } from "node:path";
 import type { Plugin } from "rolldown";
 import { minify } from "rolldown/utils";
 
 const folderOfAll = "lib";
 const licensesFile = `${folderOfAll}/THIRD-PARTY-LICENSES.md`;
-const packageFolder = /\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/;
+
+/** Whether an import names a package. Bundlers also ask about resolved paths, which begin with a drive on Windows. */
+export function isPackage(specifier: string): boolean {
+  return !specifier.startsWith(".") && !isAbsolute(specifier);
+}
+
+/** The folder of the package that a module belongs to. It has forward slashes on every system. */
+function packageFolderOf(id: string): string | undefined {
+  return /(?:\b[A-Za-z]:)?(?:\/.*)?\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id.replaceAll("\\", "/"))?.[0];
+}
 
 /** Writes the licence of each bundled package to one file. */
 export function licenses(): Plugin {
@@ -16,7 +26,7 @@ export function licenses(): Plugin {
     name: "licenses",
     generateBundle(_options, bundle) {
       const ids = Object.values(bundle).flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
-      const folders = new Set(ids.flatMap((id) => packageFolder.exec(id) ?? []));
+      const folders = new Set(ids.flatMap((id) => packageFolderOf(id) ?? []));
       for (const folder of [...folders].sort()) addLicense(folder);
     },
   };
@@ -52,7 +62,7 @@ export function smallPackages(): Plugin {
   return {
     name: "small-packages",
     async renderChunk(code, { fileName, moduleIds }) {
-      const names = new Set(moduleIds.map((id) => packageFolder.exec(id)?.[0].replace(/.*\/node_modules\//, "")));
+      const names = new Set(moduleIds.map((id) => packageFolderOf(id)?.replace(/.*\/node_modules\//, "")));
       if (names.size === 0 || names.has(undefined)) return null;
       const { code: small } = await minify(fileName, code, { module: true });
       return `// ${[...names].join(", ")}: see ../THIRD-PARTY-LICENSES.md\n${small}`;

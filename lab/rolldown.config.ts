@@ -1,7 +1,8 @@
-import { defineConfig } from "rolldown";
+import type { BuildOptions } from "rolldown";
+import { isPackage } from "../build/packages.js";
 
 // tsx would name every function at run time, which doubles the time of a simulation. So the code is built first.
-export default defineConfig({
+export default {
   input: {
     main: "lab/main.ts",
     // A thread starts from a file of its own.
@@ -11,6 +12,6 @@ export default defineConfig({
   },
   platform: "node",
   // Packages stay in node_modules.
-  external: /^[^./]/,
+  external: isPackage,
   output: { dir: "dist/lab", format: "esm", cleanDir: true },
-});
+} satisfies BuildOptions;

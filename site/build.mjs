@@ -12,9 +12,9 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statS
 import { basename, dirname, extname, join, relative } from "node:path/posix";
 import { fileURLToPath } from "node:url";
 
-const root = fileURLToPath(new URL("..", import.meta.url));
-const pages = fileURLToPath(new URL("pages", import.meta.url));
-process.chdir(root);
+// All paths below are relative, with forward slashes, as in links.
+process.chdir(fileURLToPath(new URL("..", import.meta.url)));
+const pages = "site/pages";
 for (const built of ["lib/index.d.ts", "lib/playground/index.html"]) {
   if (!existsSync(built)) throw new Error(`${built} is missing: run npm run build first`);
 }
@@ -22,7 +22,7 @@ rmSync(pages, { recursive: true, force: true });
 
 const files = readdirSync("docs", { recursive: true, withFileTypes: true })
   .filter((entry) => entry.isFile())
-  .map((entry) => join(entry.parentPath, entry.name));
+  .map((entry) => join(entry.parentPath.replaceAll("\\", "/"), entry.name));
 /** Files that need a page. Links add to it while it is read. */
 const wanted = new Set(files);
 for (const path of wanted) {
@@ -37,9 +37,11 @@ cpSync("docs/protocol-vectors.json", join(pages, "public/protocol-vectors.json")
 cpSync("lib/playground", join(pages, "public/playground"), { recursive: true });
 cpSync("web/public/icon.svg", join(pages, "public/icon.svg"));
 
-const bin = (name) => join(root, "site/node_modules/.bin", name);
-execFileSync(bin("typedoc"), ["--options", "site/typedoc.json"], { stdio: "inherit" });
-execFileSync(bin("vitepress"), ["build", "site", ...process.argv.slice(2)], { stdio: "inherit" });
+// Not by way of node_modules/.bin: Windows starts those files only in a shell.
+const run = (program, ...args) =>
+  execFileSync(process.execPath, [join("site/node_modules", program), ...args], { stdio: "inherit" });
+run("typedoc/bin/typedoc", "--options", "site/typedoc.json");
+run("vitepress/bin/vitepress.js", "build", "site", ...process.argv.slice(2));
 
 /** Where the site has a file of the repository. */
 function placeOf(path) {
