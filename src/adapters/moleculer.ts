@@ -1,5 +1,5 @@
 /**
- * Adapter for Moleculer: services call each other without a broker, and calls to a dead node stop within a second.
+ * Adapter for Moleculer: services call each other without a broker, and calls to a node stop when it is dead.
  *
  * Each node adds its name to a shared presence map. There, other nodes find the peer to send packets to. When a peer
  * dies, its entry disappears, and Moleculer is told.

@@ -13,7 +13,7 @@ export interface OverlayConfig {
   readonly passiveViewMax: number;
 }
 
-/** For networks of 2 to 10,000 peers. For 100,000, use a passive view of 60. */
+/** HyParView's values for 10,000 peers. That size ran only in the simulator. For 100,000, use a passive view of 60. */
 export const overlayDefaults: OverlayConfig = {
   activeViewMax: 5,
   passiveViewMax: 30,
@@ -108,7 +108,7 @@ export interface DirectoryConfig {
   readonly flapDampingMs: number;
 }
 
-/** For machines near to each other: a killed peer is dead within a second, a stopped one within four. */
+/** For machines near each other. `docs/failure-detection.md` has the times until a peer is dead. */
 export const directoryDefaults: DirectoryConfig = {
   directory: "full",
   entriesMax: 100_000,
@@ -195,7 +195,7 @@ export type PeerTuning = {
   readonly [Part in keyof PeerConfig]?: PeerConfig[Part] extends number ? number : Partial<PeerConfig[Part]>;
 } & RetiredTuning;
 
-/** For networks of up to 10,000 peers on machines near to each other. */
+/** For machines near each other. `docs/api/limits.md` says which sizes of a network were measured or simulated. */
 export const peerDefaults: PeerConfig = {
   overlay: overlayDefaults,
   broadcast: broadcastDefaults,
@@ -274,14 +274,14 @@ export type PresetName = keyof typeof presets;
 
 /** Settings for kinds of networks, as changes to the defaults. They differ mainly in how long an answer may take. */
 export const presets = {
-  /** Machines near to each other: the defaults. A killed peer is dead within a second, a stopped one within four. */
+  /** Machines near each other: the defaults. `docs/failure-detection.md` has the times of all presets. */
   lan: {},
-  /** Machines anywhere on Earth, or behind lossy links: a stopped peer is dead within some fifteen seconds. */
+  /** Machines anywhere on Earth, or behind lossy links. */
   wan: {
     links: { probeIntervalMs: 2_000, probeTimeoutMs: 2_000, unresponsiveMaxMs: 20_000 },
     directory: { checkTimeoutMs: 5_000, newsHoldMs: 100, refusedGraceMs: 2_000, silentGraceMs: 4_000 },
   },
-  /** One machine: a killed peer is dead within a third of a second, a stopped one within two. */
+  /** One machine. */
   local: {
     links: { probeIntervalMs: 500, probeTimeoutMs: 300, unresponsiveMaxMs: 3_000 },
     directory: { checkTimeoutMs: 600, newsHoldMs: 20, refusedGraceMs: 200, silentGraceMs: 400 },

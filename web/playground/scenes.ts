@@ -118,8 +118,8 @@ export const scenes: readonly Scene[] = [
     name: besideClassic,
     title: "Beside the classic network",
     story:
-      "The same happens to two networks of twenty peers. One runs Hearsay, the other the classic programs that Hearsay " +
-      "replaces. In the classic network, some links work in one direction only, so some peers miss messages from the " +
+      "The same happens to two networks of twenty peers. One runs Hearsay, the other a model of the classic programs " +
+      "that Hearsay replaces. There, some links work in one direction only, so some peers miss messages from the " +
       "start. At 12 s five peers are killed in both networks. A classic peer that loses all its neighbors is cut off " +
       "forever, and it takes 26 s or more until a death is noticed. At 35 s both networks are cut in two, for ten seconds.",
     parts: {

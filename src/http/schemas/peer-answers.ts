@@ -213,7 +213,9 @@ export const configSchema = z
   .object({
     kind: z.enum(["peer", "seed"]),
     of: someoneSchema,
-    config: z.record(z.string(), z.unknown()).describe("docs/api.md explains each tunable; null stands for Infinity"),
+    config: z
+      .record(z.string(), z.unknown())
+      .describe("docs/api/tunables.md explains each tunable; null stands for Infinity"),
   })
   .meta({ id: "Config" });
 
