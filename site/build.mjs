@@ -45,8 +45,7 @@ run("vitepress/bin/vitepress.js", "build", "site", ...process.argv.slice(2));
 
 /** Where the site has a file of the repository. */
 function placeOf(path) {
-  if (path === "docs/README.md") return "index.md";
-  if (path.startsWith("docs/")) return path.slice("docs/".length);
+  if (path.startsWith("docs/")) return path.slice("docs/".length).replace(/README\.md$/, "index.md");
   return `source/${path}${extname(path) === ".md" ? "" : ".md"}`;
 }
 

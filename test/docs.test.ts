@@ -1,19 +1,19 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { makeProgram } from "../src/cli/program.js";
+import { peerConfig } from "../src/core/config.js";
 import * as api from "../src/index.js";
 import * as sim from "../src/sim/index.js";
 import { misdeeds } from "../src/sim/scenario/model.js";
 
-const page = readFileSync("docs/api.md", "utf8");
+function page(name: string): string {
+  return readFileSync(`docs/${name}.md`, "utf8");
+}
 
-/** The lines of one section, its subsections included. */
-function section(title: string): string {
-  const lines = page.split("\n");
-  const from = lines.findIndex((line) => line.startsWith("#") && line.includes(title));
-  expect(from, title).toBeGreaterThanOrEqual(0);
-  const depth = /^#+/.exec(lines[from]!)![0].length;
-  const length = lines.slice(from + 1).findIndex((line) => new RegExp(`^#{1,${depth}} `).test(line));
-  return lines.slice(from, length < 0 ? undefined : from + 1 + length).join("\n");
+/** The text below a heading of the second level that begins with this title. */
+function section(name: string, title: string): string {
+  const sections = page(name).split(/^## /m);
+  return sections.find((text) => text.startsWith(title)) ?? "";
 }
 
 /** The names that a union in the source tells apart. */
@@ -22,9 +22,8 @@ function namesIn(path: string, pattern: RegExp, from = ""): string[] {
   return [...source.slice(source.indexOf(from)).matchAll(pattern)].map(([, name]) => name!);
 }
 
-/** Defaults that the section has no row for, or another number. */
-function wrong(title: string, defaults: object): string[] {
-  const text = section(title);
+/** Defaults that the text has no row for, or another number. */
+function wrong(text: string, defaults: object): string[] {
   return Object.entries(defaults)
     .map(
       ([name, value]) =>
@@ -37,15 +36,15 @@ test("SECURITY.md says within what time a report is answered", () => {
   expect(readFileSync("SECURITY.md", "utf8")).toMatch(/an answer within \d+ days/);
 });
 
-describe("docs/api.md", () => {
+describe("docs/api", () => {
   test("names every function, class and constant of the package", () => {
     const names = Object.keys(api);
     expect(names.length).toBeGreaterThan(15);
-    expect(names.filter((name) => !page.includes(`\`${name}`))).toEqual([]);
+    expect(names.filter((name) => !page("api/README").includes(`\`${name}\``))).toEqual([]);
   });
 
   test("names everything that hearsay/sim exports, every fault, promise and misdeed", () => {
-    const text = section("Scenarios");
+    const text = page("api/scenarios");
     const faults = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
     const promises = namesIn("src/sim/scenario/promises.ts", /^ {2}\| "([a-z ,]+)"/gm);
     expect(faults.length).toBeGreaterThan(18);
@@ -62,9 +61,9 @@ describe("docs/api.md", () => {
     expect(states).toContain("left");
     expect(fields).toContain("isSelf");
     expect(traits).toContain("tags");
-    const who = section("Directory");
+    const who = page("api/directory");
     expect([...states, ...fields, ...traits].filter((name) => !who.includes(`\`${name}\``))).toEqual([]);
-    const classes = section("Errors");
+    const classes = page("api/errors");
     const codes = namesIn("src/net/errors.ts", /^ {3}\* - `([a-z-]+)`:/gm, "export class IdentityError");
     expect(codes).toHaveLength(4);
     expect(codes.filter((code) => !classes.includes(`\`${code}\``))).toEqual([]);
@@ -73,17 +72,17 @@ describe("docs/api.md", () => {
   test("has every error code and every event", () => {
     const codes = namesIn("src/api/errors.ts", /^\s+\| "([a-z-]+)"/gm);
     expect(codes.length).toBeGreaterThan(10);
-    expect(codes.filter((code) => !section("Errors").includes(`| \`${code}\` |`))).toEqual([]);
+    expect(codes.filter((code) => !page("api/errors").includes(`| \`${code}\` |`))).toEqual([]);
     const told = namesIn("src/core/peer-events.ts", /type: "([a-z-]+)"/g, "export type PeerEvent =");
     // These go to promises, subscribers and responders.
     const answers = "published publish-failed direct answered unanswered sent send-failed entry state-known".split(" ");
     const events = [...told, "overflow"].filter((name) => !answers.includes(name));
     expect(events.length).toBeGreaterThan(10);
-    expect(events.filter((name) => !section("Events").includes(`| \`${name}\` |`))).toEqual([]);
+    expect(events.filter((name) => !page("api/events").includes(`| \`${name}\` |`))).toEqual([]);
   });
 
   test("has every preset with all that it changes", () => {
-    const text = section("Presets");
+    const text = section("api/tunables", "Presets");
     for (const [name, tuning] of Object.entries(api.presets)) {
       const row = text.split("\n").find((line) => line.startsWith(`| \`${name}\` |`));
       const changes = Object.values(tuning).flatMap((part) => Object.entries<number>(part));
@@ -94,9 +93,42 @@ describe("docs/api.md", () => {
 
   test("has every tunable with its default", () => {
     const { maxPayloadBytes, ...parts } = api.peerDefaults;
-    for (const [name, defaults] of Object.entries(parts)) expect(wrong(`\`${name}\`:`, defaults), name).toEqual([]);
-    expect(wrong("Tunables of a peer", { maxPayloadBytes })).toEqual([]);
-    expect(wrong("Tunables of a seed", api.seedDefaults)).toEqual([]);
-    expect(wrong("Tunables of a classic peer", api.classicPeerDefaults)).toEqual([]);
+    for (const [name, defaults] of Object.entries(parts)) {
+      expect(wrong(section("api/tunables", `\`${name}\`:`), defaults), name).toEqual([]);
+    }
+    expect(wrong(page("api/tunables"), { maxPayloadBytes })).toEqual([]);
+    expect(wrong(section("api/seed", "Tunables"), api.seedDefaults)).toEqual([]);
+    expect(wrong(section("api/classic-peer", "Tunables"), api.classicPeerDefaults)).toEqual([]);
   });
+});
+
+test("docs/failure-detection.md has the times that follow from each preset", () => {
+  for (const [name, tuning] of Object.entries(api.presets)) {
+    const { links, directory } = peerConfig(tuning);
+    const frozenMs = links.probeIntervalMs + links.probeTimeoutMs + directory.checkTimeoutMs + directory.silentGraceMs;
+    const row = page("failure-detection")
+      .split("\n")
+      .find((line) => line.startsWith(`| \`${name}\``));
+    expect(row).toContain(`| ${directory.refusedGraceMs / 1_000} s | ${frozenMs / 1_000} s |`);
+  }
+});
+
+test("docs/cli has each flag of a command on its page, or on a page that it shares with others", () => {
+  const pagesOf: Record<string, string[]> = {
+    get: ["get-set"],
+    set: ["get-set"],
+    peer: ["peer", "classic-peer"],
+    replay: ["sim-replay"],
+  };
+  const commands = makeProgram(() => {})
+    .commands.flatMap((command) => [command, ...command.createHelp().visibleCommands(command)])
+    .filter((command) => command.name() !== "help");
+  expect(commands.length).toBeGreaterThan(13);
+  for (const command of commands) {
+    let text = (pagesOf[command.name()] ?? [command.name()]).map((name) => page(`cli/${name}`)).join();
+    if (text.includes("takes the [shared options]")) text += page("cli/shared-options");
+    text += section("cli/README", "Options of every command");
+    const missing = command.options.map(({ long }) => long).filter((flag) => !new RegExp(`\`${flag}[ \`]`).test(text));
+    expect(missing, command.name()).toEqual([]);
+  }
 });

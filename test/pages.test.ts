@@ -30,7 +30,7 @@ describe("the programs on each page run, and print what the page says", () => {
     .filter((name) => name.endsWith(".md"))
     .sort()
     .map((name) => `docs/${name}`)
-    // Its programs are those of the README, and need each other: examples.test.ts runs them.
+    // Its programs are those of the README, and need each other: readme.test.ts runs them.
     .filter((path) => path !== "docs/start.md")
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
     .filter(({ programs }) => programs.length > 0);

@@ -16,7 +16,8 @@ export default defineConfig({
     nav: [
       { text: "Start", link: "/start" },
       { text: "Guides", link: "/guides/publish-subscribe" },
-      { text: "API", link: "/api" },
+      { text: "API", link: "/api/" },
+      { text: "Command line", link: "/cli/" },
       // A page of its own, with its state in its address.
       { text: "Playground", link: "/playground/index.html", target: "_self" },
     ],
@@ -44,9 +45,11 @@ function sidebarOf(index) {
     .slice(1)
     .map((section) => ({
       text: section.slice(0, section.indexOf("\n")),
+      // The section of the current page opens by itself.
+      collapsed: true,
       items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\.md\)/gm)].map(([, text, path]) => ({
         text,
-        link: `/${path}`,
+        link: `/${path.replace(/README$/, "")}`,
       })),
     }));
 }

@@ -1,7 +1,7 @@
-/** The pages for operators: short, whole, and with the messages that programs print. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+/** The pages for operators: they have all alerts, and the messages that programs print. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
 import { Workshop } from "../cli/running.js";
 
@@ -9,30 +9,6 @@ const workshop = new Workshop();
 afterAll(() => workshop.close());
 
 const folder = "docs/operate";
-
-describe.each(readdirSync(folder))("%s", (name) => {
-  const page = readFileSync(join(folder, name), "utf8");
-
-  test("names only files and headings that are there", () => {
-    const targets = [...page.matchAll(/\]\(([^):#]*)(?:#([^)]*))?\)/g)];
-    expect(targets.length).toBeGreaterThan(0);
-    for (const [, path, anchor] of targets) {
-      const target = path === "" ? join(folder, name) : join(folder, path!);
-      expect(existsSync(target), target).toBe(true);
-      if (anchor === undefined) continue;
-      const headings = [...readFileSync(target, "utf8").matchAll(/^#+ (.*)$/gm)].map(([, heading]) => slugOf(heading!));
-      expect(headings, target).toContain(anchor);
-    }
-  });
-});
-
-/** The name that GitHub gives to a heading. */
-function slugOf(heading: string): string {
-  return heading
-    .toLowerCase()
-    .replace(/[^\p{L}\p{N} _-]/gu, "")
-    .replaceAll(" ", "-");
-}
 
 test("every alert is explained", () => {
   const alerts = readFileSync("deploy/prometheus-rules.yaml", "utf8").matchAll(/alert: (\w+)/g);

@@ -1,0 +1,108 @@
+/** Follows the README as a reader does: installs the package in a new project, and runs the programs there. */
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { freePorts } from "./interop/programs.js";
+import { patienceMs } from "./patience.js";
+
+const run = promisify(execFile);
+const readme = readFileSync("README.md", "utf8");
+const { scripts, ...manifest } = JSON.parse(readFileSync("package.json", "utf8")) as {
+  scripts: Record<string, string>;
+};
+
+function blocksOf(page: string, language: string): string[] {
+  return [...page.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)].flatMap(([, kind, code]) =>
+    kind === language ? code! : [],
+  );
+}
+
+test("docs/start.md has the same installation, and the same first two programs", () => {
+  const start = readFileSync("docs/start.md", "utf8");
+  expect(blocksOf(start, "sh")[0]).toBe(blocksOf(readme, "sh")[0]);
+  expect(blocksOf(start, "js").slice(0, 2)).toEqual(blocksOf(readme, "js").slice(0, 2));
+});
+
+test("the two commands for a fresh machine are the package's scripts", () => {
+  expect(readme).toContain("npm ci && npm start");
+  expect(readme).toContain("npm ci && npm test");
+  expect(scripts.start).toContain(" up");
+  expect(scripts.prepare).toContain("build");
+});
+
+test("the README has no program but the three that run here", () => {
+  expect(readme.match(/^```(?!sh$)\w+/gm)).toEqual(["```js", "```js", "```js"]);
+});
+
+describe("in the project that the first lines make", () => {
+  let folder: string;
+  let cwd: string;
+
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), "hearsay-readme-"));
+    cwd = join(folder, "demo");
+    // This stands for a clone after `npm ci`. It has no scripts, so that packing does not build it again.
+    const clone = join(folder, "clone");
+    cpSync("lib", join(clone, "lib"), { recursive: true });
+    writeFileSync(join(clone, "package.json"), JSON.stringify(manifest));
+    const lines = blocksOf(readme, "sh")[0]!.replace(/^npm ci && /, "");
+    const env = { ...process.env, npm_config_offline: "true", npm_config_audit: "false" };
+    await run("sh", ["-ec", lines], { cwd: clone, env, timeout: patienceMs });
+  });
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  /** Saves the programs, with a free port in place of the reader's. */
+  async function savePrograms(): Promise<number> {
+    const port = (await freePorts(1))[0]!;
+    const programs = blocksOf(readme, "js");
+    for (const [index, name] of ["listen.mjs", "tell.mjs", "service.mjs"].entries()) {
+      writeFileSync(join(cwd, name), programs[index]!.replace("7946", String(port)));
+    }
+    return port;
+  }
+
+  function start(name: string, variables: NodeJS.ProcessEnv = {}): { child: ChildProcess; printed: () => string } {
+    const child = spawn(process.execPath, [name], { cwd, env: { ...process.env, ...variables } });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    let printed = "";
+    child.stdout.on("data", (piece) => {
+      printed += String(piece);
+    });
+    return { child, printed: () => printed };
+  }
+
+  async function tell(): Promise<string> {
+    return (await run(process.execPath, ["tell.mjs"], { cwd, timeout: patienceMs })).stdout;
+  }
+
+  test("two programs hear each other", async () => {
+    const port = await savePrograms();
+    const { printed } = start("listen.mjs");
+    await expect.poll(() => isListening(port)).toBe(true);
+    expect(await tell()).toBe("alive: 2\n");
+    await expect.poll(printed).toBe("forget user:42\n");
+  });
+
+  test("the service that replaces Redis hears itself and another program, and ends in good order", async () => {
+    const port = await savePrograms();
+    expect(blocksOf(readme, "sh")).toContain("HEARSAY_LISTEN=7946 node service.mjs\n");
+    const { child, printed } = start("service.mjs", { HEARSAY_LISTEN: String(port) });
+    await expect.poll(printed).toBe("forget user:7\n");
+    await tell();
+    await expect.poll(printed).toBe("forget user:7\nforget user:42\n");
+    child.kill("SIGTERM");
+    expect(await once(child, "exit")).toEqual([0, null]);
+  });
+});
+
+function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, "127.0.0.1", () => resolve(true));
+    socket.on("error", () => resolve(false)).on("connect", () => socket.destroy());
+  });
+}
