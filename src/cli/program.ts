@@ -1,8 +1,9 @@
 /** Defines the commands and their options for commander. The code of each command is in a file of its own. */
-import { readFileSync } from "node:fs";
+
 import { Command, Option } from "commander";
 import type { Address } from "../core/address.js";
 import { presetNames } from "../core/config.js";
+import { version } from "../observe/version.js";
 import { defaultNetwork } from "../runtime/network-name.js";
 import type { LatestCommandOptions } from "./commands/latest.js";
 import type { PeerCommandOptions } from "./commands/peer/peer-options.js";
@@ -44,7 +45,7 @@ export function makeProgram(done: (exitCode: number) => void): Command {
     .description(
       "Lets processes on many machines find each other, know which ones are alive, and send messages to all. Needs no broker.",
     )
-    .version(versionOfPackage(), "--version", "print the version")
+    .version(version, "--version", "print the version")
     .helpOption("-h, --help", "print this help")
     .helpCommand(false)
     .option("--no-color", "print without colors, as with the variable NO_COLOR")
@@ -482,11 +483,6 @@ function contactOptions(command: Command): Command {
       "IP or name at which others reach this peer, with a port if it differs from --port (default: found automatically)",
       advertiseValue,
     );
-}
-
-function versionOfPackage(): string {
-  const text = readFileSync(new URL("../../package.json", import.meta.url), "utf8");
-  return (JSON.parse(text) as { version: string }).version;
 }
 
 const rootExamples = `

@@ -1,5 +1,6 @@
 /** The admin endpoint of a peer, a seed or a network in one process: a separate HTTP server. */
-import { existsSync, readFileSync } from "node:fs";
+
+import { existsSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,6 +11,7 @@ import { compress } from "hono/compress";
 import { isLoopback } from "../core/address.js";
 import { now } from "../net/clock.js";
 import { listen } from "../net/listen.js";
+import { version } from "../observe/version.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";
 import { firstPage } from "./first-page.js";
 import { Guard } from "./guard.js";
@@ -97,7 +99,6 @@ export async function startEndpoint(subject: Subject, options: EndpointOptions):
     { ...safety, "Cache-Control": "no-store", "X-Accel-Buffering": "no" },
     { ...streamLimits, ...options.stream },
   );
-  const version = versionOfPackage();
   const { startedAt } = subject.self();
   const figures = { listeners: () => stream.size, droppedEvents: () => stream.dropped };
   // Loaded at the first request for metrics: many endpoints are never scraped.
@@ -321,9 +322,4 @@ function urlOf(host: string, port: number): string {
 function builtWebFolder(): string {
   const folders = ["../web", "../../dist/web"].map((place) => fileURLToPath(new URL(place, import.meta.url)));
   return folders.find((folder) => existsSync(join(folder, "index.html"))) ?? folders[0]!;
-}
-
-function versionOfPackage(): string {
-  const text = readFileSync(new URL("../../package.json", import.meta.url), "utf8");
-  return (JSON.parse(text) as { version: string }).version;
 }

@@ -4,7 +4,6 @@ import type { Peer } from "../api/peer.js";
 import { printMessageId, type ReceivedMessage } from "../api/received-message.js";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import { nativeIdOf } from "../classic/texts.js";
-import { textOf } from "../cli/terminal/message-print.js";
 import { type Address, joinAddress, splitAddress } from "../core/address.js";
 import { classicPeerDefaults, classicTopic, type Gossip } from "../core/classic.js";
 import type { PeerTuning } from "../core/config.js";
@@ -13,6 +12,7 @@ import type { PeerState } from "../core/record.js";
 import { now } from "../net/clock.js";
 import type { Wires } from "../net/wires.js";
 import { journalOf, type ToldEvent } from "../observe/peer-journal.js";
+import { textOf } from "../observe/words.js";
 import { ClassicPeer } from "../runtime/classic-peer.js";
 import { type StartedPeer, startPeer } from "../runtime/create-peer.js";
 

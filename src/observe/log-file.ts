@@ -3,10 +3,12 @@
  * is reported once, and tried again later. Both the unwritten text and the file have a size limit. A full file is
  * renamed to `<name>.1`, and replaces the earlier one.
  */
+
 import { createWriteStream, existsSync, fstatSync, renameSync, type WriteStream } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { now } from "../net/clock.js";
+import { fileTrouble } from "../storage/file-trouble.js";
 
 /** Limit of unwritten text. If the disk is too slow, further lines are dropped and counted. */
 const maxWaitingBytes = 4_194_304;
@@ -157,18 +159,3 @@ async function makeFolder(path: string): Promise<void> {
     await mkdir(path);
   }
 }
-
-/** What is wrong with a file, in plain words. */
-export function fileTrouble(error: Error & { readonly code?: string }): string {
-  return fileTroubles[error.code ?? ""] ?? error.message;
-}
-
-const fileTroubles: Readonly<Record<string, string>> = {
-  EACCES: "not allowed",
-  EPERM: "not allowed",
-  EROFS: "the file system is read-only",
-  EISDIR: "there is a folder of that name",
-  EEXIST: "there is a file where its folder should be",
-  ENOTDIR: "there is a file where its folder should be",
-  ENOSPC: "the disk is full",
-};

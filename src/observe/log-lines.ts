@@ -2,6 +2,7 @@
  * What seeds and peers write to their logs and to the screen. Events that the original programs log have the same lines
  * here. Events of Hearsay alone have similar ones.
  */
+
 import { createHash } from "node:crypto";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import type { Address } from "../core/address.js";
@@ -9,6 +10,7 @@ import type { Turned } from "../net/driver.js";
 import { causeOf } from "../net/refusals.js";
 import type { SeedEvent } from "../seed/seed-core.js";
 import { encodeClassic } from "../wire/classic.js";
+import { counted, printable } from "./words.js";
 
 /** The log lines for an event of a seed. None for events that happen all the time. */
 export function seedLines(event: SeedEvent): string[] {
@@ -158,25 +160,6 @@ const failures = {
   "not-tried": "could not be tried (this process is out of sockets)",
 };
 
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}
-
 function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
-}
-
-/** Invisible characters, such as those that change the reading direction. Persian and emoji need the two exceptions. */
-const unseen = /(?![\u200c\u200d])\p{Cf}/u;
-
-/** Makes control characters visible: text from strangers must not control a terminal, or imitate other lines. */
-export function printable(text: string): string {
-  let result = "";
-  for (const character of text) {
-    const code = character.codePointAt(0)!;
-    const isBreak = code === 0x2028 || code === 0x2029;
-    const control = code < 0x20 || (code >= 0x7f && code < 0xa0) || isBreak || (code >= 0xa0 && unseen.test(character));
-    result += control ? `\\x${code.toString(16).padStart(2, "0")}` : character;
-  }
-  return result;
 }

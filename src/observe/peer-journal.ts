@@ -1,12 +1,13 @@
 /** The journal of a native peer: its events as log lines and warnings. */
+
 import type { PeerEventMap } from "../api/inbox.js";
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/address.js";
 import type { Tags } from "../core/record.js";
 import { Journal } from "./journal.js";
 import type { JournalOptions } from "./journal-options.js";
-import { printable } from "./log-lines.js";
 import { isOfVisit } from "./visits.js";
+import { counted, printable } from "./words.js";
 
 /** All events of a peer, except messages. */
 export type ToldEvent = PeerEventMap[keyof PeerEventMap];
@@ -134,8 +135,4 @@ class PeerWords {
 function tagsText(tags: Tags): string {
   const texts = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
   return texts.length === 0 ? "" : ` (${printable(texts.join(" "))})`;
-}
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -22,6 +22,7 @@ import { Driver, type Turned } from "../net/driver.js";
 import { systemRandom } from "../net/random.js";
 import { causeOf, Refusals, reasonOf } from "../net/refusals.js";
 import { interfaceFor, isConfined } from "../net/security/exposure.js";
+import { createIdentity, type Identity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import { distrustText, type Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
@@ -31,7 +32,7 @@ import { PeerReporter, parseQuestion, reportTopic } from "../observe/peer-report
 import type { PeerWatch, WatchOptions } from "../observe/peer-watch.js";
 import { reportedLinks } from "../observe/reported-links.js";
 import { nextEpoch } from "../storage/epoch.js";
-import { createIdentity, type Identity, loadIdentity } from "../storage/identity.js";
+import { loadIdentity } from "../storage/identity-file.js";
 import { SnapshotFile } from "../storage/snapshot-file.js";
 import { unsigned } from "../wire/native/signed.js";
 import { environment, listenPlace, reachableAddress } from "./environment.js";

@@ -14,6 +14,7 @@ import type { DriverOptions } from "../net/driver-options.js";
 import { systemRandom } from "../net/random.js";
 import { Refusals, reasonOf } from "../net/refusals.js";
 import { interfaceFor, isConfined } from "../net/security/exposure.js";
+import { createIdentity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
@@ -22,7 +23,6 @@ import { Journal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { seedLines, seedWarning } from "../observe/log-lines.js";
 import { type RegisteredView, SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
-import { createIdentity } from "../storage/identity.js";
 import { environment, listenPlace } from "./environment.js";
 import { checkListen, checkNetwork, checkPort } from "./option-checks.js";
 

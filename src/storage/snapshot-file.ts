@@ -12,7 +12,7 @@ import { HearsayError } from "../api/errors.js";
 import type { SavedMap, Snapshot } from "../api/runner.js";
 import type { Entry } from "../core/message.js";
 import { pagesOf } from "../core/state/entry.js";
-import { fileTrouble } from "../observe/log-file.js";
+import { fileTrouble } from "./file-trouble.js";
 import { type Body, frameOf, headOf, newBody, readSnapshot, writerBytes } from "./snapshot-format.js";
 import { removeDrafts, targetOf, writeWhole } from "./whole-file.js";
 

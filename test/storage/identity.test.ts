@@ -3,7 +3,8 @@ import { chmod, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { createIdentity, loadIdentity } from "../../src/storage/identity.js";
+import { createIdentity } from "../../src/net/security/keys.js";
+import { loadIdentity } from "../../src/storage/identity-file.js";
 
 let folder: string;
 beforeEach(async () => {

@@ -1,12 +1,11 @@
 /** `hearsay ask`: joins the network for a moment, asks all peers, prints their answers, and leaves. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Answer } from "../../api/requests.js";
-import { printable } from "../../observe/log-lines.js";
+import { printable, textOf } from "../../observe/words.js";
 import { exitFine, exitInterrupted, exitTimeout } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import { type ContactOptions, readSomeContacts } from "../options/contacts.js";
 import { Departure } from "../terminal/departure.js";
-import { textOf } from "../terminal/message-print.js";
 import { Output, type OutputOptions } from "../terminal/output.js";
 import { withProgress } from "../terminal/progress.js";
 import { Visit, type VisitOptions } from "./visit.js";

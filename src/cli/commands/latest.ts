@@ -1,11 +1,10 @@
 /** `hearsay get` and `hearsay set`: join the network for a moment, read or change shared settings, and leave. */
 import type { SharedValue } from "../../api/shared-maps.js";
-import { printable } from "../../observe/log-lines.js";
+import { printable, textOf } from "../../observe/words.js";
 import { exitFailed, exitFine, exitInterrupted } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import { type ContactOptions, readSomeContacts } from "../options/contacts.js";
 import { Departure } from "../terminal/departure.js";
-import { textOf } from "../terminal/message-print.js";
 import { Output, type OutputOptions } from "../terminal/output.js";
 import { withProgress } from "../terminal/progress.js";
 import { Visit, type VisitOptions } from "./visit.js";

@@ -10,7 +10,7 @@ import { type DirectoryEntry, entryKey } from "../../core/message.js";
 import type { PeerStatus } from "../../core/record.js";
 import { type DirectoryAnswer, queryDirectory } from "../../net/directory-query.js";
 import type { Security } from "../../net/security/security.js";
-import { printable } from "../../observe/log-lines.js";
+import { printable } from "../../observe/words.js";
 import { environment } from "../../runtime/environment.js";
 import { exitFine } from "../exit-codes.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../options/contacts.js";

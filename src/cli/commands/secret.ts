@@ -1,12 +1,12 @@
 /** `hearsay secret`, and the options for secrets and certificates. */
 import { type Address, isLoopback } from "../../core/address.js";
 import { checkExposure, isConfined } from "../../net/security/exposure.js";
+import { createIdentity } from "../../net/security/keys.js";
 import { securityOf, tlsVariables } from "../../net/security/options.js";
 import { authorityOf, createSecret } from "../../net/security/secret.js";
 import type { Security } from "../../net/security/security.js";
 import type { SecurityOptions, TlsOptions } from "../../net/security/security-options.js";
 import { given } from "../../runtime/option-checks.js";
-import { createIdentity } from "../../storage/identity.js";
 import { exitFine } from "../exit-codes.js";
 import { usageFailure } from "../failure.js";
 import { Output, type OutputOptions } from "../terminal/output.js";

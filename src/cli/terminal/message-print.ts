@@ -1,6 +1,7 @@
 /** Formats messages: as JSON fields for programs, as lines for people. */
+
 import type { ReceivedMessage } from "../../api/received-message.js";
-import { printable } from "../../observe/log-lines.js";
+import { printable, textOf } from "../../observe/words.js";
 
 /** The fields of a `message` event. A payload that is not UTF-8 is in `base64`. */
 export function messageFields(message: ReceivedMessage): object {
@@ -14,15 +15,6 @@ export function messageFields(message: ReceivedMessage): object {
     publishedAt,
     ...(text === undefined ? { base64: Buffer.from(message.payload).toString("base64") } : { text }),
   };
-}
-
-/** The payload as text. Undefined if it is not UTF-8. */
-export function textOf(message: Pick<ReceivedMessage, "text">): string | undefined {
-  try {
-    return message.text();
-  } catch {
-    return undefined;
-  }
 }
 
 /** One line with the publisher's address. Control characters are made visible. */

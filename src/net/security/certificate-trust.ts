@@ -8,8 +8,8 @@
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import type { Hello } from "../../core/message.js";
-import type { Identity } from "../../storage/identity.js";
 import type { Certificates } from "./certificate-files.js";
+import type { Identity } from "./keys.js";
 import type { Distrust, Proof, Trust } from "./security.js";
 import { isProven, proofOf } from "./signatures.js";
 

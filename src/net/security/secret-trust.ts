@@ -7,8 +7,8 @@
  */
 import { createPublicKey, X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import { type Identity, idOfKey } from "../../storage/identity.js";
 import { issueCertificate } from "./certificate.js";
+import { type Identity, idOfKey } from "./keys.js";
 import { type Authority, authorityName } from "./secret.js";
 import type { Credentials, Distrust, Proof, Trust } from "./security.js";
 

@@ -2,8 +2,8 @@
 import { createHash, createPublicKey, hkdfSync, type KeyObject, randomBytes, scrypt } from "node:crypto";
 import { promisify } from "node:util";
 import { HearsayError } from "../../api/errors.js";
-import { ed25519KeyOf } from "../../storage/identity.js";
 import { issueCertificate } from "./certificate.js";
+import { ed25519KeyOf } from "./keys.js";
 
 /** The certificate authority that follows from a secret. */
 export interface Authority {

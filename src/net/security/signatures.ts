@@ -5,8 +5,8 @@
 import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
 import type { PeerId } from "../../core/identity.js";
 import type { Signatures, Verdict } from "../../core/signatures.js";
-import { type Identity, idOfKey } from "../../storage/identity.js";
 import { signedPartOf, withProof } from "../../wire/native/signed.js";
+import { type Identity, idOfKey } from "./keys.js";
 
 const keyBytes = 32;
 

@@ -2,7 +2,7 @@
  * Collects the content of a spacetime diagram: the lifetimes of peers, and all messages between peers in a time window.
  */
 
-import { usageFailure } from "../../cli/failure.js";
+import { HearsayError } from "../../api/errors.js";
 import { type Batch, lastOfBatch } from "../../core/batch.js";
 import type { Travel } from "../network.js";
 import type { Scenario } from "../scenario/scenario.js";
@@ -107,7 +107,7 @@ export class SpacetimeRecorder {
   #hasEnoughAccusers: boolean;
   #openSplit: number | undefined;
 
-  /** @throws Failure if there are too many peers to draw */
+  /** @throws HearsayError `bad-option` if there are too many peers to draw */
   constructor(scenario: Scenario, wanted: SpacetimeWanted) {
     this.#scenario = scenario;
     this.#wanted = wanted;
@@ -117,7 +117,10 @@ export class SpacetimeRecorder {
     const joins = scenario.steps.reduce((sum, step) => sum + (step.do === "join" ? step.count : 0), 0);
     const peers = scenario.peers + joins;
     if (peers <= spacetimePeersMax) return;
-    throw usageFailure(`--spacetime draws at most ${spacetimePeersMax} peers, and this run has ${peers}`);
+    throw new HearsayError(
+      "bad-option",
+      `--spacetime draws at most ${spacetimePeersMax} peers, and this run has ${peers}`,
+    );
   }
 
   /** Takes a line of the run's trace. */
@@ -150,16 +153,17 @@ export class SpacetimeRecorder {
     else this.#forget(at);
   }
 
-  /** Returns the diagram. Throws a Failure if it has too many arrows, or no message to highlight was published. */
+  /** Returns the diagram. Throws `bad-option` if it has too many arrows, or no message to highlight was published. */
   finish(lastedMs: number): Spacetime {
     const { highlight } = this.#wanted;
     if (highlight !== undefined && this.#followed === undefined) {
-      throw usageFailure(`no peer published ${highlight.origin}#${highlight.seq}`);
+      throw new HearsayError("bad-option", `no peer published ${highlight.origin}#${highlight.seq}`);
     }
     const [fromMs, toMs] = this.#window;
     const inWindow = this.#sent.filter((one) => this.#isInWindow(one));
     if (this.#isTooMuch || inWindow.length > arrowsMax) {
-      throw usageFailure(
+      throw new HearsayError(
+        "bad-option",
         `--spacetime draws at most ${arrowsMax} messages; from ${fromMs} to ${toMs} ms there are more: give a shorter --window`,
       );
     }

@@ -3,10 +3,10 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { afterEach, expect, test } from "vitest";
 import type { DialectOptions } from "../../../src/net/driver.js";
+import { createIdentity } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
 import { Security } from "../../../src/net/security/security.js";
-import { createIdentity } from "../../../src/storage/identity.js";
 import { linked, probe, startToy, type ToyOnStage } from "../native-toys.js";
 import { until } from "../scene.js";
 

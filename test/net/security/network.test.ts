@@ -8,11 +8,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../src/index.js";
 import { queryDirectory } from "../../../src/net/directory-query.js";
+import { createIdentity } from "../../../src/net/security/keys.js";
 import { securityOf } from "../../../src/net/security/options.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
 import { environment } from "../../../src/runtime/environment.js";
-import { createIdentity } from "../../../src/storage/identity.js";
 import { freePorts } from "../../interop/programs.js";
 import { until } from "../scene.js";
 

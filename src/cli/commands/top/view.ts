@@ -4,7 +4,7 @@
  */
 import type { createColors } from "picocolors";
 import type { LivenessAnswer } from "../../../http/schemas.js";
-import { printable } from "../../../observe/log-lines.js";
+import { printable } from "../../../observe/words.js";
 import { column, line, type Piece } from "../../terminal/terminal.js";
 import type { Snapshot } from "./snapshot.js";
 

@@ -1,9 +1,11 @@
 /** Prints a run of `hearsay up` as plain lines or JSON. The live view is in live-show.ts. */
+
 import ms from "ms";
 import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
 import type { LocalNetwork } from "../../../local-network/local-network.js";
 import type { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/clock.js";
+import { counted } from "../../../observe/words.js";
 import type { Output } from "../../terminal/output.js";
 
 const plainProgressMs = 3_000;
@@ -88,10 +90,6 @@ export class PlainShow implements Show {
     const seconds = Math.round((now() - this.#startedAt) / 1000);
     this.#output.line(`${seconds} s · ${counted(messages, "message")} · ${delivered} of ${expected} deliveries`);
   }
-}
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** One JSON event per line, and the counts every two seconds. */

@@ -1,0 +1,16 @@
+/** Errors of the file system, for people. */
+
+/** What is wrong with a file, in plain words. */
+export function fileTrouble(error: Error & { readonly code?: string }): string {
+  return fileTroubles[error.code ?? ""] ?? error.message;
+}
+
+const fileTroubles: Readonly<Record<string, string>> = {
+  EACCES: "not allowed",
+  EPERM: "not allowed",
+  EROFS: "the file system is read-only",
+  EISDIR: "there is a folder of that name",
+  EEXIST: "there is a file where its folder should be",
+  ENOTDIR: "there is a file where its folder should be",
+  ENOSPC: "the disk is full",
+};
