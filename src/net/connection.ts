@@ -6,66 +6,18 @@
  *
  * Where a network runs on one machine, a connection can be blocked, to simulate a broken cable: see wires.ts.
  */
+
 import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
 import type { Message } from "../core/message.js";
-import type { ClassicRefusal } from "../wire/classic.js";
-import type { NativeRefusal } from "../wire/native.js";
-import type { Distrust, Proof } from "./security/security.js";
+import type { Turned } from "./refusals.js";
+import type { Proof } from "./security/security.js";
 import { downReasonOf } from "./socket-address.js";
 
 /** A message on a link: native or classic, like the dialect of the link. */
 export type AnyMessage = Message | ClassicMessage;
-
-/** A refusal: of bytes that are not a message, or of a connection. */
-export interface Turned {
-  /** Address of the other side, or `unknown`. */
-  readonly remote: string;
-  /** Refused classic bytes. */
-  readonly refusal?: ClassicRefusal;
-  /** Refused native bytes. */
-  readonly nativeRefusal?: NativeRefusal;
-  /**
-   * The reason, if no bytes were refused.
-   *
-   * - `too-many-connections`: the limit of open connections is reached.
-   * - `too-many-silent`: too many connections have not shown yet what they speak, or who they are. This was the oldest.
-   * - `not-spoken`: it speaks a dialect that is turned off here.
-   * - `took-too-long`: it sent no complete message in time.
-   * - `stayed-too-long`: a classic connection was open for too long.
-   * - `does-not-read`: too many bytes were waiting for it.
-   * - `wrong-secret`: its certificate was made with a secret that is not accepted here.
-   * - `no-certificate`: it encrypts, but sent no certificate.
-   * - `bad-certificate`: its certificate is not for a peer's key, or (with `tls`) not accepted; see `error`.
-   * - `handshake-failed`: the TLS handshake failed; see `error`.
-   * - `too-many-handshakes`: so many handshakes from its IP have failed that others are refused for the rest of this
-   *   second.
-   * - `not-encrypted`: it has no secret, but this program has one.
-   * - `encrypted`: it has a secret, but this program has none.
-   * - `other-machine`: it was not dialed, because a program without a secret stays on its own machine.
-   * - `impostor`: it did not prove that it is the peer that its hello names.
-   * - `unwritable`: the core sent a message that can't be encoded, which is a bug of this program; see `error`.
-   */
-  readonly why?:
-    | "too-many-connections"
-    | "too-many-silent"
-    | "not-spoken"
-    | "took-too-long"
-    | "stayed-too-long"
-    | "does-not-read"
-    | Distrust["why"]
-    | "handshake-failed"
-    | "too-many-handshakes"
-    | "not-encrypted"
-    | "encrypted"
-    | "other-machine"
-    | "impostor"
-    | "unwritable";
-  /** The cause of `unwritable`, `handshake-failed` and `bad-certificate`. */
-  readonly error?: Error;
-}
 
 /** Receives the events of a connection. `received`, `ended`, `down` and `closed` never come during a core's input. */
 export interface ConnectionOwner {

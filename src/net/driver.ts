@@ -18,7 +18,7 @@ import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
 import { isolated } from "./async-context.js";
 import { ClassicConnection, type ClassicOwner } from "./classic-connection.js";
 import { now } from "./clock.js";
-import type { AnyMessage, Connection, Turned } from "./connection.js";
+import type { AnyMessage, Connection } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
 import { endWith } from "./last-words.js";
@@ -27,13 +27,14 @@ import { lookupOthers } from "./lookup-others.js";
 import { NativeConnection, type NativeLimits, type NativeOwner } from "./native-connection.js";
 import { type DetectionOwner, ProtocolDetection } from "./protocol-detection.js";
 import { systemRandom } from "./random.js";
+import type { Turned } from "./refusals.js";
 import { renewLinks } from "./security/renewals.js";
 import type { Proof, Security } from "./security/security.js";
 import { TlsAcceptor, type TlsAcceptorOwner } from "./security/tls-acceptor.js";
 import { downReasonOf, isLocalIp, leadsBack, localAddressFor, remoteAddress } from "./socket-address.js";
 import { WriteCoalescing } from "./write-coalescing.js";
 
-export type { AnyMessage, Turned } from "./connection.js";
+export type { AnyMessage } from "./connection.js";
 export type { DialectOptions } from "./dialect-options.js";
 export type { DriverOptions } from "./driver-options.js";
 

@@ -9,8 +9,8 @@ import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
 import type { Dialect } from "../core/effects.js";
 import { dialectBytes, dialectOf } from "../wire/dialect.js";
-import type { Turned } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
+import type { Turned } from "./refusals.js";
 
 /** A connection that has not shown its dialect yet. */
 interface Stranger {

@@ -3,7 +3,8 @@
  * into a limited number of warnings.
  */
 import { join } from "node:path";
-import type { DriverOwner, Turned } from "../net/driver.js";
+import type { DriverOwner } from "../net/driver.js";
+import type { Turned } from "../net/refusals.js";
 import type { JournalOptions } from "./journal-options.js";
 import { LogFile } from "./log-file.js";
 import { turnedWarning } from "./log-lines.js";

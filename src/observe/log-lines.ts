@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import type { Address } from "../core/address.js";
-import type { Turned } from "../net/driver.js";
-import { causeOf } from "../net/refusals.js";
+import type { Turned } from "../net/refusals.js";
+import { causeOf, nuisances, seedCauses } from "../net/refusals.js";
 import type { SeedEvent } from "../seed/seed-core.js";
 import { encodeClassic } from "../wire/classic.js";
 import { counted, printable } from "./words.js";
@@ -115,16 +115,8 @@ export function seedWarning(event: SeedEvent): string | undefined {
   }
   if (event.type === "credentials") return event.message;
   if (event.type !== "refused") return undefined;
-  return `refused a ${event.what} from ${event.remote}: ${refusals[event.why]}`;
+  return `refused a ${event.what} from ${event.remote}: ${seedCauses[event.why]}`;
 }
-
-const refusals: Readonly<Record<Extract<SeedEvent, { type: "refused" }>["why"], string>> = {
-  unexpected: "that is for peers",
-  stale: "that peer was restarted, and is registered at another address",
-  "registrations-full": "too many registrations",
-  "reports-full": "too many death reports",
-  "conversations-full": "too many conversations",
-};
 
 /** The warning for a refused connection, or refused bytes. */
 export function turnedWarning(turned: Turned): string {
@@ -137,20 +129,10 @@ export function turnedWarning(turned: Turned): string {
   }
   const cause = causeOf(turned);
   if (why === "too-many-connections") return `refused a connection from ${remote}: ${cause}`;
-  return why !== undefined && nuisances.has(why)
+  return why !== undefined && why in nuisances
     ? `closed the connection of ${remote}: ${cause}`
     : `turned away ${remote}: ${cause}`;
 }
-
-/** Refusals that have nothing to do with trust. */
-const nuisances: ReadonlySet<Turned["why"]> = new Set([
-  "too-many-silent",
-  "not-spoken",
-  "took-too-long",
-  "stayed-too-long",
-  "does-not-read",
-  "unwritable",
-] as const);
 
 const failures = {
   refused: "refuses connections",

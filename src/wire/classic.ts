@@ -6,12 +6,14 @@
  * {@link ClassicReader} decides in three steps: at each piece, what no further byte can change; after a quiet moment,
  * what is complete; at the end of the connection, the rest. `classic/requests.ts` says how messages are told apart.
  */
+
 import { type ClassicMessage, ipField } from "../core/classic.js";
 import { connectAccepted, readConnectAccepted, readLivenessReply, readPeerList, replyHead } from "./classic/answers.js";
 import { connectHead, deathHead, livenessHead } from "./classic/fields.js";
 import { HeldBytes } from "./classic/held-bytes.js";
 import { type Moment, readRequests, type TextReading } from "./classic/requests.js";
 import { readUtf8, utf8Length } from "./classic/utf8.js";
+import type { ClassicRefusal } from "./refusals.js";
 
 /** Maximum size of a message, except peer lists: the original reads that many bytes at once. */
 export const maxClassicMessageBytes = 1024;
@@ -76,22 +78,6 @@ export function answerTo(message: ClassicMessage): ClassicExpectation {
     default:
       return "nothing";
   }
-}
-
-/** Why bytes were not read. Close the connection, and log this. */
-export interface ClassicRefusal {
-  /**
-   * - `not-a-message`: no further bytes can make it one.
-   * - `ambiguous`: registrations without a separator, which can be split in several ways.
-   * - `too-long`: a message of more than {@link maxClassicMessageBytes}, or a peer list of more than 1 MiB.
-   * - `not-utf8`: a byte that belongs to no character.
-   * - `incomplete`: the other side ended in the middle of a message.
-   */
-  readonly reason: "not-a-message" | "ambiguous" | "too-long" | "not-utf8" | "incomplete";
-  /** Number of bytes thrown away: all that were undecided. */
-  readonly bytes: number;
-  /** The first of these bytes in printable ASCII, others as `\xhh`. At most 80 characters, safe in a log. */
-  readonly preview: string;
 }
 
 /** The result of one call. The messages came before the refused bytes, and are valid. */

@@ -14,10 +14,10 @@ import { ByteWriter, frameHeadBytes } from "./native/byte-writer.js";
 import { rawMemory, recycle } from "./native/memory.js";
 import { type Codec, codecs, firstSkippable } from "./native/messages.js";
 import { distrustAlert, framingVersion, preamble, preambleMagic } from "./native/preamble.js";
-import { Malformed, type NativeRefusal } from "./native/refusal.js";
+import { Malformed, type NativeRefusal } from "./refusals.js";
 
 export { encodeBatch } from "./native/batch.js";
-export type { NativeRefusal } from "./native/refusal.js";
+export type { NativeRefusal } from "./refusals.js";
 
 /** Largest payload in bytes, unless the network has another limit. */
 export const defaultMaxPayloadBytes = 1_048_576;

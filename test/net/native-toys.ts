@@ -8,7 +8,8 @@ import type { ClassicMessage } from "../../src/core/classic.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import type { PeerId } from "../../src/core/identity.js";
 import type { Message, NativeGossip } from "../../src/core/message.js";
-import { type DialectOptions, Driver, type Turned } from "../../src/net/driver.js";
+import { type DialectOptions, Driver } from "../../src/net/driver.js";
+import type { Turned } from "../../src/net/refusals.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { until, type Wire } from "./scene.js";
 

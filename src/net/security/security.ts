@@ -38,7 +38,7 @@ export interface Proof {
 
 /** Why the other side is not trusted. */
 export interface Distrust {
-  /** See `Turned.why`. */
+  /** See `../refusals.ts`. */
   readonly why: "no-certificate" | "wrong-secret" | "bad-certificate";
   readonly error?: Error;
 }

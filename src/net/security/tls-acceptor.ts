@@ -4,8 +4,8 @@ import type { Server, TLSSocket } from "node:tls";
 import { type Address, splitAddress } from "../../core/address.js";
 import { distrustNotice } from "../../wire/native.js";
 import { now } from "../clock.js";
-import type { Turned } from "../connection.js";
 import { endWith } from "../last-words.js";
+import type { Turned } from "../refusals.js";
 import { remoteAddress } from "../socket-address.js";
 import type { Proof, Security } from "./security.js";
 

@@ -1,7 +1,7 @@
 /** Reads numbers, texts and bytes from the body of a frame. Throws {@link Malformed} for bytes that it refuses. */
 import { type PeerId, peerIdBytes } from "../../core/identity.js";
+import { Malformed, type NativeRefusal } from "../refusals.js";
 import { keptMemory } from "./memory.js";
-import { Malformed, type NativeRefusal } from "./refusal.js";
 import { RecentTexts } from "./texts.js";
 
 /** Numbers of so many bits fit into four bytes, and JavaScript engines store them as small integers. */

@@ -1,6 +1,6 @@
-/** Refused bytes: an error inside the readers, and a plain value for code that reads a connection. */
+/** Every reason for which a reader refuses bytes. `net/refusals.ts` has the other reasons to refuse a connection. */
 
-/** Why bytes were not read. Close the connection, and log this. */
+/** Why native bytes were not read. Close the connection, and log this. */
 export interface NativeRefusal {
   /**
    * - `no-preamble`: the connection does not begin with the preamble.
@@ -44,4 +44,20 @@ export class Malformed extends Error {
     this.name = "Malformed";
     this.reason = reason;
   }
+}
+
+/** Why classic bytes were not read. Close the connection, and log this. */
+export interface ClassicRefusal {
+  /**
+   * - `not-a-message`: no further bytes can make it one.
+   * - `ambiguous`: registrations without a separator, which can be split in several ways.
+   * - `too-long`: a message of more than `maxClassicMessageBytes`, or a peer list of more than 1 MiB.
+   * - `not-utf8`: a byte that belongs to no character.
+   * - `incomplete`: the other side ended in the middle of a message.
+   */
+  readonly reason: "not-a-message" | "ambiguous" | "too-long" | "not-utf8" | "incomplete";
+  /** Number of bytes thrown away: all that were undecided. */
+  readonly bytes: number;
+  /** The first of these bytes in printable ASCII, others as `\xhh`. At most 80 characters, safe in a log. */
+  readonly preview: string;
 }
