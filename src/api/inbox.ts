@@ -6,8 +6,10 @@
  *
  * No code of the application runs inside these calls. Promises and listeners run when the core has finished.
  */
+
 import type { Batch } from "../core/batch.js";
 import type { PeerEvent } from "../core/peer-events.js";
+import { listenedEvents } from "../core/peer-events.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
 import { Publications } from "./publications.js";
@@ -36,25 +38,7 @@ type ToldEvent =
 export type PeerEventMap = { readonly [Type in ToldEvent["type"]]: Extract<ToldEvent, { readonly type: Type }> };
 
 const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
-  join: true,
-  update: true,
-  suspect: true,
-  alive: true,
-  dead: true,
-  leave: true,
-  "caught-up": true,
-  joined: true,
-  link: true,
-  unlink: true,
-  gap: true,
-  alone: true,
-  mismatched: true,
-  "seed-found": true,
-  registered: true,
-  "seed-failed": true,
-  slow: true,
-  "turned-away": true,
-  credentials: true,
+  ...listenedEvents,
   overflow: true,
   storage: true,
 };

@@ -114,6 +114,29 @@ export type PeerEvent =
   /** A connection was refused: its bytes were invalid or unexpected, or there were too many. Emitted once for each. */
   | { readonly type: "turned-away"; readonly remote: string; readonly reason: string; readonly message: string };
 
+/** The events that listeners get. The others end in promises, responders and maps. `observe/events.ts` says how each is shown. */
+export const listenedEvents = {
+  join: true,
+  update: true,
+  suspect: true,
+  alive: true,
+  dead: true,
+  leave: true,
+  "caught-up": true,
+  joined: true,
+  link: true,
+  unlink: true,
+  gap: true,
+  alone: true,
+  mismatched: true,
+  "seed-found": true,
+  registered: true,
+  "seed-failed": true,
+  slow: true,
+  "turned-away": true,
+  credentials: true,
+} as const satisfies { readonly [Type in PeerEvent["type"]]?: true };
+
 /** The identity of a peer, and what it says about itself. */
 export interface PeerSelf {
   /** Its id, and the address at which others reach it. */

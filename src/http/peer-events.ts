@@ -1,8 +1,9 @@
 /** The events of a peer, for the event stream. */
+
 import { HearsayError } from "../api/errors.js";
-import type { PeerEventMap } from "../api/inbox.js";
 import type { Peer } from "../api/peer.js";
 import { now } from "../net/clock.js";
+import { type ToldEvent, textsOf, watchEvents } from "../observe/events.js";
 import { isOfVisit } from "../observe/visits.js";
 import { previewOf } from "./message-preview.js";
 import { entryOf, type NameOf, someone } from "./peer-pages.js";
@@ -14,45 +15,15 @@ export interface PeerStreamOptions {
   readonly nameOf: NameOf;
 }
 
-type Told = PeerEventMap[keyof PeerEventMap];
-
-const types: readonly (keyof PeerEventMap)[] = [
-  "join",
-  "update",
-  "suspect",
-  "alive",
-  "dead",
-  "leave",
-  "link",
-  "unlink",
-  "slow",
-  "gap",
-  "joined",
-  "alone",
-  "mismatched",
-  "seed-failed",
-  "seed-found",
-  "turned-away",
-  "credentials",
-  "storage",
-];
-
 /** Limit of waiting messages. It is only reached if this process has no time for them. */
 const messagesMax = 1_000;
 
 /** Passes on a peer's events, without messages. The returned function ends this. */
 export function peerEvents(peer: Peer, options: PeerStreamOptions, tell: (event: StreamEvent) => void): () => void {
-  const stops = types.map((type) => {
-    const listener = (event: Told) => {
-      if (isOfVisit(event, peer)) return;
-      const streamed = streamedOf(event, options);
-      if (streamed !== undefined) tell(streamed);
-    };
-    return peer.on(type, listener as (event: PeerEventMap[typeof type]) => void);
+  return watchEvents(peer, (event) => {
+    const streamed = isOfVisit(event, peer) ? undefined : streamedOf(event, options);
+    if (streamed !== undefined) tell(streamed);
   });
-  return () => {
-    for (const stopListening of stops) stopListening();
-  };
 }
 
 /** Passes on the messages that arrive at a peer. The returned function ends this. */
@@ -92,7 +63,7 @@ async function tellMessages(
 }
 
 /** One event in the form of the stream; undefined for events that are not shown. */
-export function streamedOf(event: Told, { who, nameOf }: PeerStreamOptions): StreamEvent | undefined {
+function streamedOf(event: ToldEvent, { who, nameOf }: PeerStreamOptions): StreamEvent | undefined {
   const observed = { at: now(), observer: who };
   switch (event.type) {
     case "join":
@@ -122,22 +93,9 @@ export function streamedOf(event: Told, { who, nameOf }: PeerStreamOptions): Str
     }
     case "joined":
       return { type: "joined", ...observed, isAlone: event.alone };
-    case "alone":
-      return { type: "notice", ...observed, code: "alone", text: "no other peer can be reached" };
-    case "mismatched": {
-      const text = `${event.address} belongs to the network "${event.theirs}", and this peer to "${event.ours}"`;
-      return { type: "notice", ...observed, code: "mismatched", text };
+    default: {
+      const text = textsOf(event).notice?.(event);
+      return text === undefined ? undefined : { type: "notice", ...observed, code: event.type, text };
     }
-    case "seed-failed":
-      return { type: "notice", ...observed, code: "seed-failed", text: `${event.seed} ${event.failure}` };
-    case "seed-found":
-      return { type: "notice", ...observed, code: "seed-found", text: `${event.address} is a seed, given as a peer` };
-    case "turned-away":
-      return { type: "notice", ...observed, code: "turned-away", text: `${event.remote}: ${event.message}` };
-    case "credentials":
-    case "storage":
-      return { type: "notice", ...observed, code: event.type, text: event.message };
-    default:
-      return undefined;
   }
 }

@@ -1,7 +1,8 @@
 /** Logs and pages show no incident for an observer: people stop and kill tools all the time. */
-import type { PeerEventMap } from "../api/inbox.js";
+
 import type { Peer } from "../api/peer.js";
 import type { PeerState, PeerStatus } from "../core/record.js";
+import type { ToldEvent } from "./events.js";
 
 /** The status that operators see. An observer is there, or has left. */
 export function shownStatusOf({ status, isObserver }: PeerState): PeerStatus {
@@ -10,7 +11,7 @@ export function shownStatusOf({ status, isObserver }: PeerState): PeerStatus {
 }
 
 /** Whether an event would report trouble, and its only cause is an observer. */
-export function isOfVisit(event: PeerEventMap[keyof PeerEventMap], peer: Peer): boolean {
+export function isOfVisit(event: ToldEvent, peer: Peer): boolean {
   switch (event.type) {
     case "suspect":
       return event.peer.isObserver;

@@ -2,7 +2,7 @@
 
 import type { PresetName } from "../../core/config.js";
 import type { Tags } from "../../core/record.js";
-import type { ToldEvent } from "../../observe/peer-journal.js";
+import type { ToldEvent } from "../../observe/events.js";
 import { type PeerOptions, type StartedPeer, startPeer } from "../../runtime/create-peer.js";
 import { given } from "../../runtime/option-checks.js";
 import type { Contacts } from "../options/contacts.js";

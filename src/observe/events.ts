@@ -1,0 +1,129 @@
+/** The list of a native peer's events, and how operators see each: in the log, and in the endpoint's event stream. */
+import type { PeerEventMap } from "../api/inbox.js";
+import type { Peer } from "../api/peer.js";
+import type { Address } from "../core/address.js";
+import type { PeerState, Tags } from "../core/record.js";
+import { counted, printable } from "./words.js";
+
+/** All events of a peer, except messages. */
+export type ToldEvent = PeerEventMap[keyof PeerEventMap];
+
+/** What one log has reported so far, so that it does not repeat itself. */
+export interface Reported {
+  readonly seeds: Set<Address>;
+  /** Addresses in other networks. */
+  readonly strangers: Set<Address>;
+  isJoined: boolean;
+}
+
+/** The texts for one type of event. An event without a line or a warning is logged at the level `debug`. */
+export interface EventTexts<Event> {
+  line?(event: Event, reported: Reported): string | undefined;
+  warning?(event: Event, reported: Reported): string | undefined;
+  /** The text of a `notice` in the event stream. Not for events that the stream has a schema for. */
+  notice?(event: Event): string;
+}
+
+/** Limit of remembered peers of other networks. Each of them is reported once. */
+const strangersMax = 1_000;
+
+/** All events, in the order of a peer's life. Operators do not see those with `null`. */
+const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[Type]> | null } = {
+  registered: {
+    line({ seed, contacts }, { seeds }) {
+      // Renewals happen all the time.
+      if (seeds.has(seed)) return undefined;
+      seeds.add(seed);
+      return `Registered -- ${seed} (${counted(contacts, "other peer")})`;
+    },
+  },
+  "seed-failed": {
+    warning({ seed, failure, retryInMs }, { strangers }) {
+      // This seed belongs to another network, and will not change that. It was reported once.
+      if (strangers.has(seed)) return undefined;
+      return `seed ${seed} ${printable(failure)}; next try in ${(retryInMs / 1000).toFixed(1)} s`;
+    },
+    notice: ({ seed, failure }) => `${seed} ${failure}`,
+  },
+  "seed-found": {
+    warning: ({ address }) => `${address} is a seed, but was given as a peer: it is used as a seed`,
+    notice: ({ address }) => `${address} is a seed, given as a peer`,
+  },
+  mismatched: {
+    warning(event, { strangers }) {
+      if (strangers.has(event.address)) return undefined;
+      if (strangers.size >= strangersMax) strangers.clear();
+      strangers.add(event.address);
+      return printable(mismatchText(event));
+    },
+    notice: mismatchText,
+  },
+  alone: {
+    // At the start this is normal: the peer joins as the first one.
+    warning: (_event, { isJoined }) =>
+      isJoined ? "no other peer can be reached; trying again with growing pauses" : undefined,
+    notice: () => "no other peer can be reached",
+  },
+  joined: {
+    line({ alone }, reported) {
+      reported.isJoined = true;
+      if (!alone) return "Joined";
+      // Only a seed knows that there are no other peers. Without one, they may exist and be unreachable.
+      return reported.seeds.size > 0 ? "Joined, the first here" : "Started, no other peer found yet";
+    },
+  },
+  "caught-up": null,
+  join: { line: ({ peer }) => memberLine("Join", peer, peer.tags) ?? `Observer -- ${peer.address}` },
+  update: { line: ({ peer }) => memberLine("Update", peer, peer.tags) },
+  suspect: { line: ({ peer }) => memberLine("Suspect", peer) },
+  alive: { line: ({ peer }) => memberLine("Alive", peer) },
+  dead: { line: ({ peer }) => memberLine("Dead", peer) },
+  leave: { line: ({ peer }) => memberLine("Leave", peer) },
+  link: { line: ({ neighbor }) => `Linked -- ${[neighbor.address, ...neighbor.names].map(printable).join(" ")}` },
+  unlink: { line: ({ neighbor, reason }) => `Unlinked -- ${neighbor.address} (${reason})` },
+  slow: { warning: ({ neighbor, isSlow }) => (isSlow ? `neighbor ${neighbor.address} reads too slowly` : undefined) },
+  gap: {
+    warning({ origin, count, first, last }) {
+      if (count === 0) return `messages of ${origin} may be lost: no peer knows what it published last`;
+      const numbers = count === 1 ? `#${first}` : `#${first} to #${last}`;
+      return `${counted(count, "message")} of ${origin} can't be recovered (${numbers})`;
+    },
+  },
+  overflow: {
+    warning({ topic, dropped }) {
+      const what = topic === undefined ? "" : ` on ${JSON.stringify(topic)}`;
+      return `dropped ${counted(dropped, "message")}${what}: the application reads too slowly`;
+    },
+  },
+  "turned-away": {
+    warning: ({ remote, message }) => `turned away ${remote}: ${printable(message)}`,
+    notice: ({ remote, message }) => `${remote}: ${message}`,
+  },
+  credentials: { warning: ({ message }) => message, notice: ({ message }) => message },
+  storage: { warning: ({ message }) => message, notice: ({ message }) => message },
+};
+
+/** The texts for an event of this type. */
+export function textsOf({ type }: ToldEvent): EventTexts<ToldEvent> {
+  return events[type] ?? {};
+}
+
+/** Passes on each event that operators see. The returned function ends this. */
+export function watchEvents(peer: Peer, listener: (event: ToldEvent) => void): () => void {
+  const types = Object.keys(events) as (keyof PeerEventMap)[];
+  const stops = types.filter((type) => events[type] !== null).map((type) => peer.on(type, listener));
+  return () => {
+    for (const stop of stops) stop();
+  };
+}
+
+/** Undefined for an observer: tools come and go all the time. */
+function memberLine(what: string, { address, isObserver }: PeerState, tags: Tags = {}): string | undefined {
+  if (isObserver) return undefined;
+  const texts = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
+  return `${what} -- ${address}${texts.length === 0 ? "" : ` (${printable(texts.join(" "))})`}`;
+}
+
+function mismatchText({ address, theirs, ours }: PeerEventMap["mismatched"]): string {
+  return `${address} belongs to the network "${theirs}", and this peer to "${ours}"`;
+}
