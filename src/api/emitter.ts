@@ -5,7 +5,9 @@
  * never one inside another. Events wait no longer than that, unless they are held. An error in a listener becomes an
  * unhandled rejection, which Node.js reports, and the other listeners still run.
  */
-import { abortError, closedError } from "./errors.js";
+
+import { closedError } from "./errors.js";
+import { abortable, onAbort } from "./waiting.js";
 
 /** Options for listening to events. */
 export interface ListenOptions {
@@ -50,11 +52,11 @@ export class Emitter<Events extends object> {
     const signal = options?.signal;
     if (this.#isEnded || signal?.aborted) return () => {};
     const off = () => {
-      signal?.removeEventListener("abort", off);
+      stopListening();
       this.#keep(type, (other) => other !== registration);
     };
     const registration: Registration = { listener, off };
-    signal?.addEventListener("abort", off, { once: true });
+    const stopListening = onAbort(signal, off);
     this.#registrations.set(type, [...(this.#registrations.get(type) ?? []), registration]);
     return off;
   }
@@ -68,29 +70,15 @@ export class Emitter<Events extends object> {
 
   /** @throws HearsayError as a rejection: `aborted`; `closed` if the events end first */
   once<Type extends keyof Events>(type: Type, options?: ListenOptions): Promise<Events[Type]> {
-    const signal = options?.signal;
-    return new Promise((resolve, reject) => {
-      if (signal?.aborted) return reject(abortError(signal));
-      if (this.#isEnded) return reject(closedError());
-      const settle = () => {
+    return abortable(options?.signal, ({ resolve, reject }) => {
+      if (this.#isEnded) throw closedError();
+      const close = () => reject(closedError());
+      const off = this.on(type, resolve);
+      this.#waiting.add(close);
+      return () => {
         off();
-        signal?.removeEventListener("abort", abort);
         this.#waiting.delete(close);
       };
-      const abort = () => {
-        settle();
-        reject(abortError(signal!));
-      };
-      const close = () => {
-        settle();
-        reject(closedError());
-      };
-      const off = this.on(type, (event) => {
-        settle();
-        resolve(event);
-      });
-      signal?.addEventListener("abort", abort, { once: true });
-      this.#waiting.add(close);
     });
   }
 

@@ -74,13 +74,11 @@ export class PeerInbox {
     return this.#isEnded;
   }
 
-  /** Calls the listener when the inbox has ended, unless the signal fires first. */
-  whenEnded(listener: () => void, signal: AbortSignal): void {
+  /** Calls the listener when the inbox has ended. @returns a function that removes the listener */
+  whenEnded(listener: () => void): () => void {
     if (this.#isEnded) listener();
-    else if (!signal.aborted) {
-      this.#endListeners.add(listener);
-      signal.addEventListener("abort", () => this.#endListeners.delete(listener), { once: true });
-    }
+    else this.#endListeners.add(listener);
+    return () => this.#endListeners.delete(listener);
   }
 
   /** A batch has arrived for the first time. Earlier ones of its publisher may be missing. */

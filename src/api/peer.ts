@@ -1,6 +1,7 @@
 // The types use `Symbol.asyncDispose`, which not every compiler of a user loads by itself.
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A running peer, as applications see it. It is the same over real sockets and in the virtual network. */
+
 import type { Address } from "../core/address.js";
 import { classicTopic } from "../core/classic.js";
 import type { PeerId } from "../core/identity.js";
@@ -19,7 +20,7 @@ import {
   subscribeOptions,
 } from "./call-options.js";
 import type { Listener, ListenOptions } from "./emitter.js";
-import { abortError, closedError, HearsayError } from "./errors.js";
+import { closedError, HearsayError } from "./errors.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
 import { LastWork } from "./last-work.js";
 import { checkNames, choice } from "./option-names.js";
@@ -32,6 +33,7 @@ import type { PeerRunner } from "./runner.js";
 import type { Latest, LatestOptions, Presence } from "./shared-maps.js";
 import type { SubscribeOptions, Subscription } from "./subscription.js";
 import { checkTopic } from "./topic.js";
+import { abortable } from "./waiting.js";
 
 export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./call-options.js";
 
@@ -385,22 +387,17 @@ export class Peer implements AsyncDisposable {
     types: readonly (keyof PeerEventMap)[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    const { events } = this.#inbox;
-    const stop = new AbortController();
-    try {
-      await new Promise<void>((resolve, reject) => {
-        if (signal?.aborted) reject(abortError(signal));
-        if (isSo()) resolve();
-        const look = () => {
-          if (!this.#isClosed && isSo()) resolve();
-        };
-        for (const type of types) events.on(type, look, { signal: stop.signal });
-        signal?.addEventListener("abort", () => reject(abortError(signal)), { once: true, signal: stop.signal });
-        this.#inbox.whenEnded(() => reject(closedError()), stop.signal);
-      });
-    } finally {
-      stop.abort();
-    }
+    await abortable(signal, ({ resolve, reject }) => {
+      if (isSo()) resolve();
+      const look = () => {
+        if (!this.#isClosed && isSo()) resolve();
+      };
+      const stops = types.map((type) => this.#inbox.events.on(type, look));
+      stops.push(this.#inbox.whenEnded(() => reject(closedError())));
+      return () => {
+        for (const stop of stops) stop();
+      };
+    });
   }
 
   /** Counts since the start. All are 0 if this peer is closed. */

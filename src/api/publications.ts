@@ -5,12 +5,14 @@
  * longer (see `net/batch-pace.ts`), so that many messages share its cost.
  * A batch closes sooner when it has 64 KiB, or no room for the next message.
  */
+
 import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Content } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import type { PeerEvent, PublishFailure } from "../core/peer-events.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { printMessageId } from "./received-message.js";
 import type { PeerRunner } from "./runner.js";
+import { onAbort } from "./waiting.js";
 
 /** A published message. Subscribers see the same `origin`, `epoch` and `seq`. */
 export interface Published {
@@ -163,9 +165,7 @@ function hasRoom(batch: Pending, { topic, payload }: Content, { allowAlone, ack,
 }
 
 function abortable(signal: AbortSignal, { resolve, reject }: Publication): Publication {
-  const abort = () => reject(abortError(signal));
-  signal.addEventListener("abort", abort, { once: true });
-  const settle = () => signal.removeEventListener("abort", abort);
+  const settle = onAbort(signal, () => reject(abortError(signal)));
   return {
     resolve(published) {
       settle();

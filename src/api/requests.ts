@@ -15,11 +15,11 @@ import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
-import { onAbort } from "./on-abort.js";
 import { type Bytes, PayloadCopies, WithPayload } from "./payload.js";
 import { messagesOf, type ReceivedMessage } from "./received-message.js";
 import { Responders } from "./responders.js";
 import type { PeerRunner } from "./runner.js";
+import { onAbort } from "./waiting.js";
 
 export type { Responder } from "./responders.js";
 
@@ -127,7 +127,7 @@ export class Requests {
       const missing: MissingAnswer[] = [];
       const settle = () => {
         if (answers.length + missing.length < peers.length) return;
-        stopListening?.();
+        stopListening();
         resolve({ answers, missing });
       };
       const tokens = peers.map((peer) => {
@@ -151,7 +151,7 @@ export class Requests {
         }
         reject(abortError(signal!));
       };
-      const stopListening = signal && onAbort(signal, abort);
+      const stopListening = onAbort(signal, abort);
       settle();
       for (const [index, { id }] of peers.entries()) {
         const request = {

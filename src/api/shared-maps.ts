@@ -1,4 +1,5 @@
 /** Connects the shared maps of an application with its core and its files. */
+
 import { type Entry, valueMaxBytes } from "../core/message.js";
 import type { PeerState } from "../core/record.js";
 import type { Held } from "../core/state/entry.js";
@@ -6,7 +7,7 @@ import { type FlushOutcome, flushTimeoutMs } from "../core/state/flushes.js";
 import type { EntryRequest } from "../core/state/replica.js";
 import type { SharedState, StateWatcher } from "../core/state/state.js";
 import { keysMax, valuesMaxBytes } from "../core/state/store.js";
-import { abortError, closedError, HearsayError } from "./errors.js";
+import { closedError, HearsayError } from "./errors.js";
 import type { Changes } from "./maps/changes.js";
 import { OpenMaps } from "./maps/open-maps.js";
 import { type SharedValue, sharedValueOf } from "./maps/values.js";
@@ -14,6 +15,7 @@ import { Latest, type MapSource, Presence } from "./maps/views.js";
 import { PayloadCopies } from "./payload.js";
 import type { PeerRunner, SavedMap, Snapshot } from "./runner.js";
 import { checkTopic, isBroad, isWantedTopic } from "./topic.js";
+import { abortable } from "./waiting.js";
 
 export type { Change } from "./maps/changes.js";
 export type { Present, SharedValue } from "./maps/values.js";
@@ -284,21 +286,12 @@ export class SharedMaps implements MapSource, StateWatcher {
 
   /** A promise that `begin` settles, unless the signal fires or the peer ends first. */
   async #wait(signal: AbortSignal | undefined, begin: (wait: Wait) => void): Promise<void> {
-    if (signal?.aborted) throw abortError(signal);
-    if (this.#isEnded) throw closedError();
-    let wait!: Wait;
-    const abort = (): void => wait.reject(abortError(signal!));
-    try {
-      await new Promise<void>((resolve, reject) => {
-        wait = { resolve, reject };
-        this.#waits.add(wait);
-        signal?.addEventListener("abort", abort);
-        begin(wait);
-      });
-    } finally {
-      this.#waits.delete(wait);
-      signal?.removeEventListener("abort", abort);
-    }
+    await abortable(signal, (wait) => {
+      if (this.#isEnded) throw closedError();
+      this.#waits.add(wait);
+      begin(wait);
+      return () => this.#waits.delete(wait);
+    });
   }
 }
 

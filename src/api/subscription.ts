@@ -7,10 +7,12 @@
  * for await (const message of peer.subscribe("news")) console.log(message.text());
  * ```
  */
+
 import type { Batch } from "../core/batch.js";
 import { abortError, HearsayError } from "./errors.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import type { ReceivedMessage } from "./received-message.js";
+import { onAbort } from "./waiting.js";
 
 /** Options of `peer.subscribe`. */
 export interface SubscribeOptions {
@@ -112,7 +114,7 @@ export class LiveSubscription implements Subscription {
   readonly #owner: SubscriptionOwner;
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
-  readonly #abort: () => void;
+  #stopListening: (() => void) | undefined;
   #ready: Promise<void> | undefined;
   #failReady: ((error: HearsayError) => void) | undefined;
   #untoldLosses = 0;
@@ -129,9 +131,7 @@ export class LiveSubscription implements Subscription {
     this.#owner = owner;
     this.#buffer = new MessageBuffer(request, past, request.topic);
     const { signal } = request;
-    this.#abort = () => this.#fail(abortError(signal!));
-    if (signal?.aborted) this.#abort();
-    else signal?.addEventListener("abort", this.#abort, { once: true });
+    this.#stopListening = onAbort(signal, () => this.#fail(abortError(signal!)));
   }
 
   get topic(): string | undefined {
@@ -174,7 +174,7 @@ export class LiveSubscription implements Subscription {
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    this.request.signal?.removeEventListener("abort", this.#abort);
+    this.#stopListening?.();
     this.#owner.ended(this);
     this.request.interest.end();
     this.#failReady?.(this.#endError());

@@ -1,9 +1,11 @@
 /** Asks a running peer or seed for its directory, without joining the network. */
+
 import { randomBytes } from "node:crypto";
 import { connect } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
-import { abortError, HearsayError } from "../api/errors.js";
+import { HearsayError } from "../api/errors.js";
+import { abortable } from "../api/waiting.js";
 import { type Address, joinAddress, splitAddress } from "../core/address.js";
 import { type PeerId, parsePeerId } from "../core/identity.js";
 import { helloOf } from "../core/links/handshake.js";
@@ -82,29 +84,21 @@ function readPages(
   const reader = new NativeReader();
   let theirs: Hello | undefined;
   let isSettled = false;
-  return new Promise((resolve, reject) => {
+  return abortable(signal, ({ resolve, reject }) => {
     const to = { host: ip, port, noDelay: true };
     const marks = security?.marks ?? [];
     const socket = security?.dial(to) ?? connect(to);
+    let isDistrusted = false;
     const settle = (error?: Error, isComplete = false) => {
-      if (isSettled) return;
-      isSettled = true;
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", abort);
-      // Ends without a reset, so that the other side gets this side's certificate, and can name the cause too.
-      if (error instanceof HearsayError && error.code === "wrong-secret") endWith(socket, distrustNotice());
-      else socket.destroy();
+      isDistrusted = error instanceof HearsayError && error.code === "wrong-secret";
       if (error !== undefined || theirs === undefined) reject(error ?? stranger(address));
       else resolve({ isSeed: (theirs.capabilities & seedCapability) !== 0, asked: theirs.self.id, isComplete });
     };
-    const abort = () => settle(abortError(signal!));
     const timer = setTimeout(() => {
       const what =
         entries.length === 0 ? "does not answer" : `has sent ${entries.length} peers so far, and takes too long`;
       settle(new HearsayError("timeout", `${address} ${what}`));
     }, timeoutMs);
-    signal?.addEventListener("abort", abort, { once: true });
-    if (signal?.aborted) abort();
     const ask = () => {
       const last = entries.at(-1);
       const after = last === undefined ? (pageAfter ?? "") : entryKey(last);
@@ -148,6 +142,13 @@ function readPages(
       );
     });
     socket.once("close", () => settle());
+    return () => {
+      isSettled = true;
+      clearTimeout(timer);
+      // Ends without a reset, so that the other side gets this side's certificate, and can name the cause too.
+      if (isDistrusted) endWith(socket, distrustNotice());
+      else socket.destroy();
+    };
   });
 }
 

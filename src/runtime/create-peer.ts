@@ -1,13 +1,14 @@
 /** Starts a peer of the native protocol on a real port. */
 
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
-import { abortError, HearsayError, type HearsayErrorCode } from "../api/errors.js";
+import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { PeerInbox } from "../api/inbox.js";
 import { checkNames, choice } from "../api/option-names.js";
 import { Peer } from "../api/peer.js";
 import { ownTags } from "../api/peer-choice.js";
 import type { PeerRunner } from "../api/runner.js";
 import { userConfig } from "../api/tunable-warnings.js";
+import { abortable } from "../api/waiting.js";
 import { ClassicBridge } from "../classic/bridge.js";
 import { type Address, isLoopback, isWildcard, joinAddress, parseAddress, splitAddress } from "../core/address.js";
 import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
@@ -393,19 +394,14 @@ class Joining {
   }
 
   wait(limitMs: number, signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const abort = () => this.#settle?.(abortError(signal!));
-      const end = () => this.#settle?.(this.#isHopeless ? this.#trouble : undefined);
-      const timer = setTimeout(end, Math.min(limitMs, timerMaxMs));
-      this.#settle = (error) => {
-        this.#settle = undefined;
-        clearTimeout(timer);
-        signal?.removeEventListener("abort", abort);
-        if (error === undefined) resolve();
-        else reject(error);
-      };
-      signal?.addEventListener("abort", abort);
-      if (signal?.aborted) abort();
+    return abortable(signal, ({ resolve, reject }) => {
+      const settle = (error?: HearsayError) => (error === undefined ? resolve() : reject(error));
+      const timer = setTimeout(
+        () => settle(this.#isHopeless ? this.#trouble : undefined),
+        Math.min(limitMs, timerMaxMs),
+      );
+      this.#settle = settle;
+      return () => clearTimeout(timer);
     });
   }
 }

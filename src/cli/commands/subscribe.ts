@@ -1,7 +1,9 @@
 /** `hearsay subscribe`: prints the messages of topics until it is stopped, or reaches a limit. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ReceivedMessage } from "../../api/received-message.js";
 import type { Subscription } from "../../api/subscription.js";
+import { deferred } from "../../api/waiting.js";
 import { journalOf } from "../../observe/peer-journal.js";
 import { textOf } from "../../observe/words.js";
 import { exitFine, exitTimeout } from "../exit-codes.js";
@@ -49,7 +51,7 @@ export async function runSubscribe(topics: readonly string[], options: Subscribe
   const timeIsUp = options.for === undefined ? departure.requested : sleep(options.for, undefined, { ref: false });
   await Promise.race([
     departure.requested,
-    printer.enough,
+    printer.enough.promise,
     timeIsUp,
     // Only a failed join ends the command.
     joining.then(() => departure.requested),
@@ -67,11 +69,8 @@ class Printer {
   readonly #output: Output;
   readonly #count: number;
   readonly #isTerminal = process.stdout.isTTY === true;
-  #resolve: () => void = () => {};
-  /** Resolves after `count` messages. */
-  readonly enough = new Promise<void>((resolve) => {
-    this.#resolve = resolve;
-  });
+  /** Resolved after `count` messages. */
+  readonly enough = deferred();
   printed = 0;
 
   constructor(output: Output, count = Number.POSITIVE_INFINITY) {
@@ -84,7 +83,7 @@ class Printer {
     for await (const message of subscription) {
       if (this.printed >= this.#count) return;
       this.#print(message);
-      if (++this.printed === this.#count) this.#resolve();
+      if (++this.printed === this.#count) this.enough.resolve();
       await this.#output.room();
     }
   }

@@ -2,6 +2,7 @@
  * Ends a command on request. The first Ctrl-C, SIGTERM or closed terminal lets it finish cleanly. The second one ends
  * it at once.
  */
+import { deferred } from "../../api/waiting.js";
 import { exitInterrupted } from "../exit-codes.js";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -11,17 +12,14 @@ const sameRequestMs = 300;
 
 /** Collects requests to end the command: signals, keys, and a closed stdout. */
 export class Departure {
+  readonly #request = deferred();
   /** Resolves at the first request. */
-  readonly requested: Promise<void>;
+  readonly requested = this.#request.promise;
   /** Called before the process ends at once. Resets the terminal. */
   onAtOnce: () => void = () => {};
-  #resolve: () => void = () => {};
   #requestedAt: number | undefined;
 
   constructor() {
-    this.requested = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
     for (const signal of signals) process.on(signal, () => this.request());
   }
 
@@ -34,7 +32,7 @@ export class Departure {
     const at = performance.now();
     if (this.#requestedAt === undefined) {
       this.#requestedAt = at;
-      this.#resolve();
+      this.#request.resolve();
     } else if (at - this.#requestedAt > sameRequestMs) {
       this.onAtOnce();
       process.exit(exitInterrupted);

@@ -1,5 +1,6 @@
 /** `hearsay peer --dialect classic`: runs a peer with the protocol of the original programs until it is stopped. */
 
+import { deferred } from "../../../api/waiting.js";
 import { type ClassicPeerEvent, PeerError } from "../../../classic/classic-peer-core.js";
 import { type Address, canonicalIp } from "../../../core/address.js";
 import { classicPeerDefaults } from "../../../core/classic.js";
@@ -36,10 +37,7 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
     return exitFine;
   }
   const log = printedLog(output, peerFields, "stdout");
-  let joined = () => {};
-  const joining = new Promise<void>((resolve) => {
-    joined = resolve;
-  });
+  const joining = deferred();
   const peer = await ClassicPeer.start({
     port,
     host: place.host,
@@ -54,7 +52,7 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
     ...log,
     onEvent(event, level) {
       log.onEvent(event, level);
-      if (event.type === "joined") joined();
+      if (event.type === "joined") joining.resolve();
     },
   });
   output.log(`Peer is listening on port ${peer.port}`);
@@ -65,7 +63,7 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
     if (unused !== undefined) output.warning(`the classic dialect is plain text: ${unused} is not used`);
     warnOfStrangers(output, peer.port, place.host);
   }
-  if (options.chat) void joining.then(() => chat(input, peer, output));
+  if (options.chat) void joining.promise.then(() => chat(input, peer, output));
   else input.close();
   await departure.requested;
   input.close();
