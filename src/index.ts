@@ -32,8 +32,9 @@ export type { PeerState, PeerStatus, Tags } from "./core/record.js";
 export { IdentityError, ListenError, SeedsFileError } from "./net/errors.js";
 export type { SecurityOptions, TlsOptions } from "./net/security/security-options.js";
 export { ClassicPeer, type ClassicPeerOptions } from "./runtime/classic-peer.js";
-export { createPeer, type PeerOptions } from "./runtime/create-peer.js";
+export { createPeer } from "./runtime/create-peer.js";
 export { type CreateSeedOptions, createSeed, Seed, type SeedOptions } from "./runtime/create-seed.js";
+export type { PeerOptions } from "./runtime/peer-options.js";
 export type { SeedEvent } from "./seed/seed-core.js";
 export { SimulationError } from "./sim/errors.js";
 export {

@@ -10,7 +10,8 @@ import type { Peer } from "../../src/api/peer.js";
 import type { SubscribeOptions, Subscription } from "../../src/api/subscription.js";
 import type { Gap, NeighborState } from "../../src/core/peer-events.js";
 import type { PeerState } from "../../src/core/record.js";
-import { type PeerOptions, type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
+import type { PeerOptions } from "../../src/runtime/peer-options.js";
 
 /** How to start: what goes to the peer, and how it listens to messages. */
 export interface ActorStart {

@@ -2,8 +2,9 @@ import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { createPeer, type PeerOptions } from "../../src/runtime/create-peer.js";
+import { createPeer } from "../../src/runtime/create-peer.js";
 import { type CreateSeedOptions, createSeed } from "../../src/runtime/create-seed.js";
+import type { PeerOptions } from "../../src/runtime/peer-options.js";
 
 const ends: (() => Promise<unknown>)[] = [];
 afterEach(async () => {

@@ -7,7 +7,8 @@ import type { PeerStatus } from "../../src/core/record.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
 import { createSecret } from "../../src/net/security/secret.js";
-import { type PeerOptions, type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
+import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
+import type { PeerOptions } from "../../src/runtime/peer-options.js";
 import { type Running, until, Workshop } from "../cli/running.js";
 import { browserPath, isBrowserRequired, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
 

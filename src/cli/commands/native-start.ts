@@ -3,8 +3,9 @@
 import type { PresetName } from "../../core/config.js";
 import type { Tags } from "../../core/record.js";
 import type { ToldEvent } from "../../observe/events.js";
-import { type PeerOptions, type StartedPeer, startPeer } from "../../runtime/create-peer.js";
+import { type StartedPeer, startPeer } from "../../runtime/create-peer.js";
 import { given } from "../../runtime/option-checks.js";
+import type { PeerOptions } from "../../runtime/peer-options.js";
 import type { Contacts } from "../options/contacts.js";
 import { type SecretOptions, secretOf } from "./secret.js";
 

@@ -1,0 +1,76 @@
+/** The wait of `createPeer` for the network. */
+import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
+import { abortable } from "../api/waiting.js";
+import { type Address, isLoopback, splitAddress } from "../core/address.js";
+import type { PeerEvent } from "../core/peer-events.js";
+import type { Turned } from "../net/refusals.js";
+import { distrustText } from "../net/security/security.js";
+import { isLocalIp } from "../net/socket-address.js";
+
+/** Longest delay of a timer, some 24 days. Node.js fires a timer with a longer delay at once. */
+const timerMaxMs = 2_147_483_647;
+
+/** Refusals that mean a wrong secret or certificate, on this side or the other. */
+const distrusts: ReadonlySet<Turned["why"]> = new Set(["wrong-secret", "bad-certificate", "handshake-failed"] as const);
+
+/** Decides when the start is over, and whether it has failed. */
+export class Joining {
+  readonly #dialed: Set<string>;
+  readonly #isEncrypted: boolean;
+  /** Dialed addresses that refuse this peer. */
+  readonly #refusing = new Set<string>();
+  #trouble: HearsayError | undefined;
+  #settle: ((error?: HearsayError) => void) | undefined;
+
+  constructor(dialed: readonly Address[], isEncrypted: boolean) {
+    this.#dialed = new Set(dialed);
+    this.#isEncrypted = isEncrypted;
+  }
+
+  heard(event: PeerEvent): void {
+    if (event.type === "mismatched") {
+      const { address, theirs, ours } = event;
+      this.#refused(address, "wrong-network", `belongs to the network "${theirs}", and this peer to "${ours}"`);
+    } else if (event.type === "joined") this.#settle?.(event.alone && this.#isHopeless ? this.#trouble : undefined);
+  }
+
+  turned(turned: Turned): void {
+    const { remote, why, nativeRefusal } = turned;
+    // Other connections don't count: anybody may try a wrong secret here.
+    if (!this.#dialed.has(remote)) return;
+    const isDistrust = why !== undefined && distrusts.has(why);
+    if (isDistrust || nativeRefusal?.reason === "untrusted") {
+      this.#refused(remote, "wrong-secret", distrustText(this.#isEncrypted, turned));
+    }
+  }
+
+  /** One list often serves all processes, so it has this peer's own address. */
+  listensAt(port: number): void {
+    for (const address of this.#dialed) {
+      const other = splitAddress(address as Address);
+      if (other.port === port && (isLoopback(other.ip) || isLocalIp(other.ip))) this.#dialed.delete(address);
+    }
+  }
+
+  /** Whether all given addresses refuse this peer. An address that does not answer yet may still accept it. */
+  get #isHopeless(): boolean {
+    return this.#dialed.size > 0 && this.#refusing.size >= this.#dialed.size;
+  }
+
+  #refused(address: string, code: HearsayErrorCode, why: string): void {
+    this.#refusing.add(address);
+    this.#trouble = new HearsayError(code, `${address} ${why}`);
+  }
+
+  wait(limitMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return abortable(signal, ({ resolve, reject }) => {
+      const settle = (error?: HearsayError) => (error === undefined ? resolve() : reject(error));
+      const timer = setTimeout(
+        () => settle(this.#isHopeless ? this.#trouble : undefined),
+        Math.min(limitMs, timerMaxMs),
+      );
+      this.#settle = settle;
+      return () => clearTimeout(timer);
+    });
+  }
+}

@@ -1,0 +1,174 @@
+/** The options of a native peer, and their checks. */
+import { HearsayError } from "../api/errors.js";
+import { checkNames, choice } from "../api/option-names.js";
+import { ownTags } from "../api/peer-choice.js";
+import { userConfig } from "../api/tunable-warnings.js";
+import { type Address, parseAddress } from "../core/address.js";
+import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
+import type { Tags } from "../core/record.js";
+import { interfaceFor } from "../net/security/exposure.js";
+import type { SecurityOptions } from "../net/security/security-options.js";
+import { environment, listenPlace, reachableAddress } from "./environment.js";
+import { checkListen, checkNetwork, checkPort, checkSignal, given } from "./option-checks.js";
+
+/** Options of {@link createPeer}, all of them optional. */
+export interface PeerOptions extends SecurityOptions {
+  /**
+   * Addresses of seeds: `ip:port` or `name:port`. The peer registers with more than half of them, and gets the
+   * addresses of other peers there.
+   */
+  readonly seeds?: readonly string[];
+  /** Addresses of other peers, to join without seeds. With neither, this peer waits for others to connect. */
+  readonly peers?: readonly string[];
+  /** Where to listen. Default: any free port, on all interfaces with a secret or `insecure`, otherwise on loopback. */
+  readonly listen?: { readonly port?: number; readonly host?: string };
+  /**
+   * Where others reach this peer: an IP or a name, with or without a port. Default: the IP that it listens on. If it
+   * listens on all interfaces: the first IP of this machine that is not loopback.
+   */
+  readonly advertise?: string;
+  /** Name of the network, at most 255 bytes of UTF-8. Different networks exchange nothing. Default: `hearsay`. */
+  readonly network?: string;
+  /**
+   * Whether to speak the text protocol of the classic programs too, on the same port. It is never encrypted. Default:
+   * true without a secret or certificate, otherwise false.
+   */
+  readonly classic?: boolean;
+  /** Earlier messages to get: all that other peers still keep (default), or none. Overrides `config`. */
+  readonly history?: "retained" | "none";
+  /** Tags that all other peers see: short texts by name, at most 64, and 1,024 bytes in all. */
+  readonly tags?: Tags;
+  /**
+   * For tools: this peer never owns a key, gets no questions that go to all, and its end is no incident. Default: false.
+   */
+  readonly observer?: boolean;
+  /**
+   * How long peers wait for each other: `lan` (default), `wan`, `local` for one machine, `classic` for the timing of
+   * the original programs. All peers of a network should have the same.
+   */
+  readonly preset?: PresetName;
+  /**
+   * `full` (default): each peer knows all others. `neighbors`: each peer knows its neighbors only. Must be equal at all
+   * peers. Overrides `config`.
+   */
+  readonly directory?: "full" | "neighbors";
+  /**
+   * File with this peer's identity, created if it does not exist. With it, others recognize the peer after a restart.
+   * Processes that run at the same time need different files. Default: a new identity at each start.
+   */
+  readonly identity?: string;
+  /** Changes to the tunables. They override the preset. */
+  readonly config?: PeerTuning;
+  /** Longest wait for a neighbor and its directory. Then the peer is returned, and keeps trying. Default: 5,000. */
+  readonly joinTimeoutMs?: number;
+  /** Aborts the start. */
+  readonly signal?: AbortSignal;
+  /** Makes the peer's random choices repeatable. */
+  readonly randomSeed?: number;
+}
+
+const optionNames = {
+  seeds: true,
+  peers: true,
+  listen: true,
+  advertise: true,
+  network: true,
+  secret: true,
+  tls: true,
+  insecure: true,
+  classic: true,
+  history: true,
+  tags: true,
+  observer: true,
+  preset: true,
+  directory: true,
+  identity: true,
+  config: true,
+  joinTimeoutMs: true,
+  signal: true,
+  randomSeed: true,
+} as const satisfies Record<keyof PeerOptions, true>;
+
+/** Checked options, with their defaults. */
+export interface PeerSettings {
+  readonly listenPort: number;
+  /** Undefined for all interfaces. */
+  readonly host: string | undefined;
+  readonly seeds: readonly Address[];
+  readonly peers: readonly Address[];
+  readonly network: string;
+  readonly config: PeerConfig;
+  readonly tags: Tags;
+  readonly joinTimeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Fills in missing options from environment variables. */
+export function withEnvironment(options: PeerOptions): PeerOptions {
+  const { seeds = environment.seeds, peers = environment.peers, listen } = options;
+  const { advertise = environment.advertise } = options;
+  checkListen(listen);
+  return { ...options, ...given({ seeds, peers, advertise }), listen: given(listenPlace(listen)) };
+}
+
+/** Checks the options that need no file. @throws HearsayError `bad-option` */
+export function settingsOf(options: PeerOptions): PeerSettings {
+  const { listen = {}, network = environment.network, signal, joinTimeoutMs = 5_000 } = options;
+  checkNames(options, optionNames);
+  checkSignal(signal);
+  const seeds = addressesOf("seeds", options.seeds);
+  const peers = addressesOf("peers", options.peers);
+  const { port: listenPort = 0 } = listen;
+  checkPort(listenPort);
+  if (!(joinTimeoutMs >= 0)) {
+    throw new HearsayError("bad-option", `joinTimeoutMs must be 0 or more, not ${joinTimeoutMs}`);
+  }
+  const advertise = advertised(options, listenPort || 1);
+  const host = interfaceFor(options, { host: listen.host, advertise, contacts: [...seeds, ...peers] });
+  checkNetwork(network);
+  const config = configOf(options);
+  const tags = ownTags(options.tags ?? {}, options.observer);
+  return { listenPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal };
+}
+
+function configOf(options: PeerOptions): PeerConfig {
+  const { config = {}, preset = "lan" } = options;
+  const history = choice("history", options.history ?? config.reconcile?.history ?? "retained", ["retained", "none"]);
+  const directory = choice("directory", options.directory ?? config.directory?.directory ?? "full", [
+    "full",
+    "neighbors",
+  ]);
+  const tuning = withPreset(choice("preset", preset, presetNames), config);
+  try {
+    return userConfig({
+      ...tuning,
+      reconcile: { ...tuning.reconcile, history },
+      directory: { ...tuning.directory, directory },
+    });
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new HearsayError("bad-option", error.message, { cause: error });
+  }
+}
+
+function addressesOf(name: string, texts: readonly string[] = []): Address[] {
+  if (!Array.isArray(texts)) throw new HearsayError("bad-option", `${name} must be a list of addresses: ["ip:port"]`);
+  return texts.map(addressOf);
+}
+
+function addressOf(text: string): Address {
+  const address = typeof text === "string" ? parseAddress(text) : undefined;
+  if (address !== undefined) return address;
+  throw new HearsayError("bad-option", `"${text}" is no address: write ip:port or name:port`);
+}
+
+/** The address of the option `advertise`, with this port if it has none. @throws HearsayError `bad-option` */
+export function advertised({ advertise }: PeerOptions, port: number): Address | undefined {
+  const address = typeof advertise === "string" ? reachableAddress(advertise, port) : undefined;
+  if (advertise === undefined || address !== undefined) return address;
+  const given = typeof advertise === "string" ? `"${advertise}"` : "advertise";
+  throw new HearsayError(
+    "bad-option",
+    `${given} is no address that others could reach: write an IP, a name, or either with a port`,
+  );
+}
