@@ -137,7 +137,8 @@ describe("events", () => {
     const once = peer.once("gap", { signal });
     const subscription = peer.subscribe("news", { signal });
     const publishing = peer.publish("news", "x", { signal });
-    expect(listening).toBe(4);
+    // All four share it: Node.js warns from the eleventh listener on.
+    expect(listening).toBe(1);
     off();
     tell(gap, { type: "publish-failed", token: 1, code: "alone", message: "" });
     await once;
