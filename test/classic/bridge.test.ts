@@ -4,8 +4,9 @@ import { classicForm } from "../../src/classic/texts.js";
 import { type Address, parseAddress } from "../../src/core/address.js";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { seededRuns } from "../seeded.js";
-import { linesOf, MixedWorld } from "./mixed-world.js";
-import { OriginalPeerCore, OriginalSeedCore } from "./originals.js";
+import { OriginalSeedCore } from "../support/toy-cores.js";
+import { linesOf, MixedWorld } from "./bridge-peers.js";
+import { deliveredTo } from "./classic-peers.js";
 
 const secondMs = 1_000;
 const scale = process.env.HEARSAY_LONG ? 40 : 1;
@@ -15,22 +16,22 @@ describe("messages that cross", () => {
     const world = new MixedWorld(randomSeed);
     world.startMix(1 + world.random.below(6), 1 + world.random.below(6), 1_000);
     expect(
-      world.runUntil(() => world.isWhole(), 60 * secondMs),
+      world.poll(() => world.components() === 1, 60 * secondMs),
       world.describe(),
     ).toBe(true);
     world.run(15 * secondMs);
     const lines: string[] = [];
     const texts: { readonly text: string; readonly by: Address }[] = [];
     for (let i = 0; i < 20; i++) {
-      const { natives, classics } = world;
+      const { natives, peers: classics } = world;
       if (world.random.below(2) === 0) {
         const by = natives[world.random.below(natives.length)]!;
-        const [envelope] = by.process.call((core, now) => core.publish(now, `number ${i}`)).messages;
+        const [envelope] = by.call((core, now) => core.publish(now, `number ${i}`)).messages;
         lines.push(`news: number ${i}`);
         texts.push({ text: classicForm(envelope!).text, by: by.address });
       } else {
         const by = classics[world.random.below(classics.length)]!;
-        const { text } = by.process.call((core, now) => core.publish(now, `GOSSIP${i}`));
+        const { text } = by.call((core, now) => core.publish(now, `GOSSIP${i}`));
         lines.push(`classic: ${text}`);
         texts.push({ text, by: by.address });
       }
@@ -38,48 +39,48 @@ describe("messages that cross", () => {
     }
     world.run(10 * secondMs);
     for (const peer of world.natives) expect(linesOf(peer).sort(), world.describe()).toEqual(lines.sort());
-    for (const { address, delivered } of world.classics) {
-      const expected = texts.filter(({ by }) => by !== address).map(({ text }) => text);
-      expect(delivered.sort(), world.describe()).toEqual(expected.sort());
+    for (const peer of world.peers) {
+      const expected = texts.filter(({ by }) => by !== peer.address).map(({ text }) => text);
+      expect(deliveredTo(peer).sort(), world.describe()).toEqual(expected.sort());
     }
   });
 
   seededRuns("… also when packets are lost, and links are made and broken meanwhile", 20 * scale, (randomSeed) => {
-    const world = new MixedWorld(randomSeed, { lossRate: 0.05 });
+    const world = new MixedWorld(randomSeed, { network: { lossRate: 0.05 } });
     world.startMix(4, 6, 500);
     const lines: string[] = [];
     for (let i = 0; i < 60; i++) {
       const living = world.aliveNatives;
       const peer = living[world.random.below(living.length)]!;
-      peer.process.call((core, now) => core.publish(now, `number ${i}`));
-      const classic = world.aliveClassics[world.random.below(world.aliveClassics.length)]!;
-      if (classic.process.core.own !== undefined) {
-        lines.push(classic.process.call((core, now) => core.publish(now, `GOSSIP${i}`)).text);
+      peer.call((core, now) => core.publish(now, `number ${i}`));
+      const classic = world.alive[world.random.below(world.alive.length)]!;
+      if (classic.core.own !== undefined) {
+        lines.push(classic.call((core, now) => core.publish(now, `GOSSIP${i}`)).text);
       }
       if (i === 20) world.natives[0]!.process.crash();
-      if (i === 40) world.classics[0]!.process.crash();
+      if (i === 40) world.peers[0]!.process.crash();
       world.run(world.random.below(2_000));
     }
     world.run(60 * secondMs);
     for (const peer of world.aliveNatives) expect(new Set(linesOf(peer)).size).toBe(linesOf(peer).length);
-    for (const { delivered } of world.aliveClassics) expect(new Set(delivered).size).toBe(delivered.length);
+    for (const delivered of world.alive.map(deliveredTo)) expect(new Set(delivered).size).toBe(delivered.length);
   });
 
   test("a newcomer does not tell its classic neighbors what was said before its time", () => {
     const world = new MixedWorld(1);
-    const [peer, classic] = [world.startNative(), world.startClassic()];
+    const [peer, classic] = [world.startNative(), world.startPeer()];
     world.run(10 * secondMs);
-    const [first] = peer.process.call((core, now) => core.publish(now, "now")).messages;
+    const [first] = peer.call((core, now) => core.publish(now, "now")).messages;
     const envelope = first!;
     const tell = (seq: number, ageMs: number) =>
-      peer.process.call((core, now) => {
+      peer.call((core, now) => {
         core.side.spread(now, new NewBatch({ ...envelope, seq }, [envelope]), ageMs);
       });
     world.run(secondMs);
     tell(2, 15 * secondMs);
     tell(3, 25 * secondMs);
     world.run(secondMs);
-    expect(classic.delivered).toEqual([classicForm(envelope).text, classicForm({ ...envelope, seq: 2 }).text]);
+    expect(deliveredTo(classic)).toEqual([classicForm(envelope).text, classicForm({ ...envelope, seq: 2 }).text]);
   });
 });
 
@@ -89,12 +90,12 @@ describe("the links", () => {
     const most = randomSeed % 2 === 0 ? 20 : 5;
     world.startMix(1 + world.random.below(most), 1 + world.random.below(25 - most), 400);
     expect(
-      world.runUntil(() => world.isWhole(), 60 * secondMs),
+      world.poll(() => world.components() === 1, 60 * secondMs),
       world.describe(),
     ).toBe(true);
     for (let i = 0; i < 10; i++) {
       world.run(10 * secondMs);
-      expect(world.parts(), world.describe()).toBe(1);
+      expect(world.components(), world.describe()).toBe(1);
     }
   });
 
@@ -103,7 +104,7 @@ describe("the links", () => {
     world.startMix(2 + world.random.below(6), 2 + world.random.below(8), 300);
     world.run(20 * secondMs);
     for (let i = 0; i < 8; i++) {
-      const all = [...world.natives, ...world.classics];
+      const all = [...world.natives, ...world.peers];
       const { process } = all[world.random.below(all.length)]!;
       const draw = world.random.below(5);
       if (draw === 0) process.crash();
@@ -113,13 +114,13 @@ describe("the links", () => {
         const half = all.filter(() => world.random.below(2) === 0).map(({ address }) => address);
         world.network.partition([half]);
       } else if (world.random.below(2) === 0) world.startNative();
-      else world.startClassic();
+      else world.startPeer();
       world.run(world.random.below(20 * secondMs));
     }
     world.network.heal();
-    for (const { process } of [...world.natives, ...world.classics]) process.thaw();
+    for (const { process } of [...world.natives, ...world.peers]) process.thaw();
     expect(
-      world.runUntil(() => world.isWhole(), 180 * secondMs),
+      world.poll(() => world.components() === 1, 180 * secondMs),
       world.describe(),
     ).toBe(true);
   });
@@ -127,26 +128,23 @@ describe("the links", () => {
   seededRuns("classic peers that have enough of each other are found all the same", 20 * scale, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     // Lower than all others, and content: nobody there has any need of a Hearsay peer.
-    for (let i = 1; i <= 7; i++) world.startClassic(parseAddress(`10.0.0.${i}:7000`));
+    for (let i = 1; i <= 7; i++) world.startPeer(`10.0.0.${i}:7000`);
     world.run(30 * secondMs);
     world.startNatives(2 + world.random.below(8));
     world.run(20 * secondMs);
-    expect(world.parts(), world.describe()).toBe(1);
+    expect(world.components(), world.describe()).toBe(1);
   });
 
   seededRuns("the lowest Hearsay peer has a link to a lower classic one, if there is any", 50 * scale, (randomSeed) => {
     const world = new MixedWorld(randomSeed);
     const originals = Array.from({ length: 12 }, (_, i) => parseAddress(`10.${i < 2 ? 0 : 9}.0.${i}:7000`)!);
-    for (const address of originals) {
-      world.network.start(address, (effects) => new OriginalPeerCore(effects as never) as never);
-      world.seed.core.list.set(address, "classic");
-    }
+    for (const address of originals) world.startListed(address);
     world.startNatives(3);
     world.run(20 * secondMs);
     const [lowest] = world.natives.toSorted((one, other) => (one.address < other.address ? -1 : 1));
-    const neighbors = lowest!.process.core.side.neighbors();
+    const neighbors = lowest!.core.side.neighbors();
     expect(neighbors.some(({ address }) => address < lowest!.address)).toBe(true);
-    for (const { process } of world.natives) expect(process.core.side.neighbors().length).toBeLessThanOrEqual(3);
+    for (const { core } of world.natives) expect(core.side.neighbors().length).toBeLessThanOrEqual(3);
   });
 
   test("a Hearsay peer called for three classic ones keeps room for a fourth, also with a link down the ladder", () => {
@@ -157,64 +155,54 @@ describe("the links", () => {
     const isCalled = (address: Address) => calledFor(lowest, natives, [address], 2).length > 0;
     const some = (net: number) => Array.from({ length: 99 }, (_, i) => parseAddress(`10.${net}.0.${i}:7000`)!);
     const rung = some(0).find((address) => !isCalled(address))!;
-    const start = (address: Address) => {
-      const { core } = world.network.start(address, (effects) => new OriginalPeerCore(effects as never) as never);
-      return core as unknown as OriginalPeerCore;
-    };
-    for (const address of [rung, ...some(9).filter(isCalled).slice(0, 3)]) {
-      start(address);
-      world.seed.core.list.set(address, "classic");
-    }
+    for (const address of [rung, ...some(9).filter(isCalled).slice(0, 3)]) world.startListed(address);
     world.run(20 * secondMs);
-    const { side } = world.natives.find(({ address }) => address === lowest)!.process.core;
+    const { side } = world.natives.find(({ address }) => address === lowest)!.core;
     expect(side.neighbors().map(({ address }) => address)).toContain(rung);
     const from = parseAddress("10.9.9.9:7000")!;
-    const newcomer = start(from);
+    const newcomer = world.startSpeaker(from).core;
     newcomer.say(lowest, { type: "connect-request", from });
     world.run(secondMs);
-    expect(newcomer.received).toContainEqual({ type: "connect-accepted" });
+    expect(newcomer.heard).toContainEqual({ type: "connect-accepted" });
   });
 
   test("an original that came first, and waits, is asked by the Hearsay peers that are called to", () => {
     const world = new MixedWorld(1);
-    const address = parseAddress("10.9.9.9:7000")!;
-    const original = world.network.start(address, (effects) => new OriginalPeerCore(effects as never) as never);
-    const { received } = original.core as unknown as OriginalPeerCore;
-    world.seed.core.list.set(address, "classic");
+    const { heard } = world.startListed("10.9.9.9:7000").core;
     for (let i = 0; i < 10; i++) world.startNative();
     world.run(20 * secondMs);
     // The last two that are called know everybody; some were called before others came.
-    const requests = received.filter(({ type }) => type === "connect-request").length;
+    const requests = heard.filter(({ type }) => type === "connect-request").length;
     expect(requests).toBeGreaterThanOrEqual(2);
     expect(requests).toBeLessThanOrEqual(8);
-    world.natives[0]!.process.call((core, now) => core.publish(now, "hello"));
+    world.natives[0]!.call((core, now) => core.publish(now, "hello"));
     world.run(secondMs);
     // From each of them: an original drops all but the first.
-    expect(received.filter(({ type }) => type === "gossip")).toHaveLength(requests);
+    expect(heard.filter(({ type }) => type === "gossip")).toHaveLength(requests);
   });
 
   test("three classic peers among a thousand are not stormed, and are well connected", () => {
     const world = new MixedWorld(1);
-    const classics = [1, 2, 3].map(() => world.startClassic());
+    const classics = [1, 2, 3].map(() => world.startPeer());
     for (let i = 0; i < 1_000; i++) {
       world.startNative(35);
       if (i % 100 === 0) world.run(secondMs);
     }
     const asked = () => {
       const sum = (address: Address) =>
-        world.natives.reduce((total, { process }) => total + (process.core.asked.get(address) ?? 0), 0);
+        world.natives.reduce((total, { core }) => total + (core.asked.get(address) ?? 0), 0);
       return classics.map(({ address }) => sum(address));
     };
     world.run(20 * secondMs);
     const atFirst = asked();
     world.run(300 * secondMs);
     const later = asked();
-    for (const [index, { process }] of classics.entries()) {
+    for (const [index, { core }] of classics.entries()) {
       expect(atFirst[index]).toBeLessThan(150);
       // About one a second, from a thousand peers; less with every pause.
       expect(later[index]! - atFirst[index]!).toBeLessThan(400);
-      expect(process.core.neighbors().length).toBeGreaterThanOrEqual(2);
-      expect(process.core.neighbors().length).toBeLessThanOrEqual(9);
+      expect(core.neighbors().length).toBeGreaterThanOrEqual(2);
+      expect(core.neighbors().length).toBeLessThanOrEqual(9);
     }
   });
 
@@ -223,28 +211,27 @@ describe("the links", () => {
     const peer = world.startNative();
     world.run(13.1 * secondMs);
     const from = parseAddress("10.9.9.9:7000")!;
-    const young = world.network.start(from, (effects) => new OriginalPeerCore(effects as never) as never);
-    world.seed.core.list.set(from, "classic");
-    young.call((core) => (core as unknown as OriginalPeerCore).say(peer.address, { type: "connect-request", from }));
+    const young = world.startListed(from);
+    young.call((core) => core.say(peer.address, { type: "connect-request", from }));
     world.run(secondMs);
-    young.crash();
+    young.process.crash();
     for (let i = 0; i < 9; i++) {
-      peer.process.call((core, now) => core.publish(now, `number ${i}`));
+      peer.call((core, now) => core.publish(now, `number ${i}`));
       world.run(5 * secondMs);
     }
     expect(world.seed.core.reported).toEqual([from]);
-    expect([...world.seed.core.list.keys()]).toEqual([peer.address]);
+    expect(world.seed.core.list).toEqual([peer.address]);
   });
 
   test("a peer that is dead is reported to the seeds", () => {
     const world = new MixedWorld(1);
     world.startNative();
-    const classic = world.startClassic();
+    const classic = world.startPeer();
     world.run(10 * secondMs);
     classic.process.crash();
     world.run(45 * secondMs);
     expect(world.seed.core.reported).toEqual([classic.address]);
-    expect([...world.seed.core.list.keys()]).not.toContain(classic.address);
+    expect(world.seed.core.list).not.toContain(classic.address);
   });
 });
 
@@ -259,46 +246,45 @@ describe("where nothing classic is known", () => {
   test("there is no timer, no connection, and nothing to be put into classic form", () => {
     const world = new MixedWorld(1);
     const [one] = [world.startNative(), world.startNative()];
-    const { side } = one.process.core;
+    const { side } = one.core;
     world.run(60 * secondMs);
     expect(side.nextWake).toBe(Number.POSITIVE_INFINITY);
-    one.process.call((_core, now) => side.spread(now, unreadable, 0));
+    one.call((_core, now) => side.spread(now, unreadable, 0));
     expect(world.network.counters.dials).toBe(1);
   });
 
   test("… and again after the last classic peer is gone", () => {
     const world = new MixedWorld(1);
     const one = world.startNative();
-    const classic = world.startClassic();
+    const classic = world.startPeer();
     world.run(30 * secondMs);
-    expect(() => one.process.call((core, now) => core.side.spread(now, unreadable, 0))).toThrow("read");
+    expect(() => one.call((core, now) => core.side.spread(now, unreadable, 0))).toThrow("read");
     classic.process.crash();
     // It is called again with growing pauses for some minutes, in case that it was cut off only.
     world.run(900 * secondMs);
-    expect(one.process.core.side.nextWake).toBe(Number.POSITIVE_INFINITY);
-    one.process.call((core, now) => core.side.spread(now, unreadable, 0));
+    expect(one.core.side.nextWake).toBe(Number.POSITIVE_INFINITY);
+    one.call((core, now) => core.side.spread(now, unreadable, 0));
   });
 });
 
 describe("a seed of the classic kind", () => {
   test("is registered with once, and its list becomes candidates, but for those known as Hearsay peers", () => {
     const world = new MixedWorld(1);
-    const seedAddress = parseAddress("10.1.0.9:5000")!;
-    const seed = world.network.start(seedAddress, (effects) => new OriginalSeedCore(effects as never) as never);
-    const { list } = seed.core as unknown as OriginalSeedCore;
+    const seed = world.launch("10.1.0.9:5000", (effects) => new OriginalSeedCore(effects));
+    const { list } = seed.core;
     const peers = [world.startNative(), world.startNative()];
-    const classic = world.startClassic();
-    world.seed.core.list.clear();
+    const classic = world.startPeer();
+    world.seed.core.list.length = 0;
     classic.process.crash();
     const address = parseAddress("10.9.9.9:7000")!;
-    world.network.start(address, (effects) => new OriginalPeerCore(effects as never) as never);
+    world.startSpeaker(address);
     list.push(address);
-    for (const { process } of peers) process.call((core, now) => core.side.registerWith(now, seedAddress));
-    for (const { process } of peers) process.call((core, now) => core.side.registerWith(now, seedAddress));
+    for (const { call } of peers) call((core, now) => core.side.registerWith(now, seed.address));
+    for (const { call } of peers) call((core, now) => core.side.registerWith(now, seed.address));
     world.network.run(60 * secondMs);
     expect(list.toSorted()).toEqual([address, ...peers.map((peer) => peer.address)].toSorted());
-    for (const { process } of peers) {
-      expect(process.core.side.neighbors().map((neighbor) => neighbor.address)).toEqual([address]);
+    for (const { core } of peers) {
+      expect(core.side.neighbors().map((neighbor) => neighbor.address)).toEqual([address]);
     }
   });
 });
@@ -307,11 +293,11 @@ describe("leaving", () => {
   test("ends everything: no link, no timer, no answer", () => {
     const world = new MixedWorld(1);
     const peer = world.startNative();
-    const classic = world.startClassic();
+    const classic = world.startPeer();
     world.run(20 * secondMs);
-    peer.process.call((core) => core.side.leave());
-    expect(peer.process.core.nextWake).toBe(Number.POSITIVE_INFINITY);
+    peer.call((core) => core.side.leave());
+    expect(peer.core.nextWake).toBe(Number.POSITIVE_INFINITY);
     world.network.run(60 * secondMs);
-    expect(classic.process.core.neighbors()).toEqual([]);
+    expect(classic.core.neighbors()).toEqual([]);
   });
 });

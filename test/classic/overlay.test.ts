@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { seededRuns } from "../seeded.js";
-import { ClassicWorld, type SimPeer } from "./world.js";
+import { oneWayLinks } from "../support/graph.js";
+import { ClassicWorld, deliveredTo, type SimPeer } from "./classic-peers.js";
 
 const scale = process.env.HEARSAY_LONG ? 80 : 1;
 
@@ -11,25 +12,24 @@ describe("the overlay of classic peers", () => {
       `${peers} peers started one after the other are whole as soon as they have joined`,
       8 * scale,
       (seed) => {
-        const world = new ClassicWorld(seed);
-        world.startSeeds(3);
-        world.startPeers(peers, 300);
+        const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(peers, 300);
         expect(world.network.runUntil(() => world.allJoined(), 10_000)).toBe(true);
         expect(
           world.network.runUntil(() => world.whole(), 5_000),
           "whole within 5 s",
         ).toBe(true);
-        world.network.run(60_000);
+        world.run(60_000);
         expect(world.components()).toBe(1);
-        expect(world.oneWayLinks()).toEqual([]);
+        expect(oneWayLinks(world.graph())).toEqual([]);
       },
     );
 
     seededRuns(`${peers} peers started in the same moment hear each other from the first message on`, runs, (seed) => {
-      const world = new ClassicWorld(seed, { peer: { messages: 3, messageIntervalMs: 1_000 } });
-      world.startSeeds(3);
-      world.startPeers(peers, 0);
-      world.network.run(20_000);
+      const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 3, messageIntervalMs: 1_000 } }).startPeers(
+        peers,
+        0,
+      );
+      world.run(20_000);
       expect(world.published.length).toBe(peers * 3);
       expect(world.missing()).toEqual([]);
       expect(world.repeated()).toEqual([]);
@@ -37,20 +37,19 @@ describe("the overlay of classic peers", () => {
   }
 
   seededRuns("every message reaches every peer that had joined when it was published, and once", 5 * scale, (seed) => {
-    const world = new ClassicWorld(seed, { peer: { messages: 10 } });
-    world.startSeeds(3);
-    world.startPeers(20, 400);
-    world.network.run(70_000);
+    const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 10 } }).startPeers(20, 400);
+    world.run(70_000);
     expect(world.published.length).toBe(200);
     expect(world.missing()).toEqual([]);
     expect(world.repeated()).toEqual([]);
   });
 
   seededRuns("… also over links that lose 5 % of what is sent", 5 * scale, (seed) => {
-    const world = new ClassicWorld(seed, { peer: { messages: 10 }, network: { lossRate: 0.05 } });
-    world.startSeeds(3);
-    world.startPeers(12, 400);
-    world.network.run(100_000);
+    const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 10 }, network: { lossRate: 0.05 } }).startPeers(
+      12,
+      400,
+    );
+    world.run(100_000);
     expect(world.published.length).toBe(120);
     expect(world.missing()).toEqual([]);
     expect(world.repeated()).toEqual([]);
@@ -59,21 +58,17 @@ describe("the overlay of classic peers", () => {
   test("peers have 4 neighbors at most unless somebody was in need, and never more than 8 and a rung of their own", () => {
     const degrees: number[] = [];
     for (let seed = 1; seed <= 8; seed++) {
-      const world = new ClassicWorld(seed);
-      world.startSeeds(3);
-      world.startPeers(40, 300);
-      world.network.run(30_000);
-      for (const peer of world.alive) degrees.push(peer.process.core.neighbors().length);
+      const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(40, 300);
+      world.run(30_000);
+      for (const peer of world.alive) degrees.push(peer.core.neighbors().length);
     }
     expect(Math.max(...degrees)).toBeLessThanOrEqual(9);
     expect(degrees.filter((degree) => degree > 4).length / degrees.length).toBeLessThan(0.2);
   });
 
   seededRuns("survivors re-link by themselves when a third of the peers is killed at once", 5 * scale, (seed) => {
-    const world = new ClassicWorld(seed);
-    world.startSeeds(3);
-    world.startPeers(15, 300);
-    world.network.run(20_000);
+    const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(15, 300);
+    world.run(20_000);
     for (const peer of world.peers.slice(0, 5)) peer.process.crash();
     // One round of liveness tests notices all of them.
     expect(
@@ -81,77 +76,70 @@ describe("the overlay of classic peers", () => {
       "whole again within 20 s",
     ).toBe(true);
     const text = world.publish(world.alive[0]!);
-    world.network.run(2_000);
-    for (const peer of world.alive.slice(1)) expect(peer.delivered.get(text)).toBe(1);
+    world.run(2_000);
+    for (const peer of world.alive.slice(1)) expect(deliveredTo(peer).filter((one) => one === text)).toHaveLength(1);
   });
 
   seededRuns("a neighbor that a message can't reach is replaced at once, and not at its next test", 5, (seed) => {
-    const world = new ClassicWorld(seed);
-    world.startSeeds(3);
-    world.startPeers(8, 300);
-    world.network.run(20_000);
+    const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(8, 300);
+    world.run(20_000);
     const dead = world.peers[2]!;
     dead.process.crash();
     world.publish(world.alive[0]!);
-    world.network.run(1_000);
-    for (const peer of world.alive) expect(peer.process.core.neighbors()).not.toContain(dead.address);
-    world.expectWhole();
+    world.run(1_000);
+    for (const peer of world.alive) expect(peer.core.neighbors()).not.toContain(dead.address);
+    expect(world.whole(), world.describe()).toBe(true);
   });
 
   seededRuns("a peer whose only neighbor dies finds another within a liveness round", 5 * scale, (seed) => {
-    const world = new ClassicWorld(seed);
-    world.startSeeds(3);
-    world.startPeers(8, 300);
-    world.network.run(20_000);
+    const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(8, 300);
+    world.run(20_000);
     const [lonely, only] = world.peers as [SimPeer, SimPeer];
     // Cut off with one other, until it has given up the rest.
     world.network.partition([[lonely.address, only.address]]);
-    world.network.run(60_000);
-    expect(lonely.process.core.neighbors()).toEqual([only.address]);
+    world.run(60_000);
+    expect(lonely.core.neighbors()).toEqual([only.address]);
     world.network.heal();
     only.process.crash();
-    const found = () => world.whole() && lonely.process.core.neighbors().length > 0;
+    const found = () => world.whole() && lonely.core.neighbors().length > 0;
     expect(world.network.runUntil(found, 20_000)).toBe(true);
   });
 
   seededRuns("a network that was cut in two is whole again after the cut is mended", 5 * scale, (seed) => {
-    const world = new ClassicWorld(seed);
-    world.startSeeds(3);
-    world.startPeers(12, 300);
-    world.network.run(20_000);
+    const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(12, 300);
+    world.run(20_000);
     const half = world.peers.slice(0, 6).map((peer) => peer.address);
     world.network.partition([[...half, world.seeds[0]!.address]]);
-    world.network.run(90_000);
+    world.run(90_000);
     world.network.heal();
     expect(world.network.runUntil(() => world.whole(), 60_000)).toBe(true);
   });
 
   seededRuns("a peer that was stopped for two minutes is linked two-way again soon after", 5 * scale, (seed) => {
-    const world = new ClassicWorld(seed);
-    world.startSeeds(3);
-    world.startPeers(10, 300);
-    world.network.run(20_000);
+    const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(10, 300);
+    world.run(20_000);
     const sleeper = world.peers[4]!;
     sleeper.process.freeze();
-    world.network.run(120_000);
-    for (const seed of world.seeds) expect(seed.process.core.peers()).not.toContain(sleeper.address);
+    world.run(120_000);
+    for (const seed of world.seeds) expect(seed.core.peers()).not.toContain(sleeper.address);
     sleeper.process.thaw();
-    const back = () => world.whole() && sleeper.process.core.neighbors().length > 0;
+    const back = () => world.whole() && sleeper.core.neighbors().length > 0;
     world.network.runUntil(back, 60_000);
-    world.expectWhole();
-    world.network.run(12_000);
-    expect(world.seeds.filter((seed) => seed.process.core.peers().includes(sleeper.address)).length).toBeGreaterThan(1);
+    expect(world.whole(), world.describe()).toBe(true);
+    world.run(12_000);
+    expect(world.holding(sleeper.address).length).toBeGreaterThan(1);
   });
 
   seededRuns("a requester that never hears of its acceptance leaves no one-way link behind", 10, (seed) => {
-    const world = new ClassicWorld(seed, { network: { lossRate: 0.2, latencyMs: [10, 900] } });
-    world.startSeeds(3);
-    world.startPeers(10, 300);
-    world.network.run(30_000);
+    const world = new ClassicWorld(seed, { seeds: 3, network: { lossRate: 0.2, latencyMs: [10, 900] } }).startPeers(
+      10,
+      300,
+    );
+    world.run(30_000);
     world.network.setLoss(0);
     world.network.setLatency([10, 50]);
     world.network.runUntil(() => world.whole(), 120_000);
-    world.expectWhole();
+    expect(world.whole(), world.describe()).toBe(true);
   });
 
   seededRuns("any schedule of crashes, stops, cuts and restarts ends in one whole overlay", 8 * scale, anySchedule);
@@ -162,12 +150,10 @@ describe("the overlay of classic peers", () => {
 
 function anySchedule(seed: number): void {
   const lossy = seed % 2 === 0;
-  const world = new ClassicWorld(seed);
-  world.startSeeds(3);
-  world.startPeers(12, 300);
+  const world = new ClassicWorld(seed, { seeds: 3 }).startPeers(12, 300);
   for (let i = 0; i < 12; i++) {
-    world.network.run(1_000 + world.random.below(20_000));
-    const peer = world.peers[world.random.below(world.peers.length)]!;
+    world.run(1_000 + world.random.below(20_000));
+    const peer = world.any();
     switch (world.random.below(6)) {
       case 0:
         if (peer.process.alive) peer.process.crash();
@@ -198,8 +184,8 @@ function anySchedule(seed: number): void {
   world.network.runUntil(() => world.allJoined() && world.whole(), 180_000);
   // What a lost packet can leave behind: one side of a link more than there should be, beside an overlay that is whole.
   if (lossy) expect(world.components()).toBe(1);
-  else world.expectWhole();
+  else expect(world.whole(), world.describe()).toBe(true);
   const text = world.publish(world.peers[0]!);
-  world.network.run(3_000);
-  for (const peer of world.alive.slice(1)) expect(peer.delivered.get(text)).toBe(1);
+  world.run(3_000);
+  for (const peer of world.alive.slice(1)) expect(deliveredTo(peer).filter((one) => one === text)).toHaveLength(1);
 }

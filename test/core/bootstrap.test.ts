@@ -3,9 +3,9 @@ import { type Address, joinAddress } from "../../src/core/address.js";
 import type { Contact } from "../../src/core/identity.js";
 import { Handshakes } from "../../src/core/links/handshake.js";
 import { Reconnect } from "../../src/core/membership/reconnect.js";
-import { contactOf } from "./overlay-world.js";
+import { addressOf, contactOf } from "../support/numbered.js";
+import { PeerWorld } from "../support/peer-world.js";
 import { partIo } from "./part-io.js";
-import { PeerWorld } from "./peer-world.js";
 
 const minuteMs = 60_000;
 
@@ -51,20 +51,19 @@ describe("addresses that a peer was started with", () => {
 });
 
 test("peers that all start at once, with the addresses of all, are one network within seconds", () => {
-  // With these numbers they are two at first: each has found enough neighbors within its part.
   for (const randomSeed of [12, 13]) {
     const world = new PeerWorld(randomSeed);
-    const peers = Array.from({ length: 20 }, (_, i) => joinAddress(`10.0.0.${i + 1}`, 5000)!);
+    const peers = Array.from({ length: 20 }, (_, i) => addressOf(i + 1));
     for (const _ of peers) world.start({ peers });
-    world.network.run(15_000);
-    for (const { process } of world.peers) expect(process.core.present).toBe(20);
+    world.run(15_000);
+    for (const { core } of world.peers) expect(core.present).toBe(20);
   }
 });
 
 /** Two racks of six, started with the addresses of all twelve while the line between them is down. */
 function startRacks(randomSeed: number, directory: "full" | "neighbors"): PeerWorld {
-  const world = new PeerWorld(randomSeed, { directory: { directory } });
-  const addresses = Array.from({ length: 12 }, (_, i) => joinAddress(`10.0.0.${i + 1}`, 5000)!);
+  const world = new PeerWorld(randomSeed, { tuning: { directory: { directory } } });
+  const addresses = Array.from({ length: 12 }, (_, i) => addressOf(i + 1));
   world.network.partition([addresses.slice(0, 6), addresses.slice(6)]);
   for (const _ of addresses) world.start({ peers: addresses });
   return world;
@@ -73,7 +72,7 @@ function startRacks(randomSeed: number, directory: "full" | "neighbors"): PeerWo
 /** How many of all peers a message reaches. Over a new link, where no tree leads yet, its announcement may wait for 8 s. */
 function reachOf(world: PeerWorld): number {
   const key = world.publish(world.peers[0]!);
-  world.network.run(10_000);
+  world.run(10_000);
   return world.peers.filter(({ arrived }) => arrived.includes(key)).length;
 }
 
@@ -81,10 +80,10 @@ describe("two racks that start while the line between them is down", () => {
   for (const directory of ["full", "neighbors"] as const) {
     test(`are one network some minutes after it is mended, with ${directory} directories`, () => {
       const world = startRacks(1, directory);
-      world.network.run(10 * minuteMs);
+      world.run(10 * minuteMs);
       expect(reachOf(world)).toBe(6);
       world.network.heal();
-      world.network.run(5 * minuteMs);
+      world.run(5 * minuteMs);
       expect(reachOf(world)).toBe(12);
     });
   }
@@ -98,10 +97,10 @@ test("a peer that is alone asks again every few seconds, however long nobody was
   for (let randomSeed = 1; randomSeed <= 8; randomSeed++) {
     const world = new PeerWorld(randomSeed);
     const peer = world.start({ peers: [second] });
-    world.network.run(60_000);
+    world.run(60_000);
     world.start({ peers: [] });
-    world.network.run(4_000);
-    expect(peer.process.core.neighbors()).toHaveLength(1);
+    world.run(4_000);
+    expect(peer.core.neighbors()).toHaveLength(1);
   }
 });
 
@@ -109,11 +108,11 @@ test("the addresses that a name stands for are asked like any others; those of a
   const world = new PeerWorld(1);
   world.start({ peers: [] });
   const peer = world.start({ peers: [service] });
-  world.network.run(10_000);
-  peer.process.call((core, now) => core.resolved(now, joinAddress("seeds", 5000)!, [first]));
-  world.network.run(10_000);
-  expect(peer.process.core.isAlone).toBe(true);
-  peer.process.call((core, now) => core.resolved(now, service, [first]));
-  world.network.run(4_000);
-  expect(peer.process.core.neighbors()).toHaveLength(1);
+  world.run(10_000);
+  peer.call((core, now) => core.resolved(now, joinAddress("seeds", 5000)!, [first]));
+  world.run(10_000);
+  expect(peer.core.isAlone).toBe(true);
+  peer.call((core, now) => core.resolved(now, service, [first]));
+  world.run(4_000);
+  expect(peer.core.neighbors()).toHaveLength(1);
 });

@@ -11,7 +11,7 @@ import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
 import type { Announcement, Beacon } from "../../src/core/message.js";
 import { Pace } from "../../src/core/pace.js";
-import { idOf, neighborOf } from "./broadcast-world.js";
+import { spreadIdOf as idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
 function batch(origin: number, seq: number, count = 1): Batch {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { seededRuns } from "../seeded.js";
-import { Forest } from "./broadcast-world.js";
+import { Forest } from "./broadcast-peers.js";
 
 describe("the broadcast", () => {
   seededRuns("delivers to everybody once, and sends no copy twice when its tree has grown", 5, (randomSeed) => {
@@ -35,9 +35,9 @@ describe("the broadcast", () => {
   seededRuns("mends its tree by grafts when peers crash under it", 5, (randomSeed) => {
     const forest = new Forest(randomSeed, 80);
     for (let i = 0; i < 5; i++) forest.publish(0);
-    for (let i = 0; i < 8; i++) forest.peers[7 + i * 9]!.crash();
+    for (let i = 0; i < 8; i++) forest.peers[7 + i * 9]!.process.crash();
     const key = forest.publish(0);
-    forest.network.run(5_000);
+    forest.run(5_000);
     // What a crash may cut off altogether is for the overlay to link again: here links are as they are.
     expect(forest.lacking(key, 0)).toBeLessThanOrEqual(3);
   });
@@ -59,7 +59,7 @@ describe("the broadcast", () => {
     forest.publish(0, { runMs: 5_000 });
     const [copies, grafts] = [forest.duplicates, forest.sent("want")];
     const keys = Array.from({ length: 500 }, () => forest.publish(0, { runMs: 5 }));
-    forest.network.run(3_000);
+    forest.run(3_000);
     for (const key of keys) expect(forest.lacking(key, 0)).toBe(0);
     expect(forest.duplicates - copies).toBeLessThan(0.01 * 500 * 99);
     expect(forest.sent("want")).toBe(grafts);
@@ -73,7 +73,7 @@ describe("the broadcast", () => {
     const key = forest.publish(0, { runMs: 10_000, payloadBytes: 1_048_576 });
     expect(forest.lacking(key, 0)).toBe(0);
     expect(forest.duplicates).toBe(before);
-    expect(forest.peers.reduce((sum, { core }) => sum + core.sentBytes, 0)).toBe(59 * 1_048_576);
+    expect(forest.sentBytes).toBe(59 * 1_048_576);
   });
 
   seededRuns("announces seldom while all is well", 3, (randomSeed) => {

@@ -15,7 +15,7 @@ import { noVersions } from "../../src/core/sync/versions.js";
 import { Timers } from "../../src/core/timers.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { seededRuns } from "../seeded.js";
-import { neighborOf } from "./broadcast-world.js";
+import { neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
 /** The other side, to each of two. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { DirectoryWorld } from "./directory-world.js";
+import { newsOf, PeerWorld } from "../support/peer-world.js";
 
 /** In a long run a whole day. */
 const isolationMs = (process.env.HEARSAY_LONG ? 24 : 1) * 3_600_000;
@@ -9,15 +9,14 @@ describe("a directory", () => {
     ["with seeds", 3],
     ["without", 0],
   ])("has a peer that was cut off for very long back within a minute, %s", (_how, seeds) => {
-    const world = new DirectoryWorld(11, { seeds });
-    world.grow(5);
+    const world = new PeerWorld(11, { seeds }).grow(5);
     const lone = world.peers[2]!;
     world.network.partition([[lone.address]]);
-    world.network.run(isolationMs);
+    world.run(isolationMs);
     const others = world.peers.filter((peer) => peer !== lone);
-    for (const peer of others) expect(world.aliveTo(peer)).not.toContain(lone.id);
+    for (const peer of others) expect(peer.core.peer(lone.id)?.status).not.toBe("alive");
     world.network.heal();
-    expect(world.network.runUntil(() => world.complaints().length === 0, 60_000)).toBe(true);
+    expect(world.agreesWithin(60_000)).toBe(true);
   });
 
   test.each([
@@ -27,65 +26,60 @@ describe("a directory", () => {
     ["as somebody else, elsewhere", false, false],
   ])("recognizes a peer that starts again %s, even with its clock set back", (_how, isSame, isThere) => {
     for (const backMs of [0, 3_600_000]) {
-      const world = new DirectoryWorld(12);
-      world.grow(8);
+      const world = new PeerWorld(12).grow(8);
       const peer = world.peers[3]!;
       world.kill(peer);
-      world.network.run(100);
+      world.run(100);
       world.start({
         ...(isSame ? { id: peer.id } : {}),
         ...(isThere ? { address: peer.address } : {}),
         epoch: world.now - backMs,
       });
-      expect(world.network.runUntil(() => world.complaints().length === 0, 10_000)).toBe(true);
+      expect(world.agreesWithin(10_000)).toBe(true);
     }
   });
 
   test.each([2, 6])("has a peer back soon that was stopped while its links broke: it was not deaf (of %i)", (count) => {
-    const world = new DirectoryWorld(15);
-    world.grow(count);
+    const world = new PeerWorld(15).grow(count);
     const stopped = world.peers[1]!;
     const others = world.peers.filter((peer) => peer !== stopped);
-    const isDead = () => others.every((peer) => world.directoryOf(peer).get(stopped.id)?.status === "dead");
+    const isDead = () => others.every((peer) => peer.core.peer(stopped.id)?.status === "dead");
     stopped.process.freeze();
-    world.network.run(500);
+    world.run(500);
     world.network.resetLinks(stopped.address);
     expect(world.network.runUntil(isDead, 60_000)).toBe(true);
     stopped.process.thaw();
-    expect(world.network.runUntil(() => world.complaints().length === 0, 10_000)).toBe(true);
+    expect(world.agreesWithin(10_000)).toBe(true);
   });
 
   test("tells a goodbye from a death", () => {
-    const world = new DirectoryWorld(13);
-    world.grow(8);
+    const world = new PeerWorld(13).grow(8);
     const [leaver, victim] = [world.peers[2]!, world.peers[5]!];
     world.leave(leaver);
     world.kill(victim);
-    world.network.run(3_000);
-    for (const peer of world.peers) {
-      const directory = world.directoryOf(peer);
-      expect([directory.get(leaver.id)?.status, directory.get(victim.id)?.status]).toEqual(["left", "dead"]);
+    world.run(3_000);
+    for (const { core } of world.peers) {
+      expect([core.peer(leaver.id)?.status, core.peer(victim.id)?.status]).toEqual(["left", "dead"]);
     }
   });
 
   test("forgets the dead and the left, and nobody's old memory brings them back", () => {
-    const world = new DirectoryWorld(14);
-    world.grow(8);
+    const world = new PeerWorld(14).grow(8);
     const [leaver, victim, sleeper] = [world.peers[2]!, world.peers[5]!, world.peers[7]!];
     sleeper.process.freeze();
     world.leave(leaver);
     world.kill(victim);
-    world.network.run(700_000);
+    world.run(700_000);
     for (const peer of world.peers) {
       if (peer === sleeper) continue;
-      const ids = [...world.directoryOf(peer).keys()];
+      const ids = peer.core.peers().map(({ id }) => id);
       expect(ids).not.toContain(leaver.id);
       expect(ids).not.toContain(victim.id);
     }
     sleeper.process.thaw();
-    world.network.run(30_000);
-    expect(world.complaints()).toEqual([]);
-    for (const { told } of world.peers) {
+    world.run(30_000);
+    expect(world.directoryFaults()).toEqual([]);
+    for (const told of world.peers.map(newsOf)) {
       const back = told.filter(({ id, at }) => (id === leaver.id || id === victim.id) && at > world.now - 30_000);
       expect(back.map(({ type }) => type)).not.toContain("join");
     }

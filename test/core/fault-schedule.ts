@@ -1,17 +1,17 @@
 /** Random faults for peers whose directories are judged. */
-import { type DirectoryPeer, DirectoryWorld } from "./directory-world.js";
+import { newsOf, PeerWorld, type StartOptions, type TestPeer } from "../support/peer-world.js";
 
 /** Who is dead for so long is so by mistake, and nobody has noticed. */
 const longMs = 10_000;
 
 /** Random faults, one after the other and several at a time. */
 export class FaultSchedule {
-  readonly world: DirectoryWorld;
+  readonly world: PeerWorld;
   /** Peers that nothing has happened to. */
-  readonly untouched = new Set<DirectoryPeer>();
+  readonly untouched = new Set<TestPeer>();
 
   constructor(randomSeed: number) {
-    this.world = new DirectoryWorld(randomSeed, { seeds: randomSeed % 2 === 0 ? 3 : 0 });
+    this.world = new PeerWorld(randomSeed, { seeds: randomSeed % 2 === 0 ? 3 : 0 });
     this.world.grow(6 + this.world.random.below(10));
     for (const peer of this.world.peers) this.untouched.add(peer);
   }
@@ -35,7 +35,7 @@ export class FaultSchedule {
     const peer = world.any();
     if (dice < 12 && peers.length > 4) world.kill(peer);
     else if (dice < 30 && peers.length > 4) this.#restart(peer);
-    else if (dice < 38 && peers.length < 24) world.start();
+    else if (dice < 38 && peers.length < 24) this.#start({});
     else if (dice < 42 && peers.length > 4 && !peer.process.frozen) world.leave(peer);
     else if (dice < 52) this.#touch(peer).process.freeze();
     else if (dice < 62) for (const { process } of peers) process.thaw();
@@ -54,22 +54,28 @@ export class FaultSchedule {
           [50, 250],
         ][random.below(3)] as [number, number],
       );
-    else if (!peer.process.frozen) this.#touch(peer).process.core.aheadMs += 1_000 * (1 + random.below(60));
+    else if (!peer.process.frozen) this.#touch(peer).clock.aheadMs += 1_000 * (1 + random.below(60));
   }
 
   /** Kills a peer, and starts it again: as itself or another, here or elsewhere, now and then with a clock set back. */
-  #restart(peer: DirectoryPeer): void {
+  #restart(peer: TestPeer): void {
     const { world } = this;
     const { random } = world;
     world.kill(peer);
-    world.network.run(random.below(3) === 0 ? random.below(5_000) : random.below(200));
+    world.run(random.below(3) === 0 ? random.below(5_000) : random.below(200));
     const isSame = random.below(3) > 0;
     const epoch = world.now - (random.below(3) === 0 ? 3_600_000 : 0);
-    world.start({
+    this.#start({
       ...(isSame ? { id: peer.id } : {}),
       ...(random.below(2) === 0 ? { address: peer.address } : {}),
       ...(epoch === peer.epoch ? {} : { epoch }),
     });
+  }
+
+  /** Without seeds it dials all: nobody could find a peer whose entrances are all killed before they answer. */
+  #start(options: StartOptions): void {
+    const { world } = this;
+    world.start({ ...options, peers: world.seeds.length > 0 ? [] : world.addresses });
   }
 
   #split(): void {
@@ -79,7 +85,7 @@ export class FaultSchedule {
     for (const peer of peers) this.#touch(peer);
   }
 
-  #touch(peer: DirectoryPeer): DirectoryPeer {
+  #touch(peer: TestPeer): TestPeer {
     this.untouched.delete(peer);
     return peer;
   }
@@ -91,7 +97,7 @@ export class FaultSchedule {
     const found: string[] = [];
     for (const observer of untouched) {
       for (const { id, address } of untouched) {
-        const told = observer.told.filter((one) => one.id === id);
+        const told = newsOf(observer).filter((one) => one.id === id);
         for (const [index, { type, at }] of told.entries()) {
           if (type !== "dead") continue;
           const back = told.slice(index).find((one) => one.type === "alive");

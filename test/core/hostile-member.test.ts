@@ -3,17 +3,13 @@ import { expect, test } from "vitest";
 import { NewBatch } from "../../src/core/batch.js";
 import type { Message, News } from "../../src/core/message.js";
 import type { PeerRecord } from "../../src/core/record.js";
-import { Foe } from "./foe.js";
-import { PeerWorld, type TestPeer } from "./peer-world.js";
+import type { Foe } from "../support/peer-world.js";
+import { PeerWorld, type TestPeer } from "../support/peer-world.js";
 
 function worldWithFoe(randomSeed: number): { world: PeerWorld; foe: Foe } {
-  const world = new PeerWorld(randomSeed);
-  world.grow(5);
-  const foe = new Foe(
-    world.network,
-    world.peers.map(({ process }) => process.address),
-  );
-  world.network.run(2_000);
+  const world = new PeerWorld(randomSeed).grow(5);
+  const foe = world.startFoe();
+  world.run(2_000);
   return { world, foe };
 }
 
@@ -21,8 +17,8 @@ function news(parts: Partial<News>): Message {
   return { type: "news", records: [], ended: [], accusations: [], ...parts };
 }
 
-function recordOf({ id, process }: TestPeer): PeerRecord {
-  const { epoch, incarnation, address } = process.core.peer(id)!;
+function recordOf({ id, core }: TestPeer): PeerRecord {
+  const { epoch, incarnation, address } = core.peer(id)!;
   return { id, address, epoch, incarnation, hasLeft: false, tags: {}, secrets: [] };
 }
 
@@ -43,9 +39,9 @@ test("a dead peer with hundreds of accusers: who passes that on can write it", (
   foe.say([news({ ended: [{ record, agoMs: 127 }], accusations })]);
   // What can't be written would end the run.
   world.start();
-  world.network.run(5_000);
+  world.run(5_000);
   expect(cutsIn(world)).toBe(0);
-  for (const { process } of world.peers) expect(process.core.peer(id)?.status).toBe("dead");
+  for (const { core } of world.peers) expect(core.peer(id)?.status).toBe("dead");
 });
 
 test("the living are told of as dead: a newcomer soon knows better", () => {
@@ -54,10 +50,10 @@ test("the living are told of as dead: a newcomer soon knows better", () => {
   const newcomer = world.start({ peers: ["10.9.9.9:5000" as never] });
   for (let i = 0; i < 20; i++) {
     foe.say([news({ ended })]);
-    world.network.run(50);
+    world.run(50);
   }
-  world.network.run(5_000);
-  const states = world.peers.map(({ id }) => newcomer.process.core.peer(id)?.status);
+  world.run(5_000);
+  const states = world.peers.map(({ id }) => newcomer.core.peer(id)?.status);
   expect(states).toEqual(world.peers.map(() => "alive"));
 });
 
@@ -66,12 +62,12 @@ test("a newcomer is heard by all, though invented peers have its address", () =>
   const next = { ...recordOf(world.peers[0]!), address: "10.0.0.6:5000" as never };
   const invented = ["a1", "a2", "a3", "a4"].map((digits) => ({ ...next, id: digits.repeat(16) as PeerRecord["id"] }));
   foe.say([news({ records: invented })]);
-  world.network.run(300);
+  world.run(300);
   const newcomer = world.start();
-  expect(newcomer.process.address).toBe("10.0.0.6:5000");
-  world.network.run(1_000);
+  expect(newcomer.address).toBe("10.0.0.6:5000");
+  world.run(1_000);
   const key = world.publish(newcomer);
-  world.network.run(1_000);
+  world.run(1_000);
   for (const { arrived } of world.peers) expect(arrived).toContain(key);
 });
 
@@ -86,9 +82,9 @@ test("messages of somebody unknown wait for its record", () => {
   const head = { origin, epoch, seq: 1, publishedAt: 1, address };
   const batch = new NewBatch(head, [{ topic: "t", payload: new Uint8Array(3) }]);
   foe.say([{ type: "gossip", tree: origin, round: 1, batch }, news({})]);
-  world.network.run(1_000);
+  world.run(1_000);
   for (const { arrived } of world.peers) expect(arrived).toEqual([]);
   foe.say([news({ records: [record] })]);
-  world.network.run(1_000);
+  world.run(1_000);
   for (const { arrived } of world.peers) expect(arrived).toEqual([`${origin}/${epoch}/1`]);
 });

@@ -1,8 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { PeerWorld, type TestPeer } from "../support/peer-world.js";
 import { aimed, attack, type Names } from "../wire/aimed-messages.js";
-import { Foe } from "./foe.js";
-import { PeerWorld } from "./peer-world.js";
 
 const runs = process.env.HEARSAY_LONG ? 5_000 : 60;
 
@@ -12,18 +11,14 @@ test("whatever a neighbor says, the others go on, and say nothing that cannot be
 }, () => {
   fc.assert(
     fc.property(attack, fc.nat({ max: 1_000 }), (messages, randomSeed) => {
-      const world = new PeerWorld(randomSeed);
-      world.grow(2, 500);
-      const [one, other] = world.peers as [(typeof world.peers)[0], (typeof world.peers)[0]];
-      const foe = new Foe(
-        world.network,
-        world.peers.map((peer) => peer.process.address),
-      );
-      world.network.run(500);
-      const names: Names = { victim: { id: one.id, epoch: one.process.core.self.epoch }, friend: other.id };
+      const world = new PeerWorld(randomSeed).grow(2, 500);
+      const [one, other] = world.peers as [TestPeer, TestPeer];
+      const foe = world.startFoe();
+      world.run(500);
+      const names: Names = { victim: { id: one.id, epoch: one.core.self.epoch }, friend: other.id };
       foe.say(messages.map(([message, choice]) => aimed(message, choice, names)));
-      world.network.run(2_000);
-      foe.leave();
+      world.run(2_000);
+      foe.process.crash();
       const keys = world.peers.map((peer) => {
         world.publish(peer);
         // Its number may be a high one: somebody else has spoken in its name.

@@ -2,27 +2,28 @@ import { describe, expect, test } from "vitest";
 import type { Address } from "../../src/core/address.js";
 import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
-import { contactOf, OverlayWorld } from "./overlay-world.js";
+import { twoWay } from "../support/graph.js";
+import { contactOf } from "../support/numbered.js";
+import { OverlayWorld } from "./overlay-peers.js";
 
 const scale = process.env.HEARSAY_LONG ? 10 : 1;
 
 /** Links come and go; what must not stay is anything wrong with them. */
 function expectSound(world: OverlayWorld): void {
-  world.runUntil(() => world.faults().length === 0, 5_000);
+  world.poll(() => world.faults().length === 0, 5_000);
   expect(world.faults()).toEqual([]);
 }
 
 function expectWhole(world: OverlayWorld, limitMs: number): void {
-  const took = world.runUntil(() => world.components().length === 1, limitMs);
-  expect(took, `whole within ${limitMs} ms, not ${world.components()}`).toBeDefined();
+  const isWhole = world.poll(() => world.components().length === 1, limitMs);
+  expect(isWhole, `whole within ${limitMs} ms, not ${world.components()}`).toBe(true);
 }
 
 describe("joining", () => {
   for (const peers of [2, 3, 10, 100]) {
     const runs = (peers < 50 ? 10 : 2) * scale;
     seededRuns(`${peers} peers that join one by one are one network, two-way`, runs, (seed) => {
-      const world = new OverlayWorld(seed);
-      world.startPeers(peers, 100);
+      const world = new OverlayWorld(seed).startPeers(peers, 100);
       expectWhole(world, 2_000);
       world.run(20_000);
       expectSound(world);
@@ -31,8 +32,11 @@ describe("joining", () => {
     });
 
     seededRuns(`${peers} peers that join in the same moment are one network, two-way`, runs, (seed) => {
-      const world = new OverlayWorld(seed, { network: { lossRate: seed % 2 === 0 ? 0.02 : 0 } });
-      world.startPeers(peers, 0, 1 + (seed % 3));
+      const world = new OverlayWorld(seed, { network: { lossRate: seed % 2 === 0 ? 0.02 : 0 } }).startPeers(
+        peers,
+        0,
+        1 + (seed % 3),
+      );
       expectWhole(world, 10_000);
       world.run(20_000);
       world.network.setLoss(0);
@@ -42,80 +46,79 @@ describe("joining", () => {
   }
 
   seededRuns("1,000 peers that join in the same moment through three contacts are one network", scale, (seed) => {
-    const world = new OverlayWorld(seed);
-    world.startPeers(1_000, 0, 3);
+    const world = new OverlayWorld(seed).startPeers(1_000, 0, 3);
     expectWhole(world, 60_000);
     expectSound(world);
     expect(world.meanDegree()).toBeGreaterThan(4.3);
   });
 
   seededRuns("a contact that does not answer is passed over for the next one", 10, (seed) => {
-    const world = new OverlayWorld(seed, { seeds: false });
+    const world = new OverlayWorld(seed, { helpsLonely: false });
     const first = world.startPeer([]);
     const absent = [contactOf(0, 50_000), contactOf(0, 50_001)].map(({ address }) => address);
-    world.startPeer([...absent, first.contact.address]);
+    world.startPeer([...absent, first.address]);
     world.run(2_000);
     expect(world.components()).toEqual([2]);
   });
 
   test("a peer whose contacts are all dead says that it is lonely, again and again, every two seconds or so", () => {
-    const world = new OverlayWorld(1, { seeds: false });
+    const world = new OverlayWorld(1, { helpsLonely: false });
     const peer = world.startPeer([contactOf(0, 50_000).address]);
     world.run(60_000);
-    expect(peer.lonely).toBeGreaterThan(20);
-    expect(peer.lonely).toBeLessThan(45);
+    expect(peer.eventsOf("lonely").length).toBeGreaterThan(20);
+    expect(peer.eventsOf("lonely").length).toBeLessThan(45);
   });
 
   test("a peer never links to itself, whatever address it is given", () => {
-    const world = new OverlayWorld(1, { seeds: false });
+    const world = new OverlayWorld(1, { helpsLonely: false });
     const alias = contactOf(1, 0);
     const peer = world.startPeer([]);
-    peer.process.call((core, now) => core.overlay.meet(now, [alias.address]));
-    peer.process.call((core, now) => core.overlay.meet(now, [alias]));
+    peer.call((core, now) => core.overlay.meet(now, [alias.address]));
+    peer.call((core, now) => core.overlay.meet(now, [alias]));
     world.run(5_000);
-    expect(world.neighborsOf(peer)).toEqual([]);
-    expect(peer.process.core.overlay.passive).toEqual([]);
+    expect(peer.core.overlay.neighbors).toEqual([]);
+    expect(peer.core.overlay.passive).toEqual([]);
   });
 });
 
 describe("links", () => {
   seededRuns("two peers that dial each other at once keep one link", 300, (seed) => {
-    const world = new OverlayWorld(seed, { seeds: false });
+    const world = new OverlayWorld(seed, { helpsLonely: false });
     const a = world.startPeer([]);
     const b = world.startPeer([]);
-    a.process.call((core, now) => core.overlay.meet(now, [b.contact]));
+    a.call((core, now) => core.overlay.meet(now, [b.contact]));
     world.network.run(seededRandom(seed).below(150));
-    b.process.call((core, now) => core.overlay.meet(now, [a.contact]));
+    b.call((core, now) => core.overlay.meet(now, [a.contact]));
     world.run(2_000);
     expect(world.faults()).toEqual([]);
     expect(world.components()).toEqual([2]);
-    expect(a.process.core.downs.length + b.process.core.downs.length).toBe(0);
+    expect(a.eventsOf("neighbor-down").length + b.eventsOf("neighbor-down").length).toBe(0);
   });
 
   test("a peer of another network is refused, and both sides are told both names", () => {
-    const world = new OverlayWorld(1, { seeds: false });
+    const world = new OverlayWorld(1, { helpsLonely: false });
     const a = world.startPeer([], "red");
-    const b = world.startPeer([a.contact.address], "blue");
+    const b = world.startPeer([a.address], "blue");
     world.run(500);
-    expect(a.mismatched).toEqual(["blue"]);
-    expect(b.mismatched).toEqual(["red"]);
+    expect(a.eventsOf("mismatched")).toMatchObject([{ theirs: "blue" }]);
+    expect(b.eventsOf("mismatched")).toMatchObject([{ theirs: "red" }]);
     world.run(60_000);
     expect(world.components()).toEqual([1, 1]);
-    expect(a.mismatched).toHaveLength(1);
+    expect(a.eventsOf("mismatched")).toHaveLength(1);
   });
 
   seededRuns("a restarted peer is linked in its new life, also where the old link's end went unheard", 10, (seed) => {
-    const world = new OverlayWorld(seed);
-    world.startPeers(6, 100);
+    const world = new OverlayWorld(seed).startPeers(6, 100);
     world.run(5_000);
     const peer = world.peers[3]!;
-    world.network.partition([[peer.contact.address]]);
+    world.network.partition([[peer.address]]);
     peer.process.crash();
     world.network.heal();
-    world.restart(peer, [world.peers[0]!.contact.address]);
+    world.startPeer([world.peers[0]!.address], "test", peer.contact);
     world.run(20_000);
     expectSound(world);
-    const { epoch } = world.neighborsOf(world.peers[0]!).find(({ contact }) => contact.id === peer.contact.id) ?? {};
+    const { epoch } =
+      world.peers[0]!.core.overlay.neighbors.find(({ contact }) => contact.id === peer.contact.id) ?? {};
     if (epoch !== undefined) expect(epoch).toBeGreaterThan(1_704_067_200_000);
     expect(world.components()).toEqual([6]);
   });
@@ -126,24 +129,23 @@ describe("links", () => {
       { type: "neighbor-request", priority: "high" },
     ] as const;
     for (const message of messages) {
-      const world = new OverlayWorld(1, { seeds: false });
+      const world = new OverlayWorld(1, { helpsLonely: false });
       const a = world.startPeer([]);
-      world.startPeer([a.contact.address]);
+      world.startPeer([a.address]);
       world.run(500);
-      const { link } = world.neighborsOf(a)[0]!;
-      a.process.call((core, now) => core.receive(now, link, message));
-      expect(world.neighborsOf(a)).toEqual([]);
-      expect(a.process.core.downs).toHaveLength(1);
+      const { link } = a.core.overlay.neighbors[0]!;
+      a.call((core, now) => core.receive(now, link, message));
+      expect(a.core.overlay.neighbors).toEqual([]);
+      expect(a.eventsOf("neighbor-down")).toHaveLength(1);
     }
   });
 
   seededRuns("a frozen peer holds nobody up, and is back once it goes on", 3 * scale, (seed) => {
-    const world = new OverlayWorld(seed);
-    world.startPeers(20, 100);
+    const world = new OverlayWorld(seed).startPeers(20, 100);
     world.run(5_000);
     const sleeper = world.peers[0]!;
     sleeper.process.freeze();
-    for (let i = 0; i < 10; i++) world.startPeer([sleeper.contact.address, world.peers[5]!.contact.address]);
+    for (let i = 0; i < 10; i++) world.startPeer([sleeper.address, world.peers[5]!.address]);
     world.run(30_000);
     expect(world.components(world.alive.filter((peer) => peer !== sleeper))).toEqual([29]);
     sleeper.process.thaw();
@@ -153,13 +155,12 @@ describe("links", () => {
   });
 
   test("a peer that leaves says goodbye: it is not called again", () => {
-    const world = new OverlayWorld(1);
-    world.startPeers(10, 100);
+    const world = new OverlayWorld(1).startPeers(10, 100);
     world.run(5_000);
     const peer = world.peers[4]!;
-    peer.process.call((core, now) => core.overlay.leave(now));
-    expect(world.neighborsOf(peer)).toEqual([]);
-    expect(peer.process.core.nextWake).toBe(Number.POSITIVE_INFINITY);
+    peer.call((core, now) => core.overlay.leave(now));
+    expect(peer.core.overlay.neighbors).toEqual([]);
+    expect(peer.core.nextWake).toBe(Number.POSITIVE_INFINITY);
     peer.process.crash();
     world.run(20_000);
     expectSound(world);
@@ -178,14 +179,13 @@ describe("mass failure", () => {
       `of 500 peers ${share * 100} % crash at once: ${part * 100} % of the rest are one network`,
       2 * scale,
       (seed) => {
-        const world = new OverlayWorld(seed);
-        world.startScattered(500, 20);
+        const world = new OverlayWorld(seed).startPeers(500, 20, "random");
         world.run(40_000);
         world.crash(share);
         const survivors = world.alive.length;
         world.run(limitMs);
         expect(world.components()[0]! / survivors).toBeGreaterThanOrEqual(part);
-        world.runUntil(() => world.components().length === 1, 60_000);
+        world.poll(() => world.components().length === 1, 60_000);
         expectSound(world);
         expect(world.components()).toEqual([survivors]);
       },
@@ -193,25 +193,24 @@ describe("mass failure", () => {
   }
 
   test("the only one alive is found, also when a neighbor's last word before the crash put the dead in its place", () => {
-    const world = new OverlayWorld(1, { seeds: false, overlay: { activeViewMax: 1, passiveViewMax: 2 } });
+    const world = new OverlayWorld(1, { helpsLonely: false, overlay: { activeViewMax: 1, passiveViewMax: 2 } });
     const peer = world.startPeer([]);
-    const neighbor = world.startPeer([peer.contact.address]);
+    const neighbor = world.startPeer([peer.address]);
     world.run(500);
     const other = world.startPeer([]);
     const dead = [1, 2, 3].map((index) => contactOf(9, index));
-    peer.process.call((core, now) => core.overlay.meet(now, [other.contact]));
-    const { link } = world.neighborsOf(peer)[0]!;
+    peer.call((core, now) => core.overlay.meet(now, [other.contact]));
+    const { link } = peer.core.overlay.neighbors[0]!;
     const shuffle = { type: "shuffle", contacts: dead } as const;
-    peer.process.call((core, now) => core.receive(now, link, shuffle));
-    expect(peer.process.core.overlay.passive).not.toContainEqual(other.contact);
+    peer.call((core, now) => core.receive(now, link, shuffle));
+    expect(peer.core.overlay.passive).not.toContainEqual(other.contact);
     neighbor.process.crash();
     world.run(5_000);
     expect(world.components()).toEqual([2]);
   });
 
   seededRuns("without seeds, of 400 peers 95 % crash at once: who is known to anybody is found", 3 * scale, (seed) => {
-    const world = new OverlayWorld(seed, { seeds: false });
-    world.startScattered(400, 20);
+    const world = new OverlayWorld(seed, { helpsLonely: false }).startPeers(400, 20, "random");
     world.run(40_000);
     world.crash(0.95);
     const parts = world.acquaintances().length;
@@ -223,17 +222,16 @@ describe("mass failure", () => {
 describe("partitions", () => {
   for (const forMs of [60_000, 400_000]) {
     seededRuns(`two halves cut off for ${forMs / 1_000} s become one network again`, scale, (seed) => {
-      const world = new OverlayWorld(seed);
-      world.startScattered(60, 100);
+      const world = new OverlayWorld(seed).startPeers(60, 100, "random");
       world.run(20_000);
-      world.network.partition([world.peers.slice(0, 30).map(({ contact }) => contact.address)]);
+      world.network.partition([world.peers.slice(0, 30).map(({ address }) => address)]);
       // Nobody tests liveness here: links across the cut end as they would after three silences.
       for (const peer of world.peers) {
-        for (const neighbor of world.neighborsOf(peer).slice()) {
+        for (const neighbor of peer.core.overlay.neighbors.slice()) {
           const isAcross =
             world.peers.findIndex((one) => one.contact.id === neighbor.contact.id) < 30 !==
             world.peers.indexOf(peer) < 30;
-          if (isAcross) peer.process.call((core, now) => core.overlay.drop(now, neighbor, true));
+          if (isAcross) peer.call((core, now) => core.overlay.drop(now, neighbor, true));
         }
       }
       world.run(forMs);
@@ -250,24 +248,26 @@ describe("partitions", () => {
 
 test("a neighbor that does not answer is called again later, and one that is of no use is not", () => {
   for (const isLost of [true, false]) {
-    const world = new OverlayWorld(1);
-    world.startScattered(40, 100);
+    const world = new OverlayWorld(1).startPeers(40, 100, "random");
     world.run(60_000);
-    const { process } = world.peers[7]!;
-    process.call((core, now) => core.overlay.drop(now, core.overlay.neighbors[0]!, isLost));
-    expect(process.core.timers.get("redial-lost-peers").isOn).toBe(isLost);
+    const peer = world.peers[7]!;
+    peer.call((core, now) => core.overlay.drop(now, core.overlay.neighbors[0]!, isLost));
+    expect(peer.core.timers.get("redial-lost-peers").isOn).toBe(isLost);
   }
 });
 
 seededRuns("a network whose peers come, crash and come back all the time stays one network", 2 * scale, (seed) => {
-  const world = new OverlayWorld(seed, { network: { lossRate: seed % 2 === 0 ? 0.02 : 0 } });
-  world.startScattered(100, 50);
+  const world = new OverlayWorld(seed, { network: { lossRate: seed % 2 === 0 ? 0.02 : 0 } }).startPeers(
+    100,
+    50,
+    "random",
+  );
   world.run(10_000);
   for (let i = 0; i < 100; i++) {
-    const peer = world.peers[world.random.below(world.peers.length)]!;
+    const peer = world.any();
     const { alive } = world;
-    const contact = alive[world.random.below(alive.length)]!.contact.address;
-    if (!peer.process.alive) world.restart(peer, [contact]);
+    const contact = world.any(alive).address;
+    if (!peer.process.alive) world.startPeer([contact], "test", peer.contact);
     else if (alive.length > 60) peer.process.crash(i % 2 === 0 ? "end" : "reset");
     if (i % 10 === 0) world.startPeer([contact]);
     world.run(400);
@@ -285,14 +285,14 @@ test("a network on one machine has the same links as one on many machines", () =
     for (let index = 0; index < 40; index++) {
       const contact = { id: contactOf(5, index).id, address: addressOf(index) as Address };
       world.startPeer(
-        world.peers.slice(0, 1).map(({ contact: { address } }) => address),
+        world.peers.slice(0, 1).map(({ address }) => address),
         "test",
         contact,
       );
       world.run(50);
     }
     world.run(10_000);
-    return world.graph();
+    return twoWay(world.graph());
   };
   expect(shapeOf((index) => `10.0.0.1:${5_000 + index}`)).toEqual(shapeOf((index) => `10.0.1.${index}:5000`));
 });

@@ -4,7 +4,7 @@ import { Publisher, type PublisherEvent } from "../../src/core/broadcast/publish
 import { type PublishConfig, publishDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import type { PeerId } from "../../src/core/identity.js";
-import { neighborOf } from "./broadcast-world.js";
+import { neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
 interface Scene {

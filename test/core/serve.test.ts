@@ -4,8 +4,7 @@ import type { LinkId } from "../../src/core/effects.js";
 import { History } from "../../src/core/history/history.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
 import type { Want } from "../../src/core/message.js";
-import { batch, idOf } from "../support/numbered.js";
-import { neighborOf } from "./broadcast-world.js";
+import { batch, idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
 const payloadBytes = 20_000;

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { seededRandom } from "../../src/core/random.js";
 import { type TimerName, Timers } from "../../src/core/timers.js";
-import { PeerWorld } from "./peer-world.js";
+import { PeerWorld } from "../support/peer-world.js";
 
 test("due timers run once each, in the order of the list", () => {
   const timers = new Timers();
@@ -36,10 +36,9 @@ test("an idle peer runs only the timers that the list marks as idle", () => {
     });
   });
   onTestFinished(() => spy.mockRestore());
-  const world = new PeerWorld(1);
-  world.grow(8, 60_000);
+  const world = new PeerWorld(1).grow(8, 60_000);
   ran.clear();
-  world.network.run(100_000);
+  world.run(100_000);
   const source = readFileSync(new URL("../../src/core/timers.ts", import.meta.url), "utf8");
   const marked = Array.from(source.matchAll(/"([a-z-]+)", \/\/ IDLE/g), ([, name]) => name);
   expect(ran).toContain("probe-neighbors");

@@ -1,29 +1,27 @@
 import { expect, test } from "vitest";
 import type { Message, Watermark } from "../../src/core/message.js";
 import { idOf } from "../support/numbered.js";
-import { Foe } from "./foe.js";
-import { PeerWorld } from "./peer-world.js";
+import { PeerWorld } from "../support/peer-world.js";
 
 function scene() {
-  const world = new PeerWorld(1);
-  world.grow(2);
-  const foe = new Foe(world.network, [world.peers[0]!.process.address]);
-  world.network.run(2_000);
+  const world = new PeerWorld(1).grow(2);
+  const foe = world.startFoe([world.peers[0]!.address]);
+  world.run(2_000);
   const tell = (marks: Watermark[]) => {
     const message: Message = { type: "watermarks", knownForMs: 0, isCaughtUp: true, marks };
     foe.say([message]);
   };
-  return { world, tell, counters: () => world.peers.map(({ process }) => process.core.counters) };
+  return { world, tell, counters: () => world.peers.map(({ core }) => core.counters) };
 }
 
 test("a wrong watermark suppresses no message", () => {
   const { world, tell, counters } = scene();
-  const { id, process } = world.peers[1]!;
-  tell([{ origin: id, epoch: process.core.self.epoch, last: 1_000, ageMs: 0 }]);
-  world.network.run(5_000);
+  const { id, epoch, call } = world.peers[1]!;
+  tell([{ origin: id, epoch, last: 1_000, ageMs: 0 }]);
+  world.run(5_000);
   const contents = [{ topic: "t", payload: new Uint8Array(1) }];
-  process.call((core, now) => core.publish(now, { token: 1, contents, allowAlone: false }));
-  world.network.run(1_000);
+  call((core, now) => core.publish(now, { token: 1, contents, allowAlone: false }));
+  world.run(1_000);
   expect(counters()).toMatchObject([{ delivered: 1, gaps: 1_000 }, { gaps: 0 }]);
 });
 
@@ -32,8 +30,8 @@ test("more watermarks than a message holds reach all peers, and give a newcomer 
   for (const epoch of [1, 2, 2]) {
     tell(Array.from({ length: 1_000 }, (_, i) => ({ origin: idOf(1_000 + i), epoch, last: 1, ageMs: 0 })));
   }
-  world.network.run(5_000);
+  world.run(5_000);
   world.start();
-  world.network.run(5_000);
+  world.run(5_000);
   expect(counters().map(({ gaps }) => gaps)).toEqual([2_000, 2_000, 0]);
 });

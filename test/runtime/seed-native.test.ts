@@ -7,7 +7,8 @@ import { createSeed } from "../../src/runtime/create-seed.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { Scene, until, type Wire } from "../net/scene.js";
-import { helloOf, idOf, RegisteringCore } from "../seed/seed-world.js";
+import { helloOf, RegisteringCore } from "../seed/registering-peers.js";
+import { idOf } from "../support/numbered.js";
 
 const loopback = "127.0.0.1";
 const scene = new Scene();
@@ -30,7 +31,7 @@ async function registering(index: number, seeds: readonly Address[]) {
     },
   );
   drivers.push(driver);
-  driver.call((core, at) => core.give(at, (registration) => registration.start(at, seeds)));
+  driver.call((core, at) => core.registration.start(at, seeds));
   return { driver, core: driver.core, address: joinAddress(loopback, driver.port)! };
 }
 
@@ -75,7 +76,7 @@ describe("a seed on a real port", () => {
     ];
     const all = [stays, leaves, dies];
     await until(() => all.every(({ core }) => core.of("registered").length > 0), "all know that they are registered");
-    leaves.driver.call((core, at) => core.give(at, (registration) => registration.leave(at)));
+    leaves.driver.call((core, at) => core.registration.leave(at));
     dies.driver.crash();
     await until(
       () => seed.lines.includes(`Left -- ${leaves.address}`),

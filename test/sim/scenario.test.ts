@@ -19,9 +19,7 @@ import {
 import { shrinkScenario } from "../../src/sim/scenario/shrink.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
-import type { AnyMessage } from "../../src/sim/virtual-peer.js";
-import { codecs } from "../../src/wire/native/messages.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
+import { throughTheWire } from "../support/world.js";
 
 /** Everything that can befall a network, in forty seconds. */
 const eventful = scenario({
@@ -40,15 +38,6 @@ const eventful = scenario({
     at(33_000, leave(count(1))),
   ],
 });
-
-function throughTheWire(message: AnyMessage): AnyMessage {
-  // The classic texts have a reader of their own.
-  if (!(message.type in codecs) || (message.type === "gossip" && !("batch" in message))) return message;
-  const reader = new NativeReader();
-  reader.push(nativePreamble());
-  const { messages } = reader.push(encodeNative(message as never).slice());
-  return messages[0]!;
-}
 
 describe("a scenario", () => {
   test("is carried out, its promises are kept, and the same number makes the same run", () => {

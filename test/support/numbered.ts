@@ -1,11 +1,35 @@
-/** Ids, addresses and batches for tests, made from numbers. */
+/** Ids, addresses, neighbors and batches for tests, made from numbers. */
 import { type Address, joinAddress } from "../../src/core/address.js";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
-import { type PeerId, parsePeerId } from "../../src/core/identity.js";
+import type { LinkId } from "../../src/core/effects.js";
+import { type Contact, type Neighbor, type PeerId, parsePeerId } from "../../src/core/identity.js";
+import { type Random, seededRandom } from "../../src/core/random.js";
 
 /** Ids sort like their numbers. */
 export function idOf(number: number): PeerId {
   return parsePeerId(number.toString(16).padStart(32, "0"))!;
+}
+
+/** The last digits are spread, as those of real ids are. */
+export function spreadIdOf(number: number): PeerId {
+  const digits = (Math.imul(number + 1, 0x9e37_79b1) >>> 0).toString(16).padStart(8, "0");
+  return parsePeerId(number.toString(16).padStart(24, "0") + digits)!;
+}
+
+export function randomId(random: Random): PeerId {
+  return parsePeerId(
+    Array.from({ length: 4 }, () => random.below(0x1_0000_0000).toString(16).padStart(8, "0")).join(""),
+  )!;
+}
+
+/** A contact with a random id. */
+export function contactOf(randomSeed: number, number: number): Contact {
+  return { id: randomId(seededRandom(randomSeed * 1_000_003 + number)), address: addressOf(0x3_0000 + number) };
+}
+
+export function neighborOf(slot: number, link: LinkId): Neighbor {
+  const address = `10.9.0.${slot}:7000` as Address;
+  return { contact: { id: spreadIdOf(slot), address }, link, slot, epoch: 1, since: 0, ip: `10.9.0.${slot}`, rttMs: 0 };
 }
 
 /** 10.0.0.1:5000, 10.0.0.2:5000, … */

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { Message } from "../../../src/core/message.js";
-import { type DirectoryPeer, DirectoryWorld } from "../directory-world.js";
-import { Foe } from "../foe.js";
+import { randomId } from "../../support/numbered.js";
+import type { Foe } from "../../support/peer-world.js";
+import { PeerWorld, type TestPeer } from "../../support/peer-world.js";
 
 const yearMs = 31_557_600_000;
 
@@ -12,29 +13,25 @@ const incarnations: readonly [string, (now: number) => number][] = [
   ["the highest that is believed", (now) => now + 2 ** 45],
 ];
 
-function goodbyeOf({ id, address, epoch }: DirectoryPeer, incarnation: number): Message {
+function goodbyeOf({ id, address, epoch }: TestPeer, incarnation: number): Message {
   const record = { id, address, epoch, incarnation, hasLeft: true, tags: {}, secrets: [] };
   return { type: "news", records: [record], ended: [], accusations: [] };
 }
 
-function worldWithFoe(randomSeed: number): { world: DirectoryWorld; foe: Foe; victim: DirectoryPeer } {
-  const world = new DirectoryWorld(randomSeed);
-  world.grow(8);
-  const foe = new Foe(
-    world.network,
-    world.peers.map(({ address }) => address),
-  );
-  world.network.run(3_000);
+function worldWithFoe(randomSeed: number): { world: PeerWorld; foe: Foe; victim: TestPeer } {
+  const world = new PeerWorld(randomSeed).grow(8);
+  const foe = world.startFoe();
+  world.run(3_000);
   return { world, foe, victim: world.peers[4]! };
 }
 
 /** Everybody knows the truth within seconds, and goes on knowing it. */
-function expectTruth(world: DirectoryWorld): void {
+function expectTruth(world: PeerWorld): void {
   // The liar is there as well, and in no list.
-  const complaints = () => world.complaints().filter((complaint) => !complaint.startsWith("10.9.9.9"));
-  world.network.run(1_000);
+  const complaints = () => world.directoryFaults().filter((complaint) => !complaint.startsWith("10.9.9.9"));
+  world.run(1_000);
   world.network.runUntil(() => complaints().length === 0, 10_000);
-  world.network.run(5_000);
+  world.run(5_000);
   expect(complaints()).toEqual([]);
 }
 
@@ -43,7 +40,7 @@ describe.each(incarnations)("a made-up goodbye, with an incarnation that is %s",
     const { world, foe, victim } = worldWithFoe(1);
     foe.say([goodbyeOf(victim, incarnationAt(world.now))]);
     expectTruth(world);
-    const { incarnation } = world.directoryOf(world.peers[0]!).get(victim.id)!;
+    const { incarnation } = world.peers[0]!.core.peer(victim.id)!;
     const accusations = world.peers.slice(0, 4).map(({ id }) => {
       return { subject: victim.id, incarnation, accuser: id, evidence: "refused" } as const;
     });
@@ -54,9 +51,9 @@ describe.each(incarnations)("a made-up goodbye, with an incarnation that is %s",
   test("so is one that starts again as itself", () => {
     const { world, foe, victim } = worldWithFoe(2);
     world.kill(victim);
-    world.network.run(3_000);
+    world.run(3_000);
     foe.say([goodbyeOf(victim, incarnationAt(world.now))]);
-    world.network.run(3_000);
+    world.run(3_000);
     world.start({ id: victim.id, address: victim.address });
     expectTruth(world);
   });
@@ -64,27 +61,27 @@ describe.each(incarnations)("a made-up goodbye, with an incarnation that is %s",
 
 test("nobody is believed to have started at a time that is no date", () => {
   const { world, foe } = worldWithFoe(3);
-  const record = { id: world.newId(), address: world.newAddress(), hasLeft: false, tags: {}, secrets: [] };
+  const record = { id: randomId(world.random), address: world.newAddress(), hasLeft: false, tags: {}, secrets: [] };
   const records = [{ ...record, epoch: Number.MAX_SAFE_INTEGER, incarnation: world.now }];
   foe.say([{ type: "news", records, ended: [], accusations: [] }]);
-  world.network.run(500);
+  world.run(500);
   for (const peer of world.peers) {
-    for (const { since } of world.directoryOf(peer).values()) expect(new Date(since).getTime()).toBe(since);
+    for (const { since } of peer.core.peers()) expect(new Date(since).getTime()).toBe(since);
   }
 });
 
 test("peers whose clocks are wrong by decades know each other, and hear of each other's changes and goodbyes", () => {
-  const world = new DirectoryWorld(4);
+  const world = new PeerWorld(4);
   for (const years of [0, 0, 80, -50, 0, 30, -1, 0]) {
     world.start({ aheadMs: years * yearMs });
-    world.network.run(100);
+    world.run(100);
   }
-  world.network.run(5_000);
-  expect(world.complaints()).toEqual([]);
+  world.run(5_000);
+  expect(world.directoryFaults()).toEqual([]);
   const leavers = [world.peers[2]!, world.peers[3]!];
   for (const leaver of leavers) world.leave(leaver);
-  world.network.run(2_000);
+  world.run(2_000);
   for (const peer of world.peers) {
-    for (const { id } of leavers) expect(world.directoryOf(peer).get(id)?.status).toBe("left");
+    for (const { id } of leavers) expect(peer.core.peer(id)?.status).toBe("left");
   }
 });
