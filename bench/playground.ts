@@ -4,11 +4,13 @@
  *
  * Peers start 2 ms apart. The measurement begins when all have started, and includes the busy time after that.
  */
+
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
+import { fileURLToPath } from "node:url";
 import { chromium, type Page } from "playwright-core";
 import { type Row, row } from "../lab/experiments/rows.js";
-import { fileServer, readServedFiles } from "../src/cli/commands/playground/files.js";
+import { fileServer } from "../src/http/file-server.js";
 import { scenarioFragment } from "../src/sim/scenario/fragment.js";
 import { scenario } from "../src/sim/scenario/scenario.js";
 import { columns } from "./figures.js";
@@ -28,7 +30,7 @@ const framesGoal = 30;
 
 /** Returns all figures, in the order of measuring. */
 export async function benchPlayground(options: PlaygroundBenchOptions): Promise<Row[]> {
-  const server = fileServer(readServedFiles(new URL("../lib/playground/", import.meta.url)));
+  const server = fileServer(fileURLToPath(new URL("../lib/playground/", import.meta.url)));
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   const browser = await chromium.launch({ executablePath: options.browser, args: ["--no-sandbox"] });

@@ -23,7 +23,7 @@ import type { Answered, Backing, Route } from "./route.js";
 import { faultOf, routesFor } from "./routes.js";
 import type { eventsQuerySchema } from "./schemas.js";
 import type { Subject } from "./subject.js";
-import { type WebFile, WebFiles } from "./web-files.js";
+import { WebFiles } from "./web-files.js";
 
 /** Options of {@link startEndpoint}. */
 export interface EndpointOptions {
@@ -176,8 +176,8 @@ function makeApplication(
   }
   application.get("*", async (context) => {
     refuseMethod(routes, context.req.path);
-    const file = await files.get(context.req.path);
-    if (file !== undefined) return fileAnswer(context, file);
+    const answer = await files.answer(context, pagePolicy);
+    if (answer !== undefined) return answer;
     if (context.req.path !== "/" || files.hasIndex) throw unknownPath(context.req.path);
     context.header("Content-Security-Policy", pagePolicy);
     return context.html(firstPage(backing.subject.kind, routes));
@@ -224,15 +224,6 @@ function streamAnswer(stream: EventStream, query: unknown, context: Context<Env>
   const response: ServerResponse<IncomingMessage> = context.env.outgoing;
   stream.open(response, { types: types === undefined ? undefined : new Set(types), lastEventId, past });
   return RESPONSE_ALREADY_SENT;
-}
-
-function fileAnswer(context: Context<Env>, { bytes, type, etag, cacheControl }: WebFile): Response {
-  context.header("Cache-Control", cacheControl);
-  context.header("ETag", etag);
-  if (context.req.header("if-none-match") === etag) return context.body(null, 304);
-  context.header("Content-Type", type);
-  if (type.startsWith("text/html")) context.header("Content-Security-Policy", pagePolicy);
-  return context.body(bytes);
 }
 
 function queryOf(context: Context<Env>): Record<string, string | string[]> {

@@ -1,22 +1,24 @@
 /**
- * The files of the dashboard. Only files that were in the folder when the endpoint started can be read, each under its
- * own path. So no path leads out of the folder.
+ * The files of the dashboard or the playground. Only files that were in the folder at the start can be read, each under
+ * its own path. So no path leads out of the folder.
  */
+
 import { createHash } from "node:crypto";
 import { type Dirent, existsSync, readdirSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
+import type { Context } from "hono";
 import { getMimeType } from "hono/utils/mime";
 
 /** A file as it is sent. */
-export interface WebFile {
+interface WebFile {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly type: string;
   readonly etag: string;
   readonly cacheControl: string;
 }
 
-/** Limit of listed files. A folder with more is not the dashboard's. */
+/** Limit of listed files. A folder with more is not that of a page. */
 const filesMax = 5_000;
 /** Such as `app.3f9c1a2b.js`: if the content changes, the name changes too. */
 const hashedName = /[.-][0-9A-Za-z_-]{8,}\.\w+$/;
@@ -50,8 +52,25 @@ export class WebFiles {
     return name !== undefined && this.#files.has(name);
   }
 
-  /** The file at this path of a URL; undefined if there is none. Each file is read once. */
-  async get(path: string): Promise<WebFile | undefined> {
+  /**
+   * The answer to a request for a file; undefined if there is none at its path.
+   *
+   * @param pagePolicy - the Content-Security-Policy of HTML pages
+   */
+  async answer(context: Context, pagePolicy: string): Promise<Response | undefined> {
+    const file = await this.#get(context.req.path);
+    if (file === undefined) return undefined;
+    const { bytes, type, etag, cacheControl } = file;
+    context.header("Cache-Control", cacheControl);
+    context.header("ETag", etag);
+    if (context.req.header("if-none-match") === etag) return context.body(null, 304);
+    context.header("Content-Type", type);
+    if (type.startsWith("text/html")) context.header("Content-Security-Policy", pagePolicy);
+    return context.body(bytes);
+  }
+
+  /** Each file is read once. */
+  async #get(path: string): Promise<WebFile | undefined> {
     const name = nameOf(path);
     const file = name === undefined ? undefined : this.#files.get(name);
     if (name === undefined || file === undefined) return undefined;

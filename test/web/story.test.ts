@@ -3,10 +3,11 @@ import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
+import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { fileServer, readServedFiles } from "../../src/cli/commands/playground/files.js";
+import { fileServer } from "../../src/http/file-server.js";
 import { recordingOf } from "../../web/playground/recording.js";
 import { fragmentOf, placeOf } from "../../web/playground/story/address.js";
 import { lengthOf, momentAt, spansOf } from "../../web/playground/story/pace.js";
@@ -71,16 +72,15 @@ describe("what the story says is true", () => {
 
 describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
   const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-  const files = readServedFiles(new URL("../../lib/playground/", import.meta.url));
   let server: Server;
   let browser: Browser;
   let folder: string;
 
   beforeAll(async () => {
     // In a folder of its own: no address in the page may begin at the root.
-    server = fileServer(new Map([...files].map(([path, file]) => [`/any/folder${path}`, file])));
+    server = fileServer(fileURLToPath(new URL("../../lib/", import.meta.url)));
     await once(server.listen(0, "127.0.0.1"), "listening");
-    folder = `http://127.0.0.1:${(server.address() as AddressInfo).port}/any/folder`;
+    folder = `http://127.0.0.1:${(server.address() as AddressInfo).port}/playground`;
     browser = await launchBrowser();
   });
   afterAll(async () => {
@@ -143,7 +143,8 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
     await readThrough(page, (wanted) => wanted.click());
 
     const names = [...asked].map((url) => url.slice(folder.length));
-    const bytes = names.reduce((sum, name) => sum + gzipSync(files.get(name)!.bytes).length, 0);
+    const files = names.map((name) => readFileSync(new URL(`../../lib/playground${name}`, import.meta.url)));
+    const bytes = files.reduce((sum, file) => sum + gzipSync(file).length, 0);
     expect(names.length).toBeGreaterThan(4);
     expect(bytes).toBeLessThan(200_000);
 
@@ -181,9 +182,9 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
 
   test("the code of each step can be read beside it", async () => {
     for (const { code } of steps) {
-      const { type, bytes } = files.get(`/code/${code.replaceAll("/", "-")}.html`)!;
-      expect(type).toContain("text/html");
-      expect(bytes.length).toBeGreaterThan(readFileSync(new URL(`../../${code}`, import.meta.url)).length);
+      const page = await fetch(`${folder}/code/${code.replaceAll("/", "-")}.html`);
+      expect(page.headers.get("content-type")).toContain("text/html");
+      expect((await page.arrayBuffer()).byteLength).toBeGreaterThan(readFileSync(new URL(`../../${code}`, import.meta.url)).length);
     }
   });
 });
