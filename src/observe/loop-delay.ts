@@ -7,7 +7,10 @@ const spanMs = 5_000;
 /** The measuring ends if nobody has asked for this time. */
 const idleMs = 20_000;
 
-/** Measures how long the event loop keeps a timer waiting. */
+/**
+ * Measures how long the event loop keeps a timer waiting. Not with `monitorEventLoopDelay`: Deno 2.9 always reports 0,
+ * and Node.js misses a stall that begins right after `enable` or `reset`.
+ */
 export class LoopDelay {
   #timer: NodeJS.Timeout | undefined;
   #askedAt = 0;
