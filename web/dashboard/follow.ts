@@ -3,7 +3,9 @@
  * reads again what an event says has changed. Slow answers are requested less often, so that a large network is not
  * always busy with them. After a lost connection it tries again, with growing pauses.
  */
+
 import { batch } from "@preact/signals";
+import { backoffMs } from "../../src/core/backoff.js";
 import type {
   CountersAnswer,
   DirectoryAnswer,
@@ -73,7 +75,8 @@ export class Following {
   #toldUntil = 0;
   #queue: ReceivedEvent[] = [];
   #isScheduled = false;
-  #retryMs = firstRetryMs;
+  /** Pauses since the last connection. */
+  #pauses = 0;
 
   constructor(endpoint: Endpoint) {
     this.#endpoint = endpoint;
@@ -99,7 +102,7 @@ export class Following {
         state.connection.value = { type: "lost", reason, retryAt: Date.now() + this.#retryMs };
       }
       await wait(this.#retryMs, signal);
-      this.#retryMs = Math.min(lastRetryMs, this.#retryMs * 2);
+      this.#pauses++;
     }
   }
 
@@ -112,6 +115,10 @@ export class Following {
   refresh(): void {
     this.#structure.soon();
     this.#counters.soon();
+  }
+
+  get #retryMs(): number {
+    return backoffMs(this.#pauses, firstRetryMs, lastRetryMs);
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
@@ -127,7 +134,7 @@ export class Following {
       const ending = new AbortController();
       const stream = await this.#endpoint.listen(this.#lastEventId, AbortSignal.any([signal, ending.signal]));
       state.connection.value = { type: "live" };
-      this.#retryMs = firstRetryMs;
+      this.#pauses = 0;
       await this.#listen(stream, ending);
       throw new RequestError(0, "ended", "the endpoint has ended the stream of events");
     } finally {

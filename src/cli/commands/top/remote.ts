@@ -1,4 +1,5 @@
 /** Client of an admin endpoint, for `hearsay top`. */
+import { EventSourceParserStream } from "eventsource-parser/stream";
 import type { ErrorAnswer, StreamEvent } from "../../../http/schemas.js";
 import { exitFailed, exitToken } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
@@ -34,10 +35,10 @@ export class Remote {
         const more = lastEventId === undefined ? {} : { "Last-Event-ID": lastEventId };
         const response = await this.#ask("api/v1/events", signal, more);
         if (response.body === null || !response.ok) throw await this.#refusal(response);
-        for await (const frame of framesOf(response.body)) {
-          lastEventId = /^id: (.*)$/m.exec(frame)?.[1] ?? lastEventId;
-          const body = /^data: (.*)$/m.exec(frame)?.[1];
-          if (body !== undefined) tell(JSON.parse(body) as StreamEvent);
+        const events = response.body.pipeThrough(new TextDecoderStream()).pipeThrough(new EventSourceParserStream());
+        for await (const { id, data } of events) {
+          lastEventId = id ?? lastEventId;
+          tell(JSON.parse(data) as StreamEvent);
         }
       } catch {
         // {@link get} reports such failures.
@@ -65,17 +66,6 @@ export class Remote {
       // The server is not Hearsay's.
     }
     return new Failure(`${this.url} is not an admin endpoint of Hearsay: ${message}`, exitFailed);
-  }
-}
-
-async function* framesOf(body: ReadableStream<Uint8Array>): AsyncIterable<string> {
-  const decoder = new TextDecoder();
-  let text = "";
-  for await (const bytes of body) {
-    text += decoder.decode(bytes, { stream: true });
-    const frames = text.split("\n\n");
-    text = frames.pop()!;
-    yield* frames;
   }
 }
 
