@@ -4,8 +4,8 @@
  */
 import { Command, CommanderError, Option } from "commander";
 import { exitFine } from "../src/cli/exit-codes.js";
+import { refusalOf } from "../src/cli/failure.js";
 import { countsValue, countValue } from "../src/cli/options/values.js";
-import { refusalOf } from "../src/cli/refusal.js";
 import { printFailure } from "../src/cli/terminal/output.js";
 import { type LabOptions, runExperiment } from "./run.js";
 

@@ -120,7 +120,7 @@ test("docs/cli has each flag of a command on its page, or on a page that it shar
     peer: ["peer", "classic-peer"],
     replay: ["sim-replay"],
   };
-  const commands = makeProgram(() => {})
+  const commands = makeProgram()
     .commands.flatMap((command) => [command, ...command.createHelp().visibleCommands(command)])
     .filter((command) => command.name() !== "help");
   expect(commands.length).toBeGreaterThan(13);

@@ -14,7 +14,7 @@ export const reportFile = new URL("../../test/released/surface.txt", import.meta
 export function currentSurface(): Surface {
   return [
     ...typesOf(fileURLToPath(new URL("../..", import.meta.url))),
-    ["cli", commandsOf(makeProgram(() => {}))],
+    ["cli", commandsOf(makeProgram())],
     ["http", routesOf((["peer", "seed", "network"] as const).flatMap(routesFor))],
   ];
 }

@@ -1,4 +1,5 @@
 /** Errors that end a command: one line on stderr, and an exit code for scripts. */
+import { type Command, CommanderError } from "commander";
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { ExposedError, IdentityError, ListenError, SeedsFileError } from "../net/errors.js";
 import {
@@ -62,3 +63,29 @@ const peerCodes: Readonly<Partial<Record<HearsayErrorCode, number>>> = {
   "wrong-network": exitWrongNetwork,
   "wrong-secret": exitWrongNetwork,
 };
+
+/** The message and the exit code for an error. Wrong use refers to the help of the command. */
+export function refusalOf(error: unknown, program: Command, words: readonly string[]): Failure {
+  if (!(error instanceof CommanderError)) return failureOf(error);
+  return usageFailure(`${oneLine(error.message)}; see ${helpFor(program, words)}`);
+}
+
+function oneLine(message: string): string {
+  return message
+    .replace(/^error: /, "")
+    .replace(/\s*\n\s*/g, " ")
+    .replace(/\.$/, "");
+}
+
+/** The help of the innermost command that was named. */
+function helpFor(program: Command, words: readonly string[]): string {
+  let command = program;
+  let line = program.name();
+  for (const word of words) {
+    const named = command.commands.find((known) => known.name() === word);
+    if (named === undefined) break;
+    command = named;
+    line += ` ${word}`;
+  }
+  return `${line} --help`;
+}

@@ -2,8 +2,8 @@
 /** Entry of the command line: runs one command, and turns any error into one line and an exit code. */
 import { CommanderError } from "commander";
 import { exitFailed, exitFine } from "./exit-codes.js";
+import { refusalOf } from "./failure.js";
 import { makeProgram } from "./program.js";
-import { refusalOf } from "./refusal.js";
 import { printFailure } from "./terminal/output.js";
 
 const words = process.argv.slice(2);
@@ -12,10 +12,14 @@ const color = !words.includes("--no-color");
 process.on("uncaughtException", (error) => leave(error));
 process.on("unhandledRejection", (error) => leave(error));
 
-const program = makeProgram((exitCode) => process.exit(exitCode));
+const program = makeProgram();
 try {
   if (words.every((word) => word === "--no-color")) program.outputHelp();
-  else await program.parseAsync();
+  else {
+    await program.parseAsync();
+    // Sockets or standard input may still be open.
+    process.exit();
+  }
 } catch (error) {
   leave(error);
 }

@@ -2,6 +2,7 @@
  * What a peer reports about itself and its view of the network. Another peer asks for it when somebody looks at the
  * whole network: see `src/http/overview.ts`. Before the first question, this costs only a short list of recent changes.
  */
+
 import type { PeerId } from "../core/identity.js";
 import type { Inspection } from "../core/inspection.js";
 import type { PeerCounters, PeerEvent } from "../core/peer-events.js";

@@ -1,9 +1,12 @@
 /** What code outside of the application may see of a running peer, and do to it. */
+
+import type { Peer } from "../api/peer.js";
 import type { Batch } from "../core/batch.js";
 import type { Contact } from "../core/identity.js";
 import type { Inspection } from "../core/inspection.js";
+import { now } from "../net/clock.js";
 import type { Wires } from "../net/wires.js";
-import type { PeerReport, ReportQuestion } from "./peer-report.js";
+import { type PeerReport, type ReportedLink, type ReportQuestion, shortId } from "./peer-report.js";
 
 /** The first arrival of a batch at one peer. */
 export interface Arrival {
@@ -57,4 +60,17 @@ export interface PeerWatch {
   freeze(): void;
   /** Continues after {@link freeze}. */
   thaw(): void;
+}
+
+/** Links to native neighbors, for the peer's report. Classic ones have no id. */
+export function reportedLinks(peer: Peer, watch: PeerWatch): ReportedLink[] {
+  const trees = watch.inspection.trees(now()).filter(({ isInUse }) => isInUse);
+  return peer.neighbors().flatMap(({ id }) => {
+    if (id === undefined) return [];
+    const isEager = trees.some(({ eager }) => eager.some((contact) => contact.id === id));
+    const proof = watch.proofOf(id);
+    // A secret never expires.
+    const secured = proof?.expiresAt === Number.POSITIVE_INFINITY ? "secret" : "certificate";
+    return [[shortId(id), proof === undefined ? "plain" : secured, isEager, watch.queuedBytes(id) ?? 0] as const];
+  });
 }

@@ -24,7 +24,7 @@ import { signaturesOf } from "../net/security/signatures.js";
 import { likelyIp } from "../net/socket-address.js";
 import { PeerReporter, parseQuestion, reportTopic } from "../observe/peer-report.js";
 import type { PeerWatch, WatchOptions } from "../observe/peer-watch.js";
-import { reportedLinks } from "../observe/reported-links.js";
+import { reportedLinks } from "../observe/peer-watch.js";
 import { nextEpoch } from "../storage/epoch.js";
 import { loadIdentity } from "../storage/identity-file.js";
 import { SnapshotFile } from "../storage/snapshot-file.js";

@@ -6,7 +6,12 @@
  */
 import { HearsayError } from "../api/errors.js";
 import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress } from "../core/address.js";
-import { defaultNetwork, maxNetworkBytes } from "./network-name.js";
+
+/** The default name of a network. */
+export const defaultNetwork = "hearsay";
+
+/** Longest name of a network, in bytes of UTF-8. */
+export const maxNetworkBytes = 255;
 
 /** Where to listen. */
 export interface ListenPlace {

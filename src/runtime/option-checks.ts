@@ -1,6 +1,6 @@
 /** Checks of options that peers and seeds have in common, before anything is open. */
 import { HearsayError } from "../api/errors.js";
-import { maxNetworkBytes } from "./network-name.js";
+import { maxNetworkBytes } from "./environment.js";
 
 /** @throws HearsayError `bad-option` for an invalid port. 0 is valid: it means any free port */
 export function checkPort(port: number): void {

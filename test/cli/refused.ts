@@ -1,7 +1,7 @@
 /** Command lines that are refused, without a process for each: to start one takes far longer than to say no. */
 import type { EventEmitter } from "node:events";
+import { refusalOf } from "../../src/cli/failure.js";
 import { makeProgram } from "../../src/cli/program.js";
-import { refusalOf } from "../../src/cli/refusal.js";
 
 /** What a refusal leaves behind. */
 export interface Refusal {
@@ -11,7 +11,7 @@ export interface Refusal {
 
 /** What `hearsay` would answer to these words in this folder. Throws when it takes them. */
 export async function refused(words: readonly string[], folder: string): Promise<Refusal> {
-  const program = makeProgram(() => {});
+  const program = makeProgram();
   const forget = listenersKept();
   const home = process.cwd();
   process.chdir(folder);

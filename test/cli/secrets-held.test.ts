@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { secretsHeld, secretsLine } from "../../src/cli/commands/secrets-held.js";
+import { secretsHeld, secretsLine } from "../../src/cli/commands/peers/secrets-held.js";
 import type { Address } from "../../src/core/address.js";
 import type { DirectoryEntry } from "../../src/core/message.js";
 

@@ -2,7 +2,6 @@
 import { existsSync } from "node:fs";
 import type { Address } from "../../core/address.js";
 import { environment } from "../../runtime/environment.js";
-import { readSeedsFile } from "../../storage/seeds-file.js";
 import { usageFailure } from "../failure.js";
 
 /** Options that name seeds and peers. */
@@ -32,6 +31,8 @@ export async function readContacts(options: ContactOptions): Promise<Contacts> {
   const peers = peer ?? environment.peers;
   const isNamed = seeds !== undefined || peers !== undefined;
   const path = config ?? (!isNamed && existsSync(usualConfig) ? usualConfig : undefined);
+  // Not at the top: the help loads this file, and what it shares with the library also goes into `hearsay/sim`.
+  const { readSeedsFile } = await import("../../storage/seeds-file.js");
   const listed = path === undefined ? [] : await readSeedsFile(path);
   return { seeds: [...new Set([...listed, ...(seeds ?? [])])], peers: peers ?? [] };
 }

@@ -5,8 +5,7 @@ import { HearsayError } from "../../api/errors.js";
 import { checkTopic } from "../../api/topic.js";
 import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/address.js";
 import { type Tags, tagsFault } from "../../core/record.js";
-import { readAdvertised, readListenPlace } from "../../runtime/environment.js";
-import { maxNetworkBytes } from "../../runtime/network-name.js";
+import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../runtime/environment.js";
 import type { HttpPlace } from "./http-options.js";
 
 /** A port, or 0 for any free port. Undefined if the text is not a port. */

@@ -3,18 +3,13 @@
 import type { ReceivedMessage } from "../../api/received-message.js";
 import { printable, textOf } from "../../observe/words.js";
 
+/** A message, an answer or a shared value. */
+type WithPayload = Pick<ReceivedMessage, "payload" | "text">;
+
 /** The fields of a `message` event. A payload that is not UTF-8 is in `base64`. */
 export function messageFields(message: ReceivedMessage): object {
   const { id, topic, origin, address, publishedAt } = message;
-  const text = textOf(message);
-  return {
-    id,
-    topic,
-    origin,
-    address,
-    publishedAt,
-    ...(text === undefined ? { base64: Buffer.from(message.payload).toString("base64") } : { text }),
-  };
+  return { id, topic, origin, address, publishedAt, ...payloadFields(message) };
 }
 
 /** One line with the publisher's address. Control characters are made visible. */
@@ -30,7 +25,7 @@ export function messageLine(message: ReceivedMessage, isChat: boolean): string {
  * line ends and tabs are made visible, so that a message can't control the terminal.
  */
 export function payloadText(message: ReceivedMessage, isTerminal: boolean): string {
-  const text = textOf(message) ?? Buffer.from(message.payload).toString("base64");
+  const text = textOrBase64(message);
   const shown = isTerminal
     ? text
         .split("\n")
@@ -38,4 +33,15 @@ export function payloadText(message: ReceivedMessage, isTerminal: boolean): stri
         .join("\n")
     : text;
   return shown.endsWith("\n") ? shown : `${shown}\n`;
+}
+
+/** The JSON field of a payload: `text`, or `base64` if it is not UTF-8. */
+export function payloadFields(message: WithPayload): object {
+  const text = textOf(message);
+  return text === undefined ? { base64: textOrBase64(message) } : { text };
+}
+
+/** The payload as text, or in base64 if it is not UTF-8. */
+export function textOrBase64(message: WithPayload): string {
+  return textOf(message) ?? Buffer.from(message.payload).toString("base64");
 }

@@ -164,3 +164,16 @@ export function writeWhole(file: number, text: string): void {
   let bytes = Buffer.from(text);
   while (bytes.length > 0) bytes = bytes.subarray(writeSync(file, bytes));
 }
+
+/** Work within this time is not reported. */
+const shortMs = 1_000;
+
+/** Returns the promise's result. Prints `text` on stderr if that takes longer than a second. */
+export async function withProgress<T>(output: Output, text: string, promise: Promise<T>): Promise<T> {
+  const timer = setTimeout(() => output.note(`${text} …`), shortMs);
+  try {
+    return await promise;
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,13 +1,12 @@
-/** The options of `hearsay peer`, and the dialect that each one needs. */
+/** The options that `hearsay peer` gives to both dialects. */
 
 import type { PresetName } from "../../../core/config.js";
 import type { Dialect } from "../../../core/effects.js";
 import type { Tags } from "../../../core/record.js";
-import { usageFailure } from "../../failure.js";
 import type { ContactOptions } from "../../options/contacts.js";
 import type { HttpOptions } from "../../options/http-options.js";
+import type { SecretOptions } from "../../options/security.js";
 import type { OutputOptions } from "../../terminal/output.js";
-import type { SecretOptions } from "../secret.js";
 
 /** The options of `hearsay peer`. Times are in milliseconds. Each dialect has its own defaults. */
 export interface PeerCommandOptions extends OutputOptions, ContactOptions, HttpOptions, SecretOptions {
@@ -34,28 +33,4 @@ export interface PeerCommandOptions extends OutputOptions, ContactOptions, HttpO
   readonly identity?: string;
   readonly preset?: PresetName;
   readonly subscribe?: readonly string[];
-}
-
-const onlyClassic = ["liveness"] as const;
-const onlyNative = [
-  "peer",
-  "network",
-  "secretFile",
-  "tlsCert",
-  "history",
-  "subscribe",
-  "tag",
-  "observer",
-  "identity",
-  "preset",
-  "http",
-] as const;
-
-/** Throws a {@link Failure} for options that have no effect in the chosen dialect. */
-export function checkDialect(options: PeerCommandOptions): void {
-  const [names, other] =
-    options.dialect === "native" ? ([onlyClassic, "classic"] as const) : ([onlyNative, "native"] as const);
-  const wrong = names.find((name) => options[name] !== undefined);
-  const flag = wrong?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  if (flag !== undefined) throw usageFailure(`--${flag} works only with --dialect ${other}; see hearsay peer --help`);
 }

@@ -9,11 +9,11 @@ import { environment, listenPlace } from "../../../runtime/environment.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
+import { warnOfStrangers } from "../../options/security.js";
 import { Departure } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
 import { Output } from "../../terminal/output.js";
 import { askPort, logFolder, StandardInput } from "../../terminal/standard-input.js";
-import { warnOfStrangers } from "../secret.js";
 import type { PeerCommandOptions } from "./peer-options.js";
 
 const { messages: messagesDefault, messageIntervalMs, probeIntervalMs } = classicPeerDefaults;

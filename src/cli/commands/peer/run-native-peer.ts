@@ -9,14 +9,13 @@ import { given } from "../../../runtime/option-checks.js";
 import { exitFine } from "../../exit-codes.js";
 import { contactsText, readContacts } from "../../options/contacts.js";
 import { endpointPlace, openEndpoint, tellEndpoint } from "../../options/http-options.js";
+import { eventFields, startNative } from "../../options/native-start.js";
+import { tellSecurity } from "../../options/security.js";
 import { Departure } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
 import { messageFields, messageLine } from "../../terminal/message-print.js";
-import { Output } from "../../terminal/output.js";
-import { withProgress } from "../../terminal/progress.js";
+import { Output, withProgress } from "../../terminal/output.js";
 import { StandardInput } from "../../terminal/standard-input.js";
-import { eventFields, startNative } from "../native-start.js";
-import { tellSecurity } from "../secret.js";
 import type { PeerCommandOptions } from "./peer-options.js";
 
 const chatTopic = "chat";

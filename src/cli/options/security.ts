@@ -1,15 +1,13 @@
-/** `hearsay secret`, and the options for secrets and certificates. */
+/** The options for secrets and certificates. */
 import { type Address, isLoopback } from "../../core/address.js";
 import { checkExposure, isConfined } from "../../net/security/exposure.js";
 import { createIdentity } from "../../net/security/keys.js";
 import { securityOf, tlsVariables } from "../../net/security/options.js";
-import { authorityOf, createSecret } from "../../net/security/secret.js";
 import type { Security } from "../../net/security/security.js";
 import type { SecurityOptions, TlsOptions } from "../../net/security/security-options.js";
 import { given } from "../../runtime/option-checks.js";
-import { exitFine } from "../exit-codes.js";
 import { usageFailure } from "../failure.js";
-import { Output, type OutputOptions } from "../terminal/output.js";
+import type { Output } from "../terminal/output.js";
 
 /** Options for encrypted links. There is none for the secret itself: all users of a machine can read command lines. */
 export interface SecretOptions {
@@ -61,18 +59,4 @@ export function tellSecurity(
 export function warnOfStrangers(output: Output, port: number, host: string | undefined): void {
   if (host !== undefined && isLoopback(host)) return;
   output.warning(`everybody who can reach port ${port} can join, read and publish; --host 127.0.0.1 keeps others out`);
-}
-
-/** Prints a new secret on stdout, and its mark on stderr. Logs name the secret by its mark. */
-export async function runSecret(options: OutputOptions): Promise<number> {
-  const output = new Output(options, () => {});
-  const secret = createSecret();
-  const { mark } = await authorityOf(secret);
-  output.line(secret);
-  output.jsonLine({ secret, mark });
-  output.note(
-    `Its mark is ${mark}. Logs and hearsay peers show the first digits of the mark. Keep the secret in a file that only you can read, and give this file with --secret-file`,
-  );
-  await output.flush();
-  return exitFine;
 }

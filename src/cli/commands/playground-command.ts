@@ -3,24 +3,36 @@
 import { existsSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
-import { fileServer } from "../../../http/file-server.js";
-import { listen } from "../../../net/listen.js";
-import { exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import { Departure } from "../../terminal/departure.js";
-import { Output, type OutputOptions } from "../../terminal/output.js";
+import { Command } from "commander";
+import { listen } from "../../net/listen.js";
+import { action } from "../action.js";
+import { exitFailed, exitFine } from "../exit-codes.js";
+import { Failure } from "../failure.js";
+import { portValue } from "../options/values.js";
+import { Departure } from "../terminal/departure.js";
+import { Output, type OutputOptions } from "../terminal/output.js";
 
 /** The options of `hearsay playground`. */
-export interface PlaygroundCommandOptions extends OutputOptions {
+interface PlaygroundCommandOptions extends OutputOptions {
   readonly port: number;
 }
 
 const loopback = "127.0.0.1";
 /** Folders of the page, relative to this module: as built code in `lib`, and as source in `src`. */
-const folders = { built: "../playground/", source: "../../../../lib/playground/" };
+const folders = { built: "../playground/", source: "../../../lib/playground/" };
+
+/** `hearsay playground`. */
+export function playgroundCommand(): Command {
+  return new Command("playground")
+    .summary("run the simulator in a browser")
+    .description("Serves a page with the simulator to browsers on this machine, and prints its address.")
+    .option("--port <number>", "port to listen on; 0 takes any free port", portValue, 0)
+    .action(action(runPlayground));
+}
 
 /** Serves the page until stopped. Resolves with the exit code. */
-export async function runPlayground(options: PlaygroundCommandOptions): Promise<number> {
+async function runPlayground(options: PlaygroundCommandOptions): Promise<number> {
+  const { fileServer } = await import("../../http/file-server.js");
   const departure = new Departure();
   const output = new Output(options, () => departure.requestOnce());
   const folder = fileURLToPath(

@@ -1,32 +1,46 @@
 /** `hearsay subscribe`: prints the messages of topics until it is stopped, or reaches a limit. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { Command } from "commander";
 import type { ReceivedMessage } from "../../api/received-message.js";
 import type { Subscription } from "../../api/subscription.js";
 import { deferred } from "../../api/waiting.js";
-import { journalOf } from "../../observe/peer-journal.js";
 import { textOf } from "../../observe/words.js";
+import { action } from "../action.js";
 import { exitFine, exitTimeout } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../options/contacts.js";
+import { contactOptions, day, historyOption, messagesMax, portOption } from "../options/flags.js";
+import type { NativeOptions } from "../options/native-start.js";
+import { countValue, durationValue, topicValues } from "../options/values.js";
 import { Departure } from "../terminal/departure.js";
 import { messageFields, payloadText } from "../terminal/message-print.js";
-import { Output, type OutputOptions } from "../terminal/output.js";
-import { withProgress } from "../terminal/progress.js";
-import { eventFields, startNative } from "./native-start.js";
-import type { SecretOptions } from "./secret.js";
+import { Output, type OutputOptions, withProgress } from "../terminal/output.js";
 
 /** The options of `hearsay subscribe`. */
-export interface SubscribeCommandOptions extends OutputOptions, ContactOptions, SecretOptions {
-  readonly port?: number;
-  readonly host?: string;
-  readonly advertise?: string;
-  readonly network?: string;
-  readonly history?: "retained" | "none";
+interface SubscribeCommandOptions extends OutputOptions, ContactOptions, NativeOptions {
   /** Number of messages after which the command ends. */
   readonly count?: number;
   /** Milliseconds after which the command ends. */
   readonly for?: number;
+}
+
+/** `hearsay subscribe`. */
+export function subscribeCommand(): Command {
+  return contactOptions(
+    new Command("subscribe")
+      .summary("print the messages of a topic")
+      .description(
+        "Joins the network, and prints the messages of these topics until you stop it. Without a topic, it prints all messages.",
+      ),
+  )
+    .argument("[topics...]", "topics to print, 1 to 255 bytes each (default: all topics)", topicValues)
+    .addOption(historyOption())
+    .option("--count <count>", "end after this number of messages", countValue(1, messagesMax))
+    .option("--for <time>", "end after this time", durationValue(100, day))
+    .addOption(portOption())
+    .addHelpText("after", subscribeExamples)
+    .action(action(runSubscribe));
 }
 
 /**
@@ -34,7 +48,11 @@ export interface SubscribeCommandOptions extends OutputOptions, ContactOptions, 
  *
  * @throws {@link Failure} if fewer than `--count` messages arrive within `--for`; HearsayError `wrong-network`
  */
-export async function runSubscribe(topics: readonly string[], options: SubscribeCommandOptions): Promise<number> {
+async function runSubscribe(topics: readonly string[], options: SubscribeCommandOptions): Promise<number> {
+  const [{ eventFields, startNative }, { journalOf }] = await Promise.all([
+    import("../options/native-start.js"),
+    import("../../observe/peer-journal.js"),
+  ]);
   const departure = new Departure();
   const output = new Output(options, () => departure.requestOnce());
   const contacts = await readSomeContacts(options);
@@ -97,3 +115,9 @@ class Printer {
     this.#output.text(payloadText(message, this.#isTerminal));
   }
 }
+
+const subscribeExamples = `
+Examples:
+  hearsay subscribe news --seed 127.0.0.1:5001
+  hearsay subscribe --json | jq .text           prints all topics; reads the seeds from config.txt
+  hearsay subscribe news --count 1 --for 10s    exits with code 8 if no message arrives`;

@@ -1,30 +1,50 @@
 /** A peer that joins the network for a moment, to publish or ask something, and leaves. */
-import { HearsayError } from "../../api/errors.js";
-import type { Peer } from "../../api/peer.js";
-import type { PeerTuning } from "../../core/config.js";
-import { now } from "../../net/clock.js";
-import { journalOf } from "../../observe/peer-journal.js";
-import type { StartedPeer } from "../../runtime/create-peer.js";
-import { exitAlone } from "../exit-codes.js";
-import { Failure } from "../failure.js";
-import { type Contacts, contactsText } from "../options/contacts.js";
-import type { Output } from "../terminal/output.js";
-import { withProgress } from "../terminal/progress.js";
-import { startNative } from "./native-start.js";
-import type { SecretOptions } from "./secret.js";
+
+import { HearsayError } from "../api/errors.js";
+import type { Peer } from "../api/peer.js";
+import type { PeerTuning } from "../core/config.js";
+import { now } from "../net/clock.js";
+import { journalOf } from "../observe/peer-journal.js";
+import type { StartedPeer } from "../runtime/create-peer.js";
+import { exitAlone, exitInterrupted } from "./exit-codes.js";
+import { Failure } from "./failure.js";
+import { type ContactOptions, type Contacts, contactsText, readSomeContacts } from "./options/contacts.js";
+import { type NativeOptions, startNative } from "./options/native-start.js";
+import { Departure } from "./terminal/departure.js";
+import { Output, type OutputOptions, withProgress } from "./terminal/output.js";
 
 /** Options for the address of the peer, and for its waits. */
-export interface VisitOptions extends SecretOptions {
-  readonly port?: number;
-  readonly host?: string;
-  readonly advertise?: string;
-  readonly network?: string;
+export interface VisitOptions extends OutputOptions, ContactOptions, NativeOptions {
   /** Longest wait for another peer, and then for each answer or acknowledgement, in milliseconds. */
   readonly timeout: number;
 }
 
 /** Most reasons that are named if no peer is found. */
 const troublesMax = 3;
+
+/**
+ * Joins, does the work, and leaves. Resolves with the exit code of the work.
+ *
+ * @param unfinished - the error's text if the user ends the command first
+ */
+export async function visiting(
+  options: VisitOptions,
+  unfinished: string,
+  work: (peer: Peer, output: Output) => Promise<number>,
+): Promise<number> {
+  const departure = new Departure();
+  const output = new Output(options, () => departure.requestOnce());
+  const visit = await Visit.begin(await readSomeContacts(options), options);
+  try {
+    const working = visit.join(output).then(() => work(visit.peer, output));
+    const exitCode = await Promise.race([working, departure.requested]);
+    if (exitCode === undefined) throw new Failure(unfinished, exitInterrupted);
+    return exitCode;
+  } finally {
+    await visit.peer.close();
+    await output.flush();
+  }
+}
 
 /** A peer that joins for a moment. */
 export class Visit {

@@ -1,19 +1,22 @@
 /** `hearsay publish`: joins the network for a moment, publishes, and leaves when another peer has the message. */
-import { createInterface } from "node:readline";
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { Command } from "commander";
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
 import { peerDefaults } from "../../core/config.js";
+import { action } from "../action.js";
 import { exitFine, exitInterrupted } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
-import { type ContactOptions, readSomeContacts } from "../options/contacts.js";
+import { readSomeContacts } from "../options/contacts.js";
+import { contactOptions, portOption, secondsOption } from "../options/flags.js";
+import { topicValue } from "../options/values.js";
 import { Departure } from "../terminal/departure.js";
-import { Output, type OutputOptions } from "../terminal/output.js";
-import { withProgress } from "../terminal/progress.js";
-import { Visit, type VisitOptions } from "./visit.js";
+import { Output, withProgress } from "../terminal/output.js";
+import type { VisitOptions } from "../visit.js";
 
 /** The options of `hearsay publish`. */
-export interface PublishCommandOptions extends OutputOptions, ContactOptions, VisitOptions {
+interface PublishCommandOptions extends VisitOptions {
   /** Publishes each line of standard input as a message. */
   readonly lines?: boolean;
 }
@@ -21,17 +24,34 @@ export interface PublishCommandOptions extends OutputOptions, ContactOptions, Vi
 /** Lines published at the same time. Further lines wait in the pipe. */
 const openMax = 256;
 
+/** `hearsay publish`. */
+export function publishCommand(): Command {
+  return contactOptions(
+    new Command("publish")
+      .summary("publish a message")
+      .description(
+        "Joins the network, publishes, waits until another peer has the message, and leaves. Prints the message's id.",
+      ),
+  )
+    .argument("<topic>", "topic of the message, 1 to 255 bytes", topicValue)
+    .argument("[text]", "text of the message, or - to read it from standard input")
+    .option("--lines", "publish each line of standard input as a message")
+    .addOption(portOption())
+    .addOption(
+      secondsOption("--timeout <time>", "longest wait for another peer, and then for each acknowledgement", 10),
+    )
+    .addHelpText("after", publishExamples)
+    .action(action(runPublish));
+}
+
 /** Publishes. Resolves with the exit code when another peer has all messages. */
-export async function runPublish(
-  topic: string,
-  text: string | undefined,
-  options: PublishCommandOptions,
-): Promise<number> {
+async function runPublish(topic: string, text: string | undefined, options: PublishCommandOptions): Promise<number> {
   const isLines = options.lines ?? false;
   if (isLines && text !== undefined && text !== "-")
     throw usageFailure("--lines reads the messages from standard input: leave out the text");
   if (!isLines && text === undefined)
     throw usageFailure("there is nothing to publish: give a text, - for standard input, or --lines");
+  const { Visit } = await import("../visit.js");
   const departure = new Departure();
   const output = new Output(options, () => departure.requestOnce());
   const contacts = await readSomeContacts(options);
@@ -76,6 +96,7 @@ class Publication {
   /** Publishes lines until the input ends or the user ends the command. Then waits for all acknowledgements. */
   async lines(departure: Departure): Promise<void> {
     this.readsLines = true;
+    const { createInterface } = await import("node:readline");
     const lines = createInterface({ input: process.stdin, terminal: false, crlfDelay: Number.POSITIVE_INFINITY });
     void departure.requested.then(() => lines.close());
     const open: Promise<void>[] = [];
@@ -121,3 +142,9 @@ async function wholeInput(): Promise<Uint8Array> {
   }
   return Buffer.concat(pieces);
 }
+
+const publishExamples = `
+Examples:
+  hearsay publish news "all is well" --seed 127.0.0.1:5001
+  hearsay publish config - --seed 10.0.0.1:5001 --secret-file secret.txt < config.json
+  tail -f app.log | hearsay publish log --lines --peer 127.0.0.1:6001`;

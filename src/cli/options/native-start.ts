@@ -6,8 +6,8 @@ import type { ToldEvent } from "../../observe/events.js";
 import { type StartedPeer, startPeer } from "../../runtime/create-peer.js";
 import { given } from "../../runtime/option-checks.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
-import type { Contacts } from "../options/contacts.js";
-import { type SecretOptions, secretOf } from "./secret.js";
+import type { Contacts } from "./contacts.js";
+import { type SecretOptions, secretOf } from "./security.js";
 
 /** Options for the address and the traits of a peer. */
 export interface NativeOptions extends SecretOptions {

@@ -1,18 +1,18 @@
 /** `hearsay seed`: runs a seed until it is stopped. */
-import { type Address, splitAddress } from "../../core/address.js";
-import { isConfined } from "../../net/security/exposure.js";
-import { Seed } from "../../runtime/create-seed.js";
-import { listenPlace } from "../../runtime/environment.js";
-import { given } from "../../runtime/option-checks.js";
-import type { SeedEvent } from "../../seed/seed-core.js";
-import { readSeedsFile } from "../../storage/seeds-file.js";
-import { exitFine } from "../exit-codes.js";
-import { endpointPlace, type HttpOptions, openEndpoint, tellEndpoint } from "../options/http-options.js";
-import { Departure } from "../terminal/departure.js";
-import { printedLog } from "../terminal/log-print.js";
-import { Output, type OutputOptions } from "../terminal/output.js";
-import { askPort, logFolder, StandardInput } from "../terminal/standard-input.js";
-import { type SecretOptions, secretOf, tellSecurity, warnOfStrangers } from "./secret.js";
+import { type Address, splitAddress } from "../../../core/address.js";
+import { isConfined } from "../../../net/security/exposure.js";
+import { Seed } from "../../../runtime/create-seed.js";
+import { listenPlace } from "../../../runtime/environment.js";
+import { given } from "../../../runtime/option-checks.js";
+import type { SeedEvent } from "../../../seed/seed-core.js";
+import { readSeedsFile } from "../../../storage/seeds-file.js";
+import { exitFine } from "../../exit-codes.js";
+import { endpointPlace, type HttpOptions, openEndpoint, tellEndpoint } from "../../options/http-options.js";
+import { type SecretOptions, secretOf, tellSecurity, warnOfStrangers } from "../../options/security.js";
+import { Departure } from "../../terminal/departure.js";
+import { printedLog } from "../../terminal/log-print.js";
+import { Output, type OutputOptions } from "../../terminal/output.js";
+import { askPort, logFolder, StandardInput } from "../../terminal/standard-input.js";
 
 /** The options of `hearsay seed`. */
 export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOptions {
@@ -66,7 +66,7 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
     );
   }
   const endpoint = await openEndpoint(httpPlace, output, async () => {
-    const { SeedSubject } = await import("../../http/seed-subject.js");
+    const { SeedSubject } = await import("../../../http/seed-subject.js");
     const subject = new SeedSubject(seed);
     told = (event) => subject.event(event);
     return subject;

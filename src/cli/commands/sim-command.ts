@@ -1,20 +1,15 @@
-/** Defines `hearsay sim` and its options for commander. */
-import { Command, Option } from "commander";
-import { randomSeedMax } from "../../../sim/scenario/checks.js";
-import { usageFailure } from "../../failure.js";
-import {
-  countValue,
-  durationValue,
-  latencyValue,
-  messageValue,
-  numberValues,
-  textValues,
-  windowValue,
-} from "../../options/values.js";
-import { bandwidthValue, corruptValue, faultValues, rateValue, slowValue, withoutValue } from "./fault-options.js";
+/** The flags and the help of `hearsay sim`. */
 
-const day = 86_400_000;
-const messagesMax = 1_000_000;
+import { existsSync } from "node:fs";
+import { Command, Option } from "commander";
+import { randomSeedMax } from "../../sim/scenario/checks.js";
+import { action, optionsOf } from "../action.js";
+import { usageFailure } from "../failure.js";
+import { day, messagesMax } from "../options/flags.js";
+import { countValue, durationValue, latencyValue, messageValue, windowValue } from "../options/values.js";
+import { replayCommand } from "./replay-command.js";
+import { bandwidthValue, corruptValue, faultValues, rateValue, slowValue, withoutValue } from "./sim/fault-options.js";
+import type { SimCommandOptions } from "./sim/run-sim.js";
 
 /** `hearsay sim`. */
 export function simCommand(): Command {
@@ -140,23 +135,55 @@ export function simCommand(): Command {
     )
     .option("--shrink", "if a promise is broken, search for a smaller scenario that breaks it, too")
     .addCommand(experimentCommand(), { hidden: true })
-    .addHelpText("after", simExamples);
+    .addCommand(replayCommand())
+    .addHelpText("after", simExamples)
+    .hook("preAction", (sim, called) => (called === sim ? checkSimOptions(sim) : refuseStray(sim, called)))
+    .action(
+      action(async (options: SimCommandOptions) => {
+        const { runSim } = await import("./sim/run-sim.js");
+        return runSim(options);
+      }),
+    );
 }
 
-/** Hidden, since it works in a clone only. The lab reads the arguments. */
+/** The older name of `npm run lab`. Hidden, since the lab is in a clone, but not in the package. The lab reads the arguments. */
 function experimentCommand(): Command {
   return new Command("experiment")
     .description("Runs npm run lab, in a clone of Hearsay. For its options, see npm run lab -- --help.")
     .argument("[words...]", "name of the experiment, and options of the lab")
     .allowUnknownOption()
     .action(async (words: readonly string[], _options: unknown, called: Command) => {
-      const { runLab } = await import("./experiment.js");
-      const all = [called, called.parent, called.parent?.parent].map((command) => command?.opts() ?? {});
-      const json = all.some((options) => options.json) ? ["--json"] : [];
-      const noColor = all.some((options) => options.color === false) ? ["--no-color"] : [];
-      await runLab([...json, ...noColor, ...words]);
+      const { json, color } = optionsOf(called);
+      await runLab([...(json ? ["--json"] : []), ...(color ? [] : ["--no-color"]), ...words]);
     });
 }
+
+/** Runs the lab with these arguments. The lab ends the process. */
+async function runLab(words: readonly string[]): Promise<void> {
+  const lab = new URL("../../dist/lab/main.js", import.meta.url);
+  if (!existsSync(lab)) {
+    throw usageFailure(
+      "the experiments are not in this installation: in a clone of Hearsay, run npm ci and npm run lab",
+    );
+  }
+  // In this process, so that a signal ends the experiment too.
+  process.argv = [...process.argv.slice(0, 2), ...words];
+  await import(lab.href);
+}
+
+/** Refuses options of an outer command before the name of an inner one, where they would have no effect. */
+function refuseStray(outer: Command, called: Command): void {
+  const isGiven = (one: Option) => outer.getOptionValueSource(one.attributeName()) === "cli";
+  const stray = outer.options.find((one) => isGiven(one) && !ofEveryCommand.includes(one.attributeName()));
+  if (stray === undefined) return;
+  const [before, after] = [outer.name(), called.name()];
+  throw usageFailure(
+    `${stray.long} is an option of ${before}, not of ${after}: write the options of ${after} after its name`,
+  );
+}
+
+/** Options that may also stand before the name of any command. */
+const ofEveryCommand = ["json", "color"];
 
 /** Options that work with `--scenario` or `--swarm`. All others describe the scenario. */
 const besideScenario = new Set(
@@ -164,7 +191,7 @@ const besideScenario = new Set(
 );
 
 /** Throws a usage failure for options that `--scenario` or `--swarm` would override. */
-export function checkSimOptions(called: Command): void {
+function checkSimOptions(called: Command): void {
   const { scenario, swarm } = called.opts();
   const source = swarm !== undefined ? "--swarm" : scenario !== undefined ? "--scenario" : undefined;
   if (source === undefined) return;
@@ -175,26 +202,6 @@ export function checkSimOptions(called: Command): void {
   }
 }
 
-/** `hearsay sim replay`. */
-export function replayCommand(): Command {
-  const time = durationValue(0, 365 * day);
-  return new Command("replay")
-    .summary("print a trace, which hearsay sim --trace has written")
-    .description("Prints a trace: the events of a simulated run. In a terminal, keys go through it step by step.")
-    .argument("<file>", "file that --trace has written")
-    .option("--peer <number>", "print only events of this peer; 0 is the network itself; can be repeated", numberValues)
-    .option("--from <time>", "start at this virtual time", time)
-    .option("--to <time>", "stop at this virtual time", time)
-    .option("--kind <event>", "print only events of this kind, such as arrived or dead; can be repeated", textValues)
-    .option(
-      "--message <name>",
-      "print only events of this message, such as 3#12, which is message 12 of peer 3",
-      messageValue,
-    )
-    .option("--no-keys", "print all lines at once, also in a terminal")
-    .addHelpText("after", replayExamples);
-}
-
 const simExamples = `
 Examples:
   hearsay sim --peers 1000 --loss 5% --kill 50%@10s --random-seed 42
@@ -202,15 +209,3 @@ Examples:
   hearsay sim --swarm 100 --shrink
   hearsay sim --scenario split.json --json
   hearsay sim replay run.ndjson`;
-
-const replayExamples = `
-Examples:
-  hearsay sim replay run.ndjson
-  hearsay sim replay run.ndjson --message 3#1
-  hearsay sim replay run.ndjson --peer 5 --kind dead --from 10s --json
-
-Keys in a terminal:
-  n, p        next line, previous line
-  space, b    next page, previous page
-  g           go to a time
-  q           quit`;

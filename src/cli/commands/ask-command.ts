@@ -1,0 +1,57 @@
+/** `hearsay ask`: joins the network for a moment, asks all peers, prints their answers, and leaves. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { Command } from "commander";
+import { printable } from "../../observe/words.js";
+import { action } from "../action.js";
+import { exitFine, exitTimeout } from "../exit-codes.js";
+import { contactOptions, portOption, secondsOption } from "../options/flags.js";
+import { topicValue } from "../options/values.js";
+import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
+import { withProgress } from "../terminal/output.js";
+import type { VisitOptions } from "../visit.js";
+
+/** Time in which all peers hear of this one. A peer of release 0.2 does not answer before that. */
+const settleMs = 500;
+
+/** `hearsay ask`. */
+export function askCommand(): Command {
+  return contactOptions(
+    new Command("ask")
+      .summary("ask all peers a question, and print their answers")
+      .description(
+        "Joins the network, sends the question to all peers, prints their answers, and leaves. A peer answers if its program calls " +
+          "peer.answer() for this topic.",
+      ),
+  )
+    .argument("<topic>", "topic of the question, 1 to 255 bytes", topicValue)
+    .argument("[text]", "text of the question (default: empty)")
+    .addOption(portOption())
+    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the answers", 10))
+    .addHelpText("after", askExamples)
+    .action(action(runAsk));
+}
+
+/** Asks a question. Resolves with the exit code when all peers have answered, died or left. */
+async function runAsk(topic: string, text: string | undefined, options: VisitOptions): Promise<number> {
+  const { visiting } = await import("../visit.js");
+  return visiting(options, "stopped before all peers had answered", async (peer, output) => {
+    await sleep(settleMs);
+    const asking = peer.ask(topic, text, { timeoutMs: options.timeout });
+    const { answers, missing } = await withProgress(output, "waiting for answers", asking);
+    for (const answer of answers) {
+      output.line(`${answer.peer.address}: ${printable(textOrBase64(answer))}`);
+      output.jsonLine({ peer: answer.peer.address, id: answer.peer.id, ...payloadFields(answer) });
+    }
+    for (const { peer: silent, reason, message } of missing) {
+      output.warning(`No answer from ${silent.address}: ${printable(message)}`);
+      output.jsonLine({ peer: silent.address, id: silent.id, missing: reason, message });
+    }
+    return missing.length === 0 ? exitFine : exitTimeout;
+  });
+}
+
+const askExamples = `
+Examples:
+  hearsay ask version --seed 127.0.0.1:5001
+  hearsay ask load --json | jq .text            reads the seeds from config.txt`;

@@ -1,0 +1,106 @@
+/** `hearsay get` and `hearsay set`: join the network for a moment, read or change shared settings, and leave. */
+
+import { Command } from "commander";
+import type { Latest } from "../../api/shared-maps.js";
+import { printable } from "../../observe/words.js";
+import { action } from "../action.js";
+import { exitFailed, exitFine } from "../exit-codes.js";
+import { Failure, usageFailure } from "../failure.js";
+import { contactOptions, portOption, secondsOption } from "../options/flags.js";
+import { topicValue } from "../options/values.js";
+import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
+import type { Output } from "../terminal/output.js";
+import { withProgress } from "../terminal/output.js";
+import type { VisitOptions } from "../visit.js";
+
+/** `hearsay get`. */
+export function getCommand(): Command {
+  return visitOptions(
+    new Command("get")
+      .summary("print shared settings")
+      .description(
+        "Joins the network, prints one value of a shared map, or all of them, and leaves. All peers can read and change shared maps.",
+      ),
+  )
+    .argument("<map>", "name of the map, such as config", topicValue)
+    .argument("[key]", "key of the value (default: all keys)", topicValue)
+    .addHelpText("after", latestExamples)
+    .action(action(runGet));
+}
+
+/** `hearsay set`. */
+export function setCommand(): Command {
+  return visitOptions(
+    new Command("set")
+      .summary("change a shared setting for all peers")
+      .description(
+        "Joins the network, changes a value of a shared map for all peers, and leaves. If several peers change the same key, the last " +
+          "change wins.",
+      ),
+  )
+    .argument("<map>", "name of the map, such as config", topicValue)
+    .argument("<key>", "key of the value", topicValue)
+    .argument("[text]", "new value, unless --delete is given")
+    .option("--delete", "delete the key and its value")
+    .addHelpText("after", latestExamples)
+    .action(action(runSet));
+}
+
+function visitOptions(command: Command): Command {
+  return contactOptions(command)
+    .addOption(portOption())
+    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the current values", 10));
+}
+
+/** Prints the value of a key, or all values of a map. Throws a {@link Failure} if the key has no value. */
+function runGet(map: string, key: string | undefined, options: VisitOptions): Promise<number> {
+  return withMap(map, options, (values, output) => {
+    const wanted = key === undefined ? values.entries() : [values.get(key)].filter((value) => value !== undefined);
+    if (key !== undefined && wanted.length === 0) {
+      throw new Failure(`${printable(key)} has no value in ${printable(map)}`, exitFailed);
+    }
+    for (const value of wanted.sort((a, b) => (a.key < b.key ? -1 : 1))) {
+      output.line(
+        key === undefined ? `${printable(value.key)}: ${printable(textOrBase64(value))}` : textOrBase64(value),
+      );
+      output.jsonLine({ key: value.key, ...payloadFields(value), writtenAt: value.writtenAt });
+    }
+  });
+}
+
+/** Changes the value of a key, or deletes the key. */
+function runSet(
+  map: string,
+  key: string,
+  text: string | undefined,
+  options: VisitOptions & { readonly delete?: boolean },
+): Promise<number> {
+  if ((text === undefined) !== (options.delete ?? false)) throw usageFailure("give a text, or --delete");
+  return withMap(map, options, (values) => {
+    if (text === undefined) values.delete(key);
+    else values.set(key, text);
+    return values.flush();
+  });
+}
+
+/** Does the work when the current values of the map are here. */
+async function withMap(
+  map: string,
+  options: VisitOptions,
+  work: (values: Latest, output: Output) => void | Promise<void>,
+): Promise<number> {
+  const { visiting } = await import("../visit.js");
+  return visiting(options, "stopped before the work was done", async (peer, output) => {
+    const values = peer.latest(map);
+    const signal = AbortSignal.timeout(options.timeout);
+    await withProgress(output, "waiting for the current values", values.ready({ signal }));
+    await work(values, output);
+    return exitFine;
+  });
+}
+
+const latestExamples = `
+Examples:
+  hearsay set config color green --seed 127.0.0.1:5001
+  hearsay get config color --seed 127.0.0.1:5001
+  hearsay get config --json                     prints all values; reads the seeds from config.txt`;

@@ -1,0 +1,110 @@
+/** The flags and the help of `hearsay peer`, and the dialect that each flag needs. */
+
+import { Command, Option } from "commander";
+import { presetNames } from "../../core/config.js";
+import { action } from "../action.js";
+import { usageFailure } from "../failure.js";
+import {
+  contactOptions,
+  everyOption,
+  historyOption,
+  httpOption,
+  livenessOption,
+  logLevelOption,
+  messagesMax,
+  tokenOption,
+} from "../options/flags.js";
+import { countValue, portValue, tagValues, topicValues } from "../options/values.js";
+import type { PeerCommandOptions } from "./peer/peer-options.js";
+
+/** `hearsay peer`. */
+export function peerCommand(): Command {
+  const classic = "; with --dialect classic: ";
+  return contactOptions(
+    new Command("peer")
+      .summary("run a peer, which publishes, prints and relays messages")
+      .description(
+        "Runs a peer until you stop it. It joins the network through a seed or another peer, and links to a few peers. Messages travel " +
+          "over these links from peer to peer.",
+      ),
+  )
+    .option(
+      "--port <number>",
+      `port to listen on; 0 takes any free port (default: 0${classic}asks on standard input)`,
+      portValue,
+    )
+    .option(
+      "--messages <count>",
+      `number of test messages to publish (default: 0${classic}10)`,
+      countValue(0, messagesMax),
+    )
+    .addOption(everyOption("time between two test messages (default: 5s)"))
+    .option("--chat", "publish each line that you type, and print the lines of other peers")
+    .option("--subscribe <topic>", "print the messages of this topic; can be repeated", topicValues)
+    .addOption(historyOption())
+    .option("--tag <name=value>", "describe this peer to all others, such as role=worker; can be repeated", tagValues)
+    .option("--observer", "never own a key; for a peer that only watches, such as a dashboard")
+    .option(
+      "--identity <file>",
+      "file with the key of this peer, created if it does not exist; with it, others recognize this peer after a restart (default: a new key at each start)",
+    )
+    .addOption(
+      new Option(
+        "--preset <name>",
+        "how long a peer may be silent before others consider it dead; use the same at all peers (default: lan)",
+      ).choices([...presetNames]),
+    )
+    .addOption(logLevelOption())
+    .option(
+      "--log-dir <folder>",
+      `folder for the log file peerlog_<port>.txt (default: no file${classic}the current folder, unless --port is given)`,
+    )
+    .addOption(
+      new Option("--dialect <name>", "protocol of this peer: Hearsay's own, or that of the original programs")
+        .choices(["native", "classic"])
+        .default("native"),
+    )
+    .addOption(livenessOption("; only with --dialect classic (default: 13s)"))
+    .addOption(httpOption("no dashboard"))
+    .addOption(tokenOption())
+    .addHelpText("after", peerExamples)
+    .action(action(runPeer));
+}
+
+async function runPeer(options: PeerCommandOptions): Promise<number> {
+  checkDialect(options);
+  if (options.dialect === "native") return (await import("./peer/run-native-peer.js")).runNativePeer(options);
+  return (await import("./peer/run-classic-peer.js")).runClassicPeer(options);
+}
+
+const onlyClassic = ["liveness"] as const;
+const onlyNative = [
+  "peer",
+  "network",
+  "secretFile",
+  "tlsCert",
+  "history",
+  "subscribe",
+  "tag",
+  "observer",
+  "identity",
+  "preset",
+  "http",
+] as const;
+
+/** Throws a {@link Failure} for options that have no effect in the chosen dialect. */
+function checkDialect(options: PeerCommandOptions): void {
+  const [names, other] =
+    options.dialect === "native" ? ([onlyClassic, "classic"] as const) : ([onlyNative, "native"] as const);
+  const wrong = names.find((name) => options[name] !== undefined);
+  const flag = wrong?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  if (flag !== undefined) throw usageFailure(`--${flag} works only with --dialect ${other}; see hearsay peer --help`);
+}
+
+const peerExamples = `
+Examples:
+  hearsay peer --seed 127.0.0.1:5001 --chat
+  hearsay peer --seed 10.0.0.1:5001 --secret-file secret.txt
+  hearsay peer --port 6001 --subscribe news     reads the seeds from config.txt, if it exists
+  hearsay peer --peer 127.0.0.1:6001 --json     joins without a seed
+  hearsay peer --dialect classic --port 6002    uses the protocol of the original programs`;

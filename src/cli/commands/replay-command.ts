@@ -1,0 +1,45 @@
+/** The flags and the help of `hearsay sim replay`. */
+
+import { Command } from "commander";
+import { action } from "../action.js";
+import { day } from "../options/flags.js";
+import { durationValue, messageValue, numberValues, textValues } from "../options/values.js";
+import type { ReplayOptions } from "./sim/replay.js";
+
+/** `hearsay sim replay`. */
+export function replayCommand(): Command {
+  const time = durationValue(0, 365 * day);
+  return new Command("replay")
+    .summary("print a trace, which hearsay sim --trace has written")
+    .description("Prints a trace: the events of a simulated run. In a terminal, keys go through it step by step.")
+    .argument("<file>", "file that --trace has written")
+    .option("--peer <number>", "print only events of this peer; 0 is the network itself; can be repeated", numberValues)
+    .option("--from <time>", "start at this virtual time", time)
+    .option("--to <time>", "stop at this virtual time", time)
+    .option("--kind <event>", "print only events of this kind, such as arrived or dead; can be repeated", textValues)
+    .option(
+      "--message <name>",
+      "print only events of this message, such as 3#12, which is message 12 of peer 3",
+      messageValue,
+    )
+    .option("--no-keys", "print all lines at once, also in a terminal")
+    .addHelpText("after", replayExamples)
+    .action(
+      action(async (path: string, options: ReplayOptions) => {
+        const { runReplay } = await import("./sim/replay.js");
+        return runReplay(path, options);
+      }),
+    );
+}
+
+const replayExamples = `
+Examples:
+  hearsay sim replay run.ndjson
+  hearsay sim replay run.ndjson --message 3#1
+  hearsay sim replay run.ndjson --peer 5 --kind dead --from 10s --json
+
+Keys in a terminal:
+  n, p        next line, previous line
+  space, b    next page, previous page
+  g           go to a time
+  q           quit`;

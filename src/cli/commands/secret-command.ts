@@ -1,0 +1,37 @@
+/** `hearsay secret`: creates a secret. */
+import { Command } from "commander";
+import { action } from "../action.js";
+import { exitFine } from "../exit-codes.js";
+import { Output, type OutputOptions } from "../terminal/output.js";
+
+/** `hearsay secret`. */
+export function secretCommand(): Command {
+  return new Command("secret")
+    .summary("create a secret, which encrypts a network and keeps strangers out")
+    .description(
+      "Prints a new secret. Give it to all seeds and peers of a network. They encrypt their links, and refuse programs without it.",
+    )
+    .addHelpText("after", secretExamples)
+    .action(action(runSecret));
+}
+
+/** Prints a new secret on stdout, and its mark on stderr. Logs name the secret by its mark. */
+async function runSecret(options: OutputOptions): Promise<number> {
+  const { authorityOf, createSecret } = await import("../../net/security/secret.js");
+  const output = new Output(options, () => {});
+  const secret = createSecret();
+  const { mark } = await authorityOf(secret);
+  output.line(secret);
+  output.jsonLine({ secret, mark });
+  output.note(
+    `Its mark is ${mark}. Logs and hearsay peers show the first digits of the mark. Keep the secret in a file that only you can read, and give this file with --secret-file`,
+  );
+  await output.flush();
+  return exitFine;
+}
+
+const secretExamples = `
+Examples:
+  (umask 077; hearsay secret > secret.txt)
+  hearsay seed --port 5001 --secret-file secret.txt
+  hearsay peer --seed 10.0.0.1:5001 --secret-file secret.txt`;

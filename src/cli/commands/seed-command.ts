@@ -1,0 +1,48 @@
+/** The flags and the help of `hearsay seed`. */
+
+import { Command } from "commander";
+import { action } from "../action.js";
+import {
+  httpOption,
+  interfaceOption,
+  logLevelOption,
+  networkOption,
+  secretOptions,
+  tokenOption,
+} from "../options/flags.js";
+import { portValue } from "../options/values.js";
+import type { SeedCommandOptions } from "./seed/run-seed.js";
+
+/** `hearsay seed`. */
+export function seedCommand(): Command {
+  return secretOptions(new Command("seed"))
+    .summary("run a seed, which tells new peers the addresses of others")
+    .description(
+      "Runs a seed until you stop it. A seed keeps a list of the peers, and tells new peers the addresses of others. It removes dead " +
+        "peers from its list. Native and classic peers can use the same seed: see --dialect in hearsay peer --help.",
+    )
+    .option("--port <number>", "port to listen on; 0 takes any free port (default: asks on standard input)", portValue)
+    .addOption(interfaceOption())
+    .addOption(networkOption())
+    .option("--config <file>", "file with a list of seeds; the seed warns if it is not in this list")
+    .addOption(logLevelOption())
+    .option(
+      "--log-dir <folder>",
+      "folder for the log file seedlog_<port>.txt (default: no file; without --port: ./seedlog.txt)",
+    )
+    .addOption(httpOption("no dashboard"))
+    .addOption(tokenOption())
+    .addHelpText("after", seedExamples)
+    .action(
+      action(async (options: SeedCommandOptions) => {
+        const { runSeed } = await import("./seed/run-seed.js");
+        return runSeed(options);
+      }),
+    );
+}
+
+const seedExamples = `
+Examples:
+  hearsay seed --port 5001                      only this machine can reach it
+  hearsay seed --port 5001 --secret-file secret.txt
+  echo 5001 | hearsay seed`;

@@ -1,0 +1,37 @@
+/** The flags and the help of `hearsay top`. */
+
+import { Command } from "commander";
+import { action } from "../action.js";
+import { messagesMax, secondsOption, tokenOption } from "../options/flags.js";
+import { countValue, endpointValue } from "../options/values.js";
+import type { TopCommandOptions } from "./top/run-top.js";
+
+/** `hearsay top`. */
+export function topCommand(): Command {
+  return new Command("top")
+    .summary("watch a running peer, seed or network in the terminal")
+    .description(
+      "Shows counters, rates, neighbors, known peers and the latest events of a peer, seed or network that was started with --http.",
+    )
+    .argument(
+      "<endpoint>",
+      "address of the dashboard: a port on this machine, ip:port, or http://ip:port/",
+      endpointValue,
+    )
+    .addOption(secondsOption("--every <time>", "time between two updates", 1))
+    .option("--count <count>", "end after this number of updates", countValue(1, messagesMax))
+    .addOption(tokenOption())
+    .addHelpText("after", topExamples)
+    .action(
+      action(async (url: string, options: TopCommandOptions) => {
+        const { runTop } = await import("./top/run-top.js");
+        return runTop(url, options);
+      }),
+    );
+}
+
+const topExamples = `
+Examples:
+  hearsay top 8080                         a peer on this machine that runs with --http 8080
+  hearsay top http://10.0.0.1:8080/        on another machine, with the token in HEARSAY_HTTP_TOKEN
+  hearsay top 8080 --json --count 1        prints one update as JSON`;

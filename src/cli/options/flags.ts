@@ -1,0 +1,113 @@
+/** Flags that several commands have. */
+import { type Command, Option } from "commander";
+import { defaultNetwork } from "../../runtime/environment.js";
+import { logLevels } from "../terminal/output.js";
+import {
+  addressValues,
+  advertiseValue,
+  durationValue,
+  httpValue,
+  interfaceValue,
+  networkValue,
+  portValue,
+} from "./values.js";
+
+/** The limit of most times, in milliseconds. */
+export const day = 86_400_000;
+/** The limit of most counts. */
+export const messagesMax = 1_000_000;
+
+/** Options for the address of a peer, and for joining the network. */
+export function contactOptions(command: Command): Command {
+  return secretOptions(command)
+    .option("--seed <address>", "address of a seed, as ip:port; can be repeated", addressValues)
+    .option("--peer <address>", "address of a peer to join through, as ip:port; can be repeated", addressValues)
+    .option("--config <file>", "file with a list of seeds, one ip:port per line (default: config.txt, if it exists)")
+    .addOption(networkOption())
+    .addOption(interfaceOption())
+    .option(
+      "--advertise <address>",
+      "IP or name at which others reach this peer, with a port if it differs from --port (default: found automatically)",
+      advertiseValue,
+    );
+}
+
+/** Options for encrypted links. */
+export function secretOptions(command: Command): Command {
+  return command
+    .option(
+      "--secret-file <file>",
+      "file with the network's secret (default: the secret in the variable HEARSAY_SECRET)",
+    )
+    .option("--tls-cert <file>", "file with a certificate from your own authority, in PEM; use it instead of a secret")
+    .option("--tls-key <file>", "file with the private key of this certificate")
+    .option(
+      "--tls-ca <file>",
+      "file with the certificates of the authorities that you trust; other peers need a certificate from one of them",
+    )
+    .option(
+      "--insecure",
+      "allow links without encryption. Without a secret, links to other machines need this option. With a secret, it also admits peers without a secret",
+    );
+}
+
+/** `--port`, for commands that take any free port by default. */
+export function portOption(): Option {
+  return new Option("--port <number>", "port to listen on; 0 takes any free port (default: 0)").argParser(portValue);
+}
+
+/** `--host`. */
+export function interfaceOption(): Option {
+  const text =
+    "IP or name of the interface to listen on (default: 127.0.0.1; with a secret, certificates or --insecure: all interfaces)";
+  return new Option("--host <ip>", text).argParser(interfaceValue);
+}
+
+/** `--network`. */
+export function networkOption(): Option {
+  return new Option("--network <name>", `name of the network (default: ${defaultNetwork})`).argParser(networkValue);
+}
+
+/** `--http`. */
+export function httpOption(defaultText: string): Option {
+  const text =
+    "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them; 0 takes any free port";
+  return new Option("--http <place>", `${text} (default: ${defaultText})`).argParser(httpValue);
+}
+
+/** `--http-token-file`. */
+export function tokenOption(): Option {
+  const text =
+    "file with the token for the dashboard and its API (default: the token in the variable HEARSAY_HTTP_TOKEN)";
+  return new Option("--http-token-file <file>", text);
+}
+
+/** A time from 100 ms to a day, with a default in seconds. Its value is in milliseconds. */
+export function secondsOption(flags: string, text: string, defaultS: number): Option {
+  return new Option(flags, text).argParser(durationValue(100, day)).default(defaultS * 1_000, `${defaultS}s`);
+}
+
+/** `--every`, for the time between two messages. */
+export function everyOption(text: string): Option {
+  return new Option("--every <time>", text).argParser(durationValue(1, day));
+}
+
+/** `--log-level`. */
+export function logLevelOption(): Option {
+  const text = "how much of the log to print: error prints least, debug prints all (default: info; with --json: debug)";
+  return new Option("--log-level <name>", text).choices([...logLevels]);
+}
+
+/** `--liveness`. The note ends its help. */
+export function livenessOption(note: string): Option {
+  return new Option("--liveness <time>", `time between two probes of a neighbor${note}`).argParser(
+    durationValue(100, day),
+  );
+}
+
+/** `--history`. */
+export function historyOption(): Option {
+  const text =
+    "earlier messages to print first: all that other peers still keep (retained), or none (default: retained)";
+  return new Option("--history <which>", text).choices(["retained", "none"]);
+}
