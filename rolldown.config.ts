@@ -72,6 +72,12 @@ export default [
             includeDependenciesRecursively: false,
           },
           { name: "library", test: (id) => library.has(id), includeDependenciesRecursively: false },
+          // One file for the flags of all commands. Not the entry: it awaits a command, which may import this file.
+          {
+            name: "commands",
+            test: (id) => beginning.has(id) && !simulator.has(id) && id !== resolve("src/cli/main.ts"),
+            includeDependenciesRecursively: false,
+          },
           {
             name: "packages",
             test: /[/\\]node_modules[/\\]/,
