@@ -1,8 +1,8 @@
-import type { BuildOptions } from "rolldown";
-import { isPackage } from "../build/packages.js";
+/** Builds the experiments into `dist/lab`. tsx would name every function at run time, which doubles the time of a simulation. */
+import { build } from "rolldown";
+import { isPackage } from "./packages.js";
 
-// tsx would name every function at run time, which doubles the time of a simulation. So the code is built first.
-export default {
+await build({
   input: {
     main: "lab/main.ts",
     // A thread starts from a file of its own.
@@ -14,4 +14,4 @@ export default {
   // Packages stay in node_modules.
   external: isPackage,
   output: { dir: "dist/lab", format: "esm", cleanDir: true },
-} satisfies BuildOptions;
+});
