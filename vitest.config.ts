@@ -1,47 +1,101 @@
+/**
+ * Which tests run when, and how. The scripts in package.json choose by `--mode`:
+ *
+ * - `fast`: the protocol, the API and the formats, without large networks. They run the sources, and need no build.
+ * - `main`: all but the slow ones. This is `npm test`.
+ * - `slow`: the rest. `.ci/run` runs both.
+ * - `long`: all, with many more random seeds.
+ *
+ * `npx vitest run <file>` has no such mode. It finds every test, and runs the sources.
+ */
+import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 
-/** What a developer's shell says of a network must not reach the tests, nor the programs that they start. */
-const ofNetwork = ["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => `HEARSAY_${name}`);
-// Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
-const env = Object.fromEntries([...ofNetwork, "NODE_EXTRA_CA_CERTS"].map((name) => [name, ""]));
-const setupFiles = ["test/own-network.ts"];
-/** Limits only end what hangs: a test that waits (see test/patience.ts) says for what, before its own time is over. */
-const limits = { testTimeout: 150_000, hookTimeout: 150_000, expect: { poll: { timeout: 60_000 } }, env, setupFiles };
-/** Many peers, or many enemies: most of the time they wait, and side by side; but not beside what reckons all the time. */
-const patient = ["test/net/{hostile,hostile-bounds,promises*,twenty-peers}.test.ts"];
-/** No processes or signals of their own. They may share what they import, which takes them half their time. */
-const pure = [
-  "test/{api,classic,core,house,http,seed,sim,wire}/**/*.test.ts",
-  "test/{net,observe,runtime,storage}/{create-peer,directory-query,identity,native-links,peer-journal,seed-native,seeds-file}.test.ts",
-  "test/{docs,house}.test.ts",
-  "test/lab/{experiments,stalls,svg}.test.ts",
-  "test/web/{chronicle,directory-rows,event-text,incidents,labels,messages,picture,timeline}.test.ts",
+const all = readdirSync("test", { recursive: true, encoding: "utf8" })
+  .filter((name) => name.endsWith(".test.ts"))
+  .map((name) => `test/${name.replaceAll("\\", "/")}`);
+
+/** The test files whose paths in test/ begin with one of these texts. */
+function under(...beginnings: string[]): string[] {
+  return all.filter((path) => beginnings.some((beginning) => path.startsWith(`test/${beginning}`)));
+}
+
+/** Many peers, or many enemies, in real time. They mostly wait, and must not run beside tests that compute. */
+const patient = under("net/hostile.", "net/hostile-bounds", "net/promises-", "net/twenty-peers");
+
+const slow = [
+  ...patient,
+  // Many processes that wait for the timers of the classic protocol.
+  ...under("interop/", "net/signals"),
+  // Other runtimes, machines of their own, and the installed package.
+  ...under("environments/", "deploy/image", "net/namespaces", "declarations"),
+  // A browser.
+  ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story"),
+  // Experiments, long simulations and planted bugs.
+  ...under("lab/experiments", "lab/run", "lab/stalls", "released/experiment"),
+  ...under("sim/scenario-faults", "sim/swarm", "sim/mutations"),
 ];
-// Three more than processors: many of them wait for processes of their own.
-const together = { ...limits, maxWorkers: 5, sequence: { groupOrder: 1 } };
-/** They replace or reload modules, which needs the sources. */
-const mocking = ["test/cli/linking.test.ts", "test/net/clock.test.ts"];
-const elsewhere = [...patient, ...pure, ...mocking];
 
-/**
- * `npm test` has just built `dist/`, so Node.js loads those files directly. Otherwise Vitest would compile the sources
- * again, and turn each use of an import into a call of a getter. `npx vitest` alone still runs the sources.
- */
-const isBuilt = process.env.npm_lifecycle_event?.startsWith("test") === true;
-const dist = fileURLToPath(new URL("dist/", import.meta.url));
-const built = isBuilt && {
-  alias: [{ find: /^(?:\.\.\/)+src\//, replacement: dist }],
-  server: { deps: { external: [/\/dist\//] } },
-};
+/** Large or many simulated networks. Each of these files computes for seconds. */
+const computing = [
+  ...under("classic/bridge", "classic/overlay", "classic/seed", "classic/slow-seed"),
+  ...under("core/bootstrap", "core/directory.", "core/directory-", "core/directory/partitions"),
+  ...under("core/hostile-neighbor", "core/overlay", "core/peer.", "core/reconcile"),
+  ...under("sim/maps/first-copy", "sim/maps/model", "sim/requests", "sim/scenario-", "sim/shared-maps"),
+  ...under("sim/test-network", "wire/classic.fuzz", "wire/native.fuzz"),
+];
 
-export default defineConfig({
-  test: {
-    projects: [
-      { test: { ...together, ...built, name: "light", include: ["test/**/*.test.ts"], exclude: elsewhere } },
-      { test: { ...together, ...built, name: "pure", include: pure, isolate: false } },
-      { test: { ...together, name: "mocking", include: mocking } },
-      { test: { ...limits, ...built, name: "patient", include: patient, maxWorkers: 3, sequence: { groupOrder: 2 } } },
-    ],
-  },
+const main = all.filter((path) => !slow.includes(path));
+const fast = under("api/", "classic/", "core/", "seed/", "sim/", "storage/", "web/", "wire/").filter(
+  (path) => main.includes(path) && !computing.includes(path),
+);
+const filesByMode: Record<string, string[]> = { fast, main, slow };
+
+/** Whether a test replaces modules. That needs the sources. */
+const replacesModules = (path: string) => /\bvi\.(?:mock|resetModules)\(/.test(readFileSync(path, "utf8"));
+
+/** Whether a test changes its process, or expects a warning that a process gives only once. */
+const needsOwnProcess = (path: string) =>
+  /\bvi\.(?:stub|useFakeTimers|spyOn\(process)|process\.on(?:ce)?\("warning"|\/actors\.js"/.test(
+    readFileSync(path, "utf8"),
+  );
+
+export default defineConfig(({ mode }) => {
+  const left = new Set(filesByMode[mode] ?? all);
+  /** Each file belongs to the first project that takes it. */
+  const take = (wanted: (path: string) => boolean) => [...left].filter((path) => wanted(path) && left.delete(path));
+  const isLong = mode === "long";
+
+  // What a developer's shell says of a network must not reach the tests, nor the programs that they start.
+  const ofNetwork = ["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [`HEARSAY_${name}`, ""]);
+  const common = {
+    // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
+    env: { ...Object.fromEntries(ofNetwork), NODE_EXTRA_CA_CERTS: "", ...(isLong && { HEARSAY_LONG: "1" }) },
+    setupFiles: ["test/own-network.ts"],
+    // Limits only end what hangs: a test that waits (see test/patience.ts) says for what, before its own time is over.
+    testTimeout: isLong ? 900_000 : 150_000,
+    hookTimeout: 150_000,
+    expect: { poll: { timeout: 60_000 } },
+    // Simulations make much short-lived garbage, and the workers leave no processor free for the collector's threads.
+    execArgv: ["--min-semi-space-size=32", "--max-semi-space-size=64", "--single-threaded-gc"],
+    // More than processors: many tests wait for processes of their own.
+    maxWorkers: mode === "fast" ? 2 : 5,
+    sequence: { groupOrder: 1 },
+  };
+  // Node.js loads the files that were just built. From the sources, Vitest turns each use of an import into a call.
+  const built = ["main", "slow", "long"].includes(mode) && {
+    alias: [{ find: /^(?:\.\.\/)+src\//, replacement: fileURLToPath(new URL("dist/", import.meta.url)) }],
+    server: { deps: { external: [/\/dist\//] } },
+  };
+  const last = { sequence: { groupOrder: 2 } };
+
+  const projects = [
+    { ...common, name: "mocking", include: take(replacesModules) },
+    { ...common, ...built, ...last, name: "patient", include: take((path) => patient.includes(path)) },
+    { ...common, ...built, name: "isolated", include: take(needsOwnProcess) },
+    // A worker runs one of these after the other, and keeps its imports and its compiled code.
+    { ...common, ...built, name: "shared", include: [...left], isolate: false },
+  ];
+  return { test: { projects: projects.filter(({ include }) => include.length > 0).map((test) => ({ test })) } };
 });

@@ -111,7 +111,7 @@ describe("hearsay sim", () => {
   });
 
   test("Ctrl-C ends --shrink as well", async () => {
-    const narrow = ["--peers", "30", "--link-bandwidth", "1kB/s", "--bytes", "100000", "--for", "15s", "--calm", "5s"];
+    const narrow = ["--peers", "8", "--link-bandwidth", "1kB/s", "--bytes", "100000", "--for", "15s", "--calm", "5s"];
     const run = workshop.run(["sim", ...narrow, "--shrink"]);
     await until(() => run.stderr().includes("after "), "it shrinks", run);
     run.child.kill("SIGINT");

@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, execFileSync, fork, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -206,24 +206,13 @@ afterAll(() => {
   if (programFolder !== undefined) rmSync(programFolder, { recursive: true, force: true, maxRetries: 3 });
 });
 
-/** Compiles the actor, with a copy of all it needs: processes start faster so, and whoever builds meanwhile is no harm. */
+/** Bundles the actor with all it needs: processes start faster so, and whoever builds meanwhile is no harm. */
 function actorProgram(): string {
   if (program !== undefined) return program;
-  const root = fileURLToPath(new URL("../..", import.meta.url));
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-actor-"));
-  programFolder = folder;
-  const compilerOptions = {
-    noEmit: false,
-    noCheck: true,
-    outDir: folder,
-    rootDir: root,
-    typeRoots: [join(root, "node_modules/@types")],
-  };
-  const files = [join(root, "test/net/actor-process.ts")];
-  const project = join(folder, "tsconfig.json");
-  writeFileSync(project, JSON.stringify({ extends: join(root, "tsconfig.json"), compilerOptions, files, include: [] }));
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module" }));
-  execFileSync(join(root, "node_modules/.bin/tsc"), ["-p", project], { stdio: "inherit" });
-  program = join(folder, "test/net/actor-process.js");
+  programFolder = mkdtempSync(join(tmpdir(), "hearsay-actor-"));
+  const source = fileURLToPath(new URL("actor-process.ts", import.meta.url));
+  const options = ["--platform", "node", "--dir", programFolder, "--entryFileNames", "actor.mjs"];
+  execFileSync(process.execPath, ["node_modules/rolldown/bin/cli.mjs", source, ...options]);
+  program = join(programFolder, "actor.mjs");
   return program;
 }
