@@ -9,19 +9,7 @@ permissions:
 
 jobs:
   test:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v5
-        # A test upgrades from the last release.
-        with: { fetch-depth: 0 }
-      - uses: actions/setup-node@v5
-        with: { node-version: 24 }
-      - name: The tag is the package's version
-        run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
-      - name: Everything that must hold
-        # As root: some tests make machines of their own.
-        run: sudo env "PATH=$PATH" CI=true bash .ci/run
+    uses: ./.github/workflows/test.yml
 
   publish:
     needs: test
@@ -33,6 +21,8 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with: { node-version: 24 }
+      - name: The tag is the package's version
+        run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci
       - name: Publish
         # npm compares the repository in the package with the one that this runs in.
