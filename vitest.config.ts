@@ -47,7 +47,7 @@ const computing = [
 ];
 
 const main = all.filter((path) => !slow.includes(path));
-const fast = under("api/", "classic/", "core/", "seed/", "sim/", "storage/", "web/", "wire/").filter(
+const fast = under("api/", "classic/", "core/", "seed/", "sim/", "web/", "wire/").filter(
   (path) => main.includes(path) && !computing.includes(path),
 );
 const filesByMode: Record<string, string[]> = { fast, main, slow };
