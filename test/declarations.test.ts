@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
-import { cp, mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, mkdtemp, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
+import { tempFolder } from "./support/cleanup.js";
 
 const run = promisify(execFile);
 const compiler = resolve("node_modules/.bin/tsc");
@@ -41,7 +41,7 @@ interface Options {
 
 let folder: string;
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "hearsay-declarations-"));
+  folder = tempFolder();
   // As it is installed, and far from this project's own packages. Only what is asked for has the types of Node.js.
   const installed = join(folder, "node_modules/hearsay");
   await cp("lib", join(installed, "lib"), { recursive: true, filter: (path) => !/(?<!\.d)\.[a-z]+$/.test(path) });
@@ -49,7 +49,6 @@ beforeAll(async () => {
   await mkdir(join(folder, "node_modules/@types"));
   await symlink(resolve("node_modules/@types/node"), join(folder, "node_modules/@types/node"));
 });
-afterAll(() => rm(folder, { recursive: true }));
 
 /** All that the compiler says of users' programs, each in a file that ends so; nothing, when all is well. */
 async function complaints(

@@ -5,5 +5,10 @@
  * name, the two networks would merge.
  */
 import { randomBytes } from "node:crypto";
+import { afterAll } from "vitest";
+import { endFile } from "./support/cleanup.js";
 
 process.env.HEARSAY_NETWORK = `t${randomBytes(3).toString("hex")}`;
+
+// Only a setup file can add a hook to every test file.
+afterAll(endFile);

@@ -1,14 +1,14 @@
 /** Follows the README as a reader does: installs the package in a new project, and runs the programs there. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "./interop/programs.js";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { patienceMs } from "./patience.js";
+import { tempFolder } from "./support/cleanup.js";
+import { freePorts } from "./support/ports.js";
 
 const run = promisify(execFile);
 const readme = readFileSync("README.md", "utf8");
@@ -44,7 +44,7 @@ describe("in the project that the first lines make", () => {
   let cwd: string;
 
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), "hearsay-readme-"));
+    folder = tempFolder();
     cwd = join(folder, "demo");
     // This stands for a clone after `npm ci`. It has no scripts, so that packing does not build it again.
     const clone = join(folder, "clone");
@@ -54,7 +54,6 @@ describe("in the project that the first lines make", () => {
     const env = { ...process.env, npm_config_offline: "true", npm_config_audit: "false" };
     await run("sh", ["-ec", lines], { cwd: clone, env, timeout: patienceMs });
   });
-  afterAll(() => rmSync(folder, { recursive: true }));
 
   /** Saves the programs, with a free port in place of the reader's. */
   async function savePrograms(): Promise<number> {

@@ -1,13 +1,12 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts } from "./interop/programs.js";
-import { patienceMs } from "./patience.js";
+import { beforeAll, describe, expect, test } from "vitest";
+import { patienceMs, until } from "./patience.js";
+import { killedAtEnd, tempFolder } from "./support/cleanup.js";
+import { freePorts } from "./support/ports.js";
 
 interface Running {
   readonly port: number;
@@ -18,13 +17,7 @@ interface Running {
   printed(): string;
 }
 
-const children: ChildProcess[] = [];
-const folder = mkdtempSync(join(tmpdir(), "hearsay-stand-ins-"));
-
-afterAll(() => {
-  for (const child of children) child.kill("SIGKILL");
-  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
-});
+const folder = tempFolder();
 
 describe("a network of stand-ins", () => {
   const seeds: Running[] = [];
@@ -119,8 +112,9 @@ function launch(kind: "seed" | "peer", cwd: string, variables: Record<string, st
   const program = fileURLToPath(new URL(`stand-ins/${kind}.mjs`, import.meta.url));
   // They gossip until they are killed: on a busy machine the first is through before the last is up, otherwise.
   const pace = { STANDIN_EVERY_MS: "300", STANDIN_LIVENESS_MS: "300", STANDIN_MESSAGES: "1000" };
-  const child = spawn(process.execPath, [program], { cwd, env: { ...process.env, ...pace, ...variables } });
-  children.push(child);
+  const child = killedAtEnd(
+    spawn(process.execPath, [program], { cwd, env: { ...process.env, ...pace, ...variables } }),
+  );
   return child;
 }
 
@@ -136,14 +130,6 @@ async function ask(port: number, text: string): Promise<string> {
     });
   } finally {
     socket.destroy();
-  }
-}
-
-async function until(condition: () => boolean, what: string): Promise<void> {
-  const deadline = Date.now() + patienceMs;
-  while (!condition()) {
-    if (Date.now() > deadline) throw new Error(`not in ${patienceMs} ms: ${what}`);
-    await sleep(20);
   }
 }
 

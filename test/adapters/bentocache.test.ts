@@ -1,17 +1,16 @@
 import { Bus } from "@boringnode/bus";
 import { BentoCache, bentostore } from "bentocache";
 import { memoryDriver } from "bentocache/drivers/memory";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { beforeAll, describe, expect, test, vi } from "vitest";
 import { HearsayTransport, hearsayBusDriver } from "../../src/adapters/bentocache.js";
 import type { Peer } from "../../src/index.js";
-import { linkedPeers } from "./loopback.js";
+import { linkedPeers } from "../support/loopback.js";
 
 let here: Peer;
 let there: Peer;
 beforeAll(async () => {
   [here, there] = (await linkedPeers(2)) as [Peer, Peer];
 });
-afterAll(() => Promise.all([here.close(), there.close()]));
 
 describe("a bus over a peer", () => {
   test("hears others, and not itself, though they share a peer", async () => {

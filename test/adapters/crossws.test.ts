@@ -1,30 +1,13 @@
 import { createServer, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
 import nodeAdapter from "crossws/adapters/node";
 import type { SyncMessage } from "crossws/sync";
 import WebSocket from "crossws/websocket";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { hearsay } from "../../src/adapters/crossws.js";
-import { createPeer, type Peer } from "../../src/index.js";
-
-const closing: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const close of closing.splice(0).reverse()) await close();
-});
-
-async function startPeers(count: number): Promise<Peer[]> {
-  const peers: Peer[] = [];
-  for (let i = 0; i < count; i++) {
-    const peer = await createPeer({
-      peers: peers.slice(0, 1).map(({ address }) => address),
-      listen: { host: "127.0.0.1" },
-    });
-    peers.push(peer);
-    closing.push(() => peer.close());
-  }
-  await Promise.all(peers.map((peer) => peer.ready({ atLeast: count })));
-  return peers;
-}
+import type { Peer } from "../../src/index.js";
+import { atEnd, closedAtEnd } from "../support/cleanup.js";
+import { linkedPeers } from "../support/loopback.js";
+import { serve } from "../support/ports.js";
 
 /** A server whose clients are all in one chat. */
 async function startServer(peer: Peer) {
@@ -42,12 +25,9 @@ async function startServer(peer: Peer) {
   });
   const http: Server = createServer();
   http.on("upgrade", ws.handleUpgrade);
-  await new Promise<void>((resolve) => http.listen(0, "127.0.0.1", resolve));
-  closing.push(async () => {
-    await ws.close();
-    http.close();
-  });
-  return { ws, url: `ws://127.0.0.1:${(http.address() as AddressInfo).port}/` };
+  const port = await serve(http);
+  closedAtEnd(ws);
+  return { ws, url: `ws://127.0.0.1:${port}/` };
 }
 
 /** A client, and all that it was told. */
@@ -64,7 +44,7 @@ async function visit({ url }: { readonly url: string }) {
 }
 
 test("what a client says reaches the clients of all servers in order, once, and not itself", async () => {
-  const peers = await startPeers(3);
+  const peers = await linkedPeers(3);
   // Two servers can share a peer.
   const servers = await Promise.all([...peers, peers[0]!].map(startServer));
   const clients = await Promise.all(servers.map(visit));
@@ -79,11 +59,11 @@ test("what a client says reaches the clients of all servers in order, once, and 
 });
 
 test("bytes, empty and large messages arrive as they were", async () => {
-  const [one, other] = (await startPeers(2)) as [Peer, Peer];
+  const [one, other] = (await linkedPeers(2)) as [Peer, Peer];
   const heard: SyncMessage[] = [];
   const [from, to] = [one, other].map((peer, i) => hearsay({ peer, channel: "chat" })({ id: `${i}` }));
   await to!.subscribe((message) => heard.push(message));
-  closing.push(() => to!.close?.());
+  atEnd(() => to!.close?.());
   const told: SyncMessage[] = [
     { namespace: "/a", topic: "t", data: new Uint8Array([0, 1, 254, 255]) },
     { namespace: "", topic: "t", data: "" },
@@ -97,7 +77,7 @@ test("bytes, empty and large messages arrive as they were", async () => {
 });
 
 test("a closed server hears nothing more, and its peer stays open", async () => {
-  const [peer] = (await startPeers(1)) as [Peer];
+  const [peer] = (await linkedPeers(1)) as [Peer];
   const heard: SyncMessage[] = [];
   const one = hearsay({ peer, channel: "chat" })({ id: "one" });
   const other = hearsay({ peer, channel: "chat" })({ id: "other" });

@@ -1,20 +1,20 @@
 import { buildSchema, parse, subscribe } from "graphql";
 import { withFilter } from "graphql-subscriptions";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { HearsayPubSub } from "../../src/adapters/graphql.js";
-import { createPeer, type Peer } from "../../src/index.js";
+import type { Peer } from "../../src/index.js";
+import { startTestPeer } from "../support/loopback.js";
 
 let first: Peer;
 let second: Peer;
 let here: HearsayPubSub;
 let there: HearsayPubSub;
 beforeEach(async () => {
-  first = await createPeer({ listen: { host: "127.0.0.1" } });
-  second = await createPeer({ peers: [first.address] });
+  first = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  second = await startTestPeer({ peers: [first.address] });
   here = new HearsayPubSub(first);
   there = new HearsayPubSub(second);
 });
-afterEach(() => Promise.all([first.close(), second.close()]));
 
 describe("a pubsub", () => {
   test("brings events of any server to subscribers of all, whatever they hold", async () => {

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { HearsayDiscoverer, HearsayTransporter } from "../../src/adapters/moleculer.js";
 import type { Peer } from "../../src/index.js";
 import { patienceMs } from "../patience.js";
-import { linkedPeers } from "./loopback.js";
+import { linkedPeers } from "../support/loopback.js";
 
 /** Without heartbeats: who is found dead was not found so by Moleculer. */
 const silent: BrokerOptions = { logger: false, heartbeatInterval: 0, namespace: "test" };
@@ -73,7 +73,6 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await Promise.all(brokers.map((broker) => broker.stop()));
-  await Promise.all(peers.map((peer) => peer.close()));
 });
 
 describe("brokers that share nothing but a network of peers", () => {

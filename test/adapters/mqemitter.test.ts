@@ -6,17 +6,17 @@ import { Aedes } from "aedes";
 import { generate, type Packet, parser } from "mqtt-packet";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { type MQEmitter, type MQEmitterOptions, mqemitter } from "../../src/adapters/mqemitter.js";
-import { createPeer, type Peer } from "../../src/index.js";
+import type { Peer } from "../../src/index.js";
+import { startTestPeer } from "../support/loopback.js";
 
 const require = createRequire(import.meta.url);
 
 let first: Peer;
 let second: Peer;
 beforeEach(async () => {
-  first = await createPeer({ listen: { host: "127.0.0.1" } });
-  second = await createPeer({ peers: [first.address] });
+  first = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  second = await startTestPeer({ peers: [first.address] });
 });
-afterEach(() => Promise.all([first.close(), second.close()]));
 
 type Message = Parameters<MQEmitter["emit"]>[0];
 

@@ -22,7 +22,7 @@ import {
 } from "../../src/adapters/nestjs.js";
 import { createPeer, type Peer } from "../../src/index.js";
 import { patienceMs } from "../patience.js";
-import { linkedPeers } from "./loopback.js";
+import { linkedPeers } from "../support/loopback.js";
 
 /** What controllers have heard: `server event`. */
 const heard: string[] = [];
@@ -93,7 +93,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await client.close();
   await Promise.all(apps.map((app) => app.close()));
-  await Promise.all(peers.map((peer) => peer.close()));
 });
 
 const ask = (cmd: string, payload: unknown = {}, by: ClientProxy = client) => lastValueFrom(by.send({ cmd }, payload));

@@ -1,16 +1,15 @@
 import { Cacheable } from "cacheable";
 import { type Message, Qified } from "qified";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { HearsayMessageProvider } from "../../src/adapters/qified.js";
 import type { Peer } from "../../src/index.js";
-import { linkedPeers } from "./loopback.js";
+import { linkedPeers } from "../support/loopback.js";
 
 let here: Peer;
 let there: Peer;
 beforeAll(async () => {
   [here, there] = (await linkedPeers(2)) as [Peer, Peer];
 });
-afterAll(() => Promise.all([here.close(), there.close()]));
 
 const providers: HearsayMessageProvider[] = [];
 afterEach(() => Promise.all(providers.splice(0).map((provider) => provider.disconnect())));

@@ -1,35 +1,30 @@
 /** What Socket.IO's other adapters answer with "timeout reached". */
-import { type ChildProcess, fork } from "node:child_process";
+import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { io as connect } from "socket.io-client";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { patienceMs } from "../patience.js";
-import { Scene } from "./socket.io-scene.js";
+import { killedAtEnd } from "../support/cleanup.js";
+import { Servers } from "./socket.io-servers.js";
 
-const scene = new Scene();
-const children: ChildProcess[] = [];
+const servers = new Servers();
 beforeAll(async () => {
-  for (let i = 0; i < 3; i++) await scene.addServer();
-});
-afterAll(async () => {
-  for (const child of children) child.kill("SIGKILL");
-  await scene.close();
+  for (let i = 0; i < 3; i++) await servers.addServer();
 });
 
 test.each(["SIGSTOP", "SIGKILL"] as const)("no request fails when a server gets a %s", async (signal) => {
   const program = fileURLToPath(new URL("./socket.io-server.mjs", import.meta.url));
-  const child = fork(program, [scene.places[0]!.peer.address], { execArgv: [] });
-  children.push(child);
+  const child = killedAtEnd(fork(program, [servers.places[0]!.peer.address], { execArgv: [] }));
   const [port] = await once(child, "message");
-  await scene.allKnown(4);
-  const visitors = await scene.visitAll();
+  await servers.allKnown(4);
+  const visitors = await servers.visitAll();
   for (const { client } of visitors) client.on("ask", (ack) => ack("yes"));
   const lost = connect(`http://127.0.0.1:${port}`, { transports: ["websocket"], reconnection: false });
   // It never answers, and its server can't say that it does not.
   await new Promise<void>((resolve) => lost.once("connect", resolve));
-  for (const { io } of scene.places.slice(1)) io.on("ask", (answer) => answer("yes"));
-  const [{ io }] = scene.places as [(typeof scene.places)[0]];
+  for (const { io } of servers.places.slice(1)) io.on("ask", (answer) => answer("yes"));
+  const [{ io }] = servers.places as [(typeof servers.places)[0]];
   expect(await io.fetchSockets()).toHaveLength(4);
 
   const acknowledged = io.timeout(patienceMs).emitWithAck("ask");
@@ -46,11 +41,11 @@ test.each(["SIGSTOP", "SIGKILL"] as const)("no request fails when a server gets 
   expect(await io.of("/").adapter.serverCount()).toBe(3);
   if (signal === "SIGSTOP") {
     child.kill("SIGCONT");
-    await scene.allKnown(4);
+    await servers.allKnown(4);
     expect(await io.fetchSockets()).toHaveLength(4);
     child.kill("SIGKILL");
-    await scene.allKnown(3);
+    await servers.allKnown(3);
   }
   lost.disconnect();
-  scene.leaveAll();
+  servers.leaveAll();
 });

@@ -1,18 +1,17 @@
 /** Clients that lose their connection, and come back to another server. */
 
 import { MessageType } from "socket.io-adapter";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { Recovery } from "../../src/adapters/socket.io/recovery.js";
-import { type Place, Scene, until, type Visitor } from "./socket.io-scene.js";
+import { type Place, Servers, until, type Visitor } from "./socket.io-servers.js";
 
-let scene: Scene;
-afterEach(() => scene.close());
+let servers: Servers;
 
 const options = { connectionStateRecovery: {} };
 
 async function start(count: number): Promise<void> {
-  scene = new Scene();
-  for (let i = 0; i < count; i++) await scene.addServer(options);
+  servers = new Servers();
+  for (let i = 0; i < count; i++) await servers.addServer(options);
 }
 
 /** Ends the connection. The client comes back to that server by itself. @returns whether it has recovered */
@@ -26,15 +25,15 @@ async function move({ client }: Visitor, { port }: Place): Promise<boolean> {
 
 /** Gives a client the offset without which it can't recover. */
 async function greet(visitor: Visitor): Promise<void> {
-  scene.places[0]!.io.emit("hello");
+  servers.places[0]!.io.emit("hello");
   await until(visitor, "hello");
   visitor.heard.length = 0;
 }
 
 test("a client gets its id, rooms, data and what it missed at another server", async () => {
   await start(3);
-  const [first, second, third] = scene.places as [Place, Place, Place];
-  const visitor = await scene.visit(first);
+  const [first, second, third] = servers.places as [Place, Place, Place];
+  const visitor = await servers.visit(first);
   const { id } = visitor.client;
   visitor.socket.data = { name: "ann" };
   visitor.socket.join("red");
@@ -64,23 +63,23 @@ test("a client gets its id, rooms, data and what it missed at another server", a
 
 test("nothing is lost and nothing comes twice while a client moves from server to server and all of them send", async () => {
   await start(3);
-  for (const { io } of scene.places) {
+  for (const { io } of servers.places) {
     Object.assign(io._opts.connectionStateRecovery!, { skipMiddlewares: false });
     io.use((_socket, next) => void setTimeout(next, 20));
   }
-  const visitor = await scene.visit(scene.places[0]!);
+  const visitor = await servers.visit(servers.places[0]!);
   await greet(visitor);
   let sent = 0;
   const sending = setInterval(() => {
     sent++;
-    for (const [index, { io }] of scene.places.entries()) io.emit("count", index, sent);
+    for (const [index, { io }] of servers.places.entries()) io.emit("count", index, sent);
   }, 2);
-  for (let i = 1; i <= 12; i++) expect(await move(visitor, scene.places[i % 3]!)).toBe(true);
+  for (let i = 1; i <= 12; i++) expect(await move(visitor, servers.places[i % 3]!)).toBe(true);
   clearInterval(sending);
-  for (const { io } of scene.places) io.emit("end", 0, 0);
+  for (const { io } of servers.places) io.emit("end", 0, 0);
   await expect.poll(() => visitor.heard.filter(([name]) => name === "end").length).toBe(3);
   const numbers = Array.from({ length: sent }, (_, i) => i + 1);
-  for (const index of scene.places.keys()) {
+  for (const index of servers.places.keys()) {
     const its = visitor.heard.filter(([name, from]) => name === "count" && from === index);
     expect(its.map(([, , number]) => number)).toEqual(numbers);
   }
@@ -88,15 +87,15 @@ test("nothing is lost and nothing comes twice while a client moves from server t
 
 test("a client recovers at a server that started after its own one had ended", async () => {
   await start(2);
-  const visitor = await scene.visit(scene.places[1]!);
+  const visitor = await servers.visit(servers.places[1]!);
   await greet(visitor);
   // It stays away until there is somewhere to go.
   visitor.client.io.reconnection(false);
-  const [old] = scene.places.splice(1);
+  const [old] = servers.places.splice(1);
   await old!.io.close();
   await old!.peer.close();
-  scene.places[0]!.io.emit("missed");
-  const place = await scene.addServer(options);
+  servers.places[0]!.io.emit("missed");
+  const place = await servers.addServer(options);
   Object.assign(visitor.client.io, { uri: `http://127.0.0.1:${place.port}` });
   visitor.client.connect();
   await until(visitor, "missed");
@@ -106,17 +105,17 @@ test("a client recovers at a server that started after its own one had ended", a
 
 test("a client recovers before its old server notices that it is gone", async () => {
   await start(3);
-  for (const place of scene.places.slice(1)) {
-    const old = await scene.visit(scene.places[0]!);
+  for (const place of servers.places.slice(1)) {
+    const old = await servers.visit(servers.places[0]!);
     old.client.io.reconnection(false);
     await greet(old);
     const { id } = old.client;
     old.socket.join("red");
     // What the same client would say over another connection.
     const { _pid: pid, _lastOffset: offset } = old.client as unknown as { _pid: string; _lastOffset: string };
-    const visitor = await scene.visit(place, "/", { auth: { pid, offset } });
+    const visitor = await servers.visit(place, "/", { auth: { pid, offset } });
     expect(visitor.client.id).toBe(id);
-    scene.places[0]!.io.to("red").emit("e");
+    servers.places[0]!.io.to("red").emit("e");
     await until(visitor, "e");
     expect(await place.io.in("red").fetchSockets()).toHaveLength(1);
     visitor.client.disconnect();
@@ -125,8 +124,8 @@ test("a client recovers before its old server notices that it is gone", async ()
 
 test("a parent namespace sends the same event to all its children", async () => {
   await start(2);
-  const [parent] = scene.places.map(({ io }) => io.of(/^\/made-\d$/));
-  const visitors = (await Promise.all(["/made-1", "/made-2"].map((name) => scene.visitAll(name)))).flat();
+  const [parent] = servers.places.map(({ io }) => io.of(/^\/made-\d$/));
+  const visitors = (await Promise.all(["/made-1", "/made-2"].map((name) => servers.visitAll(name)))).flat();
   parent!.except("nobody").emit("e", 1);
   await Promise.all(visitors.map((visitor) => until(visitor, "e")));
   // Behind what was sent, each client gets its offset.
@@ -135,21 +134,21 @@ test("a parent namespace sends the same event to all its children", async () => 
 
 test("a session that can't be told to others is not recovered, and does no harm", async () => {
   await start(2);
-  const visitor = await scene.visit(scene.places[0]!);
+  const visitor = await servers.visit(servers.places[0]!);
   await greet(visitor);
   visitor.socket.data = { itself: visitor.socket };
-  const fetching = scene.places[1]!.io.timeout(500).fetchSockets();
+  const fetching = servers.places[1]!.io.timeout(500).fetchSockets();
   await expect(fetching).rejects.toThrow("missing 1 responses");
-  expect(await move(visitor, scene.places[1]!)).toBe(false);
+  expect(await move(visitor, servers.places[1]!)).toBe(false);
 });
 
 test("an unknown session or offset is not recovered", async () => {
   await start(2);
-  const visitor = await scene.visit(scene.places[0]!);
+  const visitor = await servers.visit(servers.places[0]!);
   for (const wrong of [{ _lastOffset: "abc" }, { _pid: "abc" }, { _lastOffset: "abcdef1.", _pid: "abc" }]) {
     await greet(visitor);
     Object.assign(visitor.client, wrong);
-    expect(await move(visitor, scene.places[1]!)).toBe(false);
+    expect(await move(visitor, servers.places[1]!)).toBe(false);
   }
 });
 

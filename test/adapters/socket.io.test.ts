@@ -1,18 +1,17 @@
 import { createServer } from "node:http";
 import { Server } from "socket.io";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { createAdapter, type HearsayAdapter } from "../../src/adapters/socket.io.js";
 import { createPeer } from "../../src/index.js";
-import { Scene, until, type Visitor } from "./socket.io-scene.js";
+import { Servers, until, type Visitor } from "./socket.io-servers.js";
 
-const scene = new Scene();
+const servers = new Servers();
 beforeAll(async () => {
-  for (let i = 0; i < 3; i++) await scene.addServer();
+  for (let i = 0; i < 3; i++) await servers.addServer();
 });
-afterEach(() => scene.leaveAll());
-afterAll(() => scene.close());
+afterEach(() => servers.leaveAll());
 
-const io = (index: number) => scene.places[index]!.io;
+const io = (index: number) => servers.places[index]!.io;
 
 /** What each visitor heard before the end, which the first server tells everybody. */
 async function heardBy(visitors: readonly Visitor[], from = 0): Promise<unknown[][]> {
@@ -23,7 +22,7 @@ async function heardBy(visitors: readonly Visitor[], from = 0): Promise<unknown[
 
 describe("events", () => {
   test("reach the clients of all servers, with the bytes that they hold", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     io(0).emit("mixed", [], { a: "b", deep: [Buffer.from([1, 2])] }, Uint8Array.of(3), "\0bc");
     await Promise.all(visitors.map((visitor) => until(visitor, "mixed")));
     for (const { heard } of visitors) {
@@ -32,14 +31,14 @@ describe("events", () => {
   });
 
   test("come in the order in which a server sent them, once", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     for (let i = 0; i < 200; i++) io(1).emit("count", i);
     const numbers = Array.from({ length: 200 }, (_, i) => i);
     expect(await heardBy(visitors, 1)).toEqual([numbers, numbers, numbers]);
   });
 
   test("go to rooms, to several once, and not to those left out", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     const [first, second, third] = visitors.map(({ socket }) => socket);
     first!.join(["red", "blue"]);
     second!.join("blue");
@@ -62,20 +61,20 @@ describe("events", () => {
   });
 
   test("of one client go to all others", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     visitors[0]!.socket.broadcast.emit("e", "hi");
     expect(await heardBy(visitors)).toEqual([[], ["hi"], ["hi"]]);
   });
 
   test("stay at home with the local flag", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     io(0).local.emit("e", "here");
     expect(await heardBy(visitors)).toEqual([["here"], [], []]);
   });
 
   test("of other namespaces stay there, also of those that clients made", async () => {
-    for (const place of scene.places) place.io.of(/^\/made-\d+$/);
-    const [made, plain] = [await scene.visitAll("/made-1"), await scene.visitAll()];
+    for (const place of servers.places) place.io.of(/^\/made-\d+$/);
+    const [made, plain] = [await servers.visitAll("/made-1"), await servers.visitAll()];
     io(2).of("/made-1").emit("e", "made");
     await Promise.all(made.map((visitor) => until(visitor, "e")));
     expect(await heardBy(plain)).toEqual([[], [], []]);
@@ -83,16 +82,16 @@ describe("events", () => {
   });
 
   test("come from a server without a port, too", async () => {
-    const visitors = await scene.visitAll();
-    const peer = await createPeer({ peers: [scene.places[0]!.peer.address] });
+    const visitors = await servers.visitAll();
+    const peer = await createPeer({ peers: [servers.places[0]!.peer.address] });
     new Server({ adapter: createAdapter(peer) }).emit("e", "from a job");
     await peer.close();
     await Promise.all(visitors.map((visitor) => until(visitor, "e")));
-    await scene.allKnown();
+    await servers.allKnown();
   });
 
   test("may be larger than what a peer takes at once", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     const text = "ä€😀".repeat(150_000);
     io(0).emit("large", text);
     io(0).emit("small");
@@ -103,7 +102,7 @@ describe("events", () => {
 
 describe("acknowledgements", () => {
   test("come from the clients of all servers", async () => {
-    for (const [i, { client }] of (await scene.visitAll()).entries()) {
+    for (const [i, { client }] of (await servers.visitAll()).entries()) {
       client.on("ask", (ack) => ack(i === 2 ? Buffer.from([2]) : i));
     }
     const answers = await io(0).timeout(60_000).emitWithAck("ask");
@@ -116,12 +115,12 @@ describe("acknowledgements", () => {
   });
 
   test("of this server's clients are enough with the local flag", async () => {
-    for (const { client } of await scene.visitAll()) client.on("ask", (ack) => ack("yes"));
+    for (const { client } of await servers.visitAll()) client.on("ask", (ack) => ack("yes"));
     expect(await io(0).local.timeout(60_000).emitWithAck("ask")).toEqual(["yes"]);
   });
 
   test("that are missing fail the request, which tells those that came", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     for (const { client } of visitors.slice(0, 2)) client.on("ask", (ack) => ack("yes"));
     const error = await io(0)
       .timeout(3_000)
@@ -132,7 +131,7 @@ describe("acknowledgements", () => {
   });
 
   test("come from one client, here or elsewhere", async () => {
-    const [, { client, socket }] = (await scene.visitAll()) as [Visitor, Visitor];
+    const [, { client, socket }] = (await servers.visitAll()) as [Visitor, Visitor];
     client.on("ask", (ack) => ack("me"));
     expect(await socket.emitWithAck("ask")).toBe("me");
     const [remote] = await io(0).in(socket.id).fetchSockets();
@@ -142,7 +141,7 @@ describe("acknowledgements", () => {
 
 describe("sockets of all servers", () => {
   test("are fetched with their rooms, handshake and data", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     const { socket } = visitors[1]!;
     socket.data = { name: "ann" };
     socket.join("room");
@@ -158,27 +157,27 @@ describe("sockets of all servers", () => {
   });
 
   test("are found by a server that has just started", async () => {
-    await scene.visitAll();
-    const peer = await createPeer({ peers: [scene.places[0]!.peer.address] });
+    await servers.visitAll();
+    const peer = await createPeer({ peers: [servers.places[0]!.peer.address] });
     const late = new Server(createServer(), { adapter: createAdapter(peer) });
     const sockets = await late.fetchSockets();
     await late.close();
     await peer.close();
-    await scene.allKnown();
+    await servers.allKnown();
     expect(sockets).toHaveLength(3);
     // It knows nobody any more, and waits for nobody.
     expect(await late.fetchSockets()).toEqual([]);
   });
 
   test("have rooms, which can be listed", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     visitors[1]!.socket.join("room");
     const rooms = await (io(0).of("/").adapter as HearsayAdapter).allRooms();
     expect(rooms).toEqual(new Set(["room", ...visitors.map(({ socket }) => socket.id)]));
   });
 
   test("join and leave rooms, and what is sent next finds them so", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     visitors[1]!.socket.join("old");
     io(0).in("old").socketsJoin("new");
     io(0).to("new").emit("e", 1);
@@ -197,7 +196,7 @@ describe("sockets of all servers", () => {
   });
 
   test("disconnect, and hear what was sent before", async () => {
-    const visitors = await scene.visitAll();
+    const visitors = await servers.visitAll();
     const reasons = visitors.map(({ client }) => new Promise((resolve) => client.once("disconnect", resolve)));
     io(0).emit("bye");
     io(0).disconnectSockets(true);
@@ -227,13 +226,13 @@ describe("events among servers", () => {
 
   test("fail when a server lives and does not answer, and tell what others did", async () => {
     const asker = new Server(createServer(), {
-      adapter: createAdapter(scene.places[0]!.peer, { requestsTimeout: 3_000 }),
+      adapter: createAdapter(servers.places[0]!.peer, { requestsTimeout: 3_000 }),
     });
     for (const index of [0, 1]) io(index).on("ask", (answer) => answer(index));
     io(2).on("ask", () => {});
     const error = await asker.serverSideEmitWithAck("ask").catch((error) => error);
     await asker.close();
-    await scene.allKnown();
+    await servers.allKnown();
     expect(error.message).toBe("timeout reached: missing 1 responses");
     expect(error.responses.sort()).toEqual([0, 1]);
   });
@@ -247,24 +246,24 @@ describe("events among servers", () => {
   });
 
   test("do not wait for a server that leaves; two can share a peer", async () => {
-    const guest = await scene.addServer({}, scene.places[2]!.peer);
-    const visitor = await scene.visit(guest);
+    const guest = await servers.addServer({}, servers.places[2]!.peer);
+    const visitor = await servers.visit(guest);
     expect(await io(2).fetchSockets()).toHaveLength(1);
     visitor.client.disconnect();
     io(1).on("ask", (answer) => answer(1));
     io(2).on("ask", (answer) => answer(2));
     guest.io.on("ask", () => guest.io.of("/").adapter.close());
     expect((await io(0).serverSideEmitWithAck("ask")).sort()).toEqual([1, 2]);
-    scene.places.pop();
-    await scene.allKnown();
+    servers.places.pop();
+    await servers.allKnown();
     await guest.io.close();
   });
 });
 
 test("what is no message of a server is left out with a warning, and ends nothing", async () => {
-  const visitors = await scene.visitAll();
+  const visitors = await servers.visitAll();
   const warned = new Promise<Error>((resolve) => process.once("warning", resolve));
-  const { peer } = scene.places[1]!;
+  const { peer } = servers.places[1]!;
   for (const nonsense of ["", "null", "{", '{"uid":"x","nsp":"/","type":3,"data":{"opts":null}}', "\u0001"]) {
     await peer.publish("socket.io", nonsense);
   }

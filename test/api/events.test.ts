@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { PeerEvent } from "../../src/core/peer-events.js";
-import { address, id, scene, settled } from "./scene.js";
+import { address, id, scene, settled } from "./stand-in-core.js";
 
 const alone: PeerEvent = { type: "alone", message: "" };
 const joined: PeerEvent = { type: "joined", alone: false };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { createTestNetwork, type Peer, type PeerState, type Tags, type TestNetwork } from "../../src/index.js";
-import { id, scene, settled } from "./scene.js";
+import { id, scene, settled } from "./stand-in-core.js";
 
 const told = ["join", "update", "suspect", "alive", "dead", "leave"] as const;
 

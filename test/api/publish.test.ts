@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { NewBatch } from "../../src/core/batch.js";
 import type { PeerEvent, PublishFailure } from "../../src/core/peer-events.js";
-import { address, id, scene, settled } from "./scene.js";
+import { address, id, scene, settled } from "./stand-in-core.js";
 
 function published(token: number, seq = token): PeerEvent {
   const head = { origin: id, epoch: 1, seq, address, publishedAt: 1_704_067_200_042 };

@@ -5,7 +5,7 @@ import type { Overflow } from "../../src/api/message-buffer.js";
 import type { SubscribeOptions, Subscription } from "../../src/api/subscription.js";
 import type { Envelope } from "../../src/core/batch.js";
 import { historyDefaults } from "../../src/core/config.js";
-import { batchOf, envelopeOf, envelopes, scene, settled } from "./scene.js";
+import { batchOf, envelopeOf, envelopes, scene, settled } from "./stand-in-core.js";
 
 /** Reads so many messages. */
 async function read(subscription: Subscription, count: number): Promise<number[]> {

@@ -1,17 +1,10 @@
-/** Certificates of an authority, by options and by variables. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { TestAuthority } from "../net/security/test-authority.js";
+import { tempFolder } from "../support/cleanup.js";
 import { Workshop } from "./running.js";
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-cli-tls-"));
+const folder = tempFolder();
 const workshop = new Workshop();
-afterAll(() => {
-  workshop.close();
-  rmSync(folder, { recursive: true });
-});
 
 test("a seed with certificates answers whoever has some, given by options or variables, and nobody else", async () => {
   const authority = new TestAuthority(folder, "ours");

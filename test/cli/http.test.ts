@@ -1,17 +1,16 @@
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import pc from "picocolors";
 import stringWidth from "string-width";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ratesOf } from "../../src/cli/commands/top/snapshot.js";
 import { renderTop, type TopState } from "../../src/cli/commands/top/view.js";
 import { environment } from "../../src/runtime/environment.js";
+import { serve } from "../support/ports.js";
 import { type Running, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
-afterAll(() => workshop.close());
 
 const token = "0123456789abcdef-token";
 
@@ -113,11 +112,9 @@ describe("hearsay top", () => {
     expect(await nothing.exit()).toBe(1);
     expect(nothing.stderr()).toMatch(/^error: nothing answers at http:\/\/127\.0\.0\.1:9\/: /);
     const other = createServer((_request, response) => response.writeHead(404).end("what?"));
-    await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
-    const top = workshop.run(["top", String((other.address() as AddressInfo).port)], "");
+    const top = workshop.run(["top", String(await serve(other))], "");
     expect(await top.exit()).toBe(1);
     expect(top.stderr()).toContain("is not an admin endpoint of Hearsay: status 404");
-    other.close();
   });
 
   test("fits into any terminal", () => {

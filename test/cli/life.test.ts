@@ -1,6 +1,6 @@
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { until, Workshop } from "./running.js";
 
 const quick = ["--dialect", "classic", "--port", "0", "--every", "200ms", "--liveness", "1s"];
@@ -12,7 +12,6 @@ function strangersWarning(port: number): string {
 
 describe("seeds and classic peers as processes", () => {
   const workshop = new Workshop();
-  afterAll(() => workshop.close());
 
   test("a seed takes its port from a pipe, warns that everybody can reach it, and leaves with 0 on SIGTERM", async () => {
     const seed = await workshop.listening(["seed"], "0\n");

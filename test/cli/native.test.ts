@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { journalOf } from "../../src/observe/peer-journal.js";
 import { environment } from "../../src/runtime/environment.js";
@@ -10,7 +10,6 @@ const workshop = new Workshop();
 let seed: Running & { readonly port: number };
 let seedAddress = "";
 let relay: Running;
-afterAll(() => workshop.close());
 
 beforeAll(async () => {
   seed = await workshop.listening(["seed", "--port", "0"]);

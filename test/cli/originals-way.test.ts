@@ -1,17 +1,16 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { freePorts } from "../interop/programs.js";
+import { tempFolder } from "../support/cleanup.js";
+import { freePorts } from "../support/ports.js";
 import { until } from "./running.js";
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-clone-"));
+const folder = tempFolder();
 const running: ChildProcess[] = [];
 afterEach(() => {
   // npm, its shell, and the program.
   for (const { pid, exitCode } of running) if (exitCode === null) process.kill(-pid!, "SIGKILL");
-  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
 });
 
 /** Runs a line of the README, and types the port that it is asked for. It warns once that everybody can reach it. */

@@ -1,5 +1,6 @@
-import { createServer, type Server } from "node:net";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { createServer } from "node:net";
+import { beforeAll, describe, expect, test } from "vitest";
+import { serve } from "../support/ports.js";
 import { refused } from "./refused.js";
 import { type Running, until, Workshop } from "./running.js";
 
@@ -8,11 +9,6 @@ let seedAddress = "";
 let worker: Running & { readonly port: number };
 let operator: Running & { readonly port: number };
 let address = "";
-const servers: Server[] = [];
-afterAll(() => {
-  for (const server of servers) server.close();
-  workshop.close();
-});
 
 beforeAll(async () => {
   const seed = await workshop.listening(["seed", "--port", "0"]);
@@ -46,9 +42,7 @@ async function serverThatSays(bytes: string | Uint8Array | undefined): Promise<s
     socket.on("error", () => {});
     if (bytes !== undefined) socket.end(bytes);
   });
-  servers.push(server);
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  return `127.0.0.1:${(server.address() as { port: number }).port}`;
+  return `127.0.0.1:${await serve(server)}`;
 }
 
 describe("hearsay peers", () => {

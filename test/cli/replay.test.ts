@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { Stepper } from "../../src/cli/commands/sim/stepper.js";
 import { readTrace } from "../../src/cli/commands/sim/trace-file.js";
 import { isWanted, lineText, TraceNames, type TraceWanted } from "../../src/sim/trace/trace-filter.js";
@@ -9,7 +9,6 @@ import { refused } from "./refused.js";
 import { Workshop } from "./running.js";
 
 const workshop = new Workshop();
-afterAll(() => workshop.close());
 
 const ann = "a".repeat(32);
 const bob = "b".repeat(32);

@@ -1,12 +1,11 @@
 /** Runs the built command line as people do: as a process of its own, in a folder of its own. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { patienceMs } from "../patience.js";
+import { patienceMs, until as untilTrue } from "../patience.js";
+import { atEnd, tempFolder } from "../support/cleanup.js";
 
 const commandLine = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));
 
@@ -23,7 +22,7 @@ export interface Running {
 
 /** A folder and the commands running in it. */
 export class Workshop {
-  readonly folder = mkdtempSync(join(tmpdir(), "hearsay-cli-"));
+  readonly folder = tempFolder();
   readonly #children: ChildProcessWithoutNullStreams[] = [];
   readonly #user: { readonly uid?: number; readonly gid?: number };
   readonly #entry: string;
@@ -35,6 +34,7 @@ export class Workshop {
   constructor(uid?: number, entry = commandLine) {
     this.#user = uid === undefined ? {} : { uid, gid: uid };
     this.#entry = entry;
+    atEnd(() => this.close());
   }
 
   /** Runs the program with these arguments; `input` is written to its standard input, which then ends. */
@@ -85,20 +85,14 @@ export class Workshop {
     return readFileSync(join(this.folder, name), "utf8");
   }
 
-  /** Ends everything, and removes the folder. */
+  /** Ends all commands, and removes the folder. That also happens when the test or the file that made the workshop ends. */
   close(): void {
     for (const child of this.#children) child.kill("SIGKILL");
     rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
   }
 }
 
-/** Waits for something to be so. */
-export async function until(condition: () => boolean, what: string, running?: Running): Promise<void> {
-  const end = performance.now() + patienceMs;
-  while (!condition()) {
-    if (performance.now() > end) {
-      throw new Error(`waited in vain: ${what}\n${running?.stdout() ?? ""}\n${running?.stderr() ?? ""}`);
-    }
-    await sleep(20);
-  }
+/** Waits until the condition is true. The error at the limit shows the output of the command. */
+export function until(condition: () => boolean, what: string, running?: Running): Promise<void> {
+  return untilTrue(condition, () => `${what}\n${running?.stdout() ?? ""}\n${running?.stderr() ?? ""}`);
 }

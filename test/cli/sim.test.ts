@@ -1,12 +1,11 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { refused } from "./refused.js";
 import { until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
-afterAll(() => workshop.close());
 
 const small = ["sim", "--peers", "10", "--for", "12s", "--calm", "8s"];
 

@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
-afterAll(() => workshop.close());
 
 describe("hearsay up", () => {
   test("--for --json: every event a line of JSON, the last one the summary, complete", async () => {

@@ -1,18 +1,17 @@
 /** The container image. With `HEARSAY_LONG` or `CI`, it is built as the Dockerfile says; else from the files that are built already. */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
 import { hasNoMachines } from "../environments/programs.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { scriptOf } from "./dockerfile.js";
 
 const isWhole = Boolean(process.env.HEARSAY_LONG ?? process.env.CI);
-const folder = mkdtempSync(join(tmpdir(), "hearsay-image-"));
+const folder = tempFolder();
 const context = join(folder, "context");
-const children: ChildProcess[] = [];
 
 /** The names that .dockerignore lets through. It ignores all others. */
 const [ignored, ...exceptions] = readFileSync(".dockerignore", "utf8")
@@ -23,10 +22,6 @@ const names = exceptions.map((line) => line.slice(1));
 beforeAll(() => {
   mkdirSync(context);
   for (const name of names) cpSync(name, join(context, name), { recursive: true });
-});
-afterAll(() => {
-  for (const child of children) child.kill("SIGKILL");
-  rmSync(folder, { recursive: true });
 });
 
 test("nothing gets into a layer but what the repository has", () => {
@@ -42,8 +37,9 @@ describe.skipIf(hasNoMachines)("the image", () => {
     const command = ["seed", "--port", "0", "--secret-file", path, "--http", "0"];
     const ready: Record<string, string> = isWhole ? {} : { build: join(process.cwd(), "lib") };
     const script = scriptOf(readFileSync("Dockerfile", "utf8"), { context, ready, secret: [secret, path], command });
-    const child = spawn("unshare", ["--mount", "bash", "-c", script], { stdio: ["ignore", "pipe", "pipe"] });
-    children.push(child);
+    const child = killedAtEnd(
+      spawn("unshare", ["--mount", "bash", "-c", script], { stdio: ["ignore", "pipe", "pipe"] }),
+    );
     const ended = once(child, "close");
     let said = "";
     const endpoint = new Promise<string>((resolve, reject) => {

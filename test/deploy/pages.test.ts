@@ -1,12 +1,11 @@
 /** The pages for operators: they have all alerts, and the messages that programs print. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
 import { Workshop } from "../cli/running.js";
 
 const workshop = new Workshop();
-afterAll(() => workshop.close());
 
 const folder = "docs/operate";
 

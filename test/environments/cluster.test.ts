@@ -1,19 +1,14 @@
 /** Several processes of one program under `node:cluster`, which process managers use as well: each is a peer of its own. */
-import cluster, { type Worker } from "node:cluster";
-import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
-import { afterEach, expect, test } from "vitest";
+import cluster from "node:cluster";
+import { expect, test } from "vitest";
+import { killedAtEnd } from "../support/cleanup.js";
+import { freePort } from "../support/ports.js";
 import { type Answer, answersOf, program, type Role } from "./programs.js";
-
-const workers: Worker[] = [];
-afterEach(() => {
-  for (const worker of workers.splice(0)) worker.process.kill("SIGKILL");
-});
 
 function fork(role: Role): () => Promise<Answer> {
   cluster.setupPrimary({ exec: program, execArgv: [], args: [JSON.stringify(role)], silent: true });
   const worker = cluster.fork();
-  workers.push(worker);
+  killedAtEnd(worker.process);
   return answersOf(worker.process);
 }
 
@@ -30,10 +25,7 @@ test("workers with no port of their own get one each, and find each other", asyn
 });
 
 test("workers that all want one port are told: the first has it", async () => {
-  const server = createServer().listen(0);
-  await once(server, "listening");
-  const listen = { port: (server.address() as AddressInfo).port };
-  await new Promise((resolve) => server.close(resolve));
+  const listen = { port: await freePort() };
   expect(await fork({ seed: { listen } })()).toMatchObject(listen);
   expect(await fork({ seed: { listen } })()).toMatchObject({ code: "port-taken" });
   expect(await fork({ peer: { listen }, greetings: 1 })()).toMatchObject({ code: "port-taken" });

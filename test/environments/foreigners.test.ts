@@ -3,13 +3,10 @@
  *
  * Strangers trust the peer that they meet. So it is that peer, on its runtime, that has to refuse them.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { spawn } from "node:child_process";
 import { connect, type Socket } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
-import { afterAll, afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { splitAddress } from "../../src/core/address.js";
 import type { Hello } from "../../src/core/message.js";
 import { createPeer } from "../../src/index.js";
@@ -21,11 +18,12 @@ import type { SecurityOptions } from "../../src/net/security/security-options.js
 import { environment } from "../../src/runtime/environment.js";
 import { distrustNotice, encodeNative, nativePreamble } from "../../src/wire/native.js";
 import { TestAuthority } from "../net/security/test-authority.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { type Answer, answersOf, program, type Role } from "./programs.js";
 import { hasNoOthers, others, type Runtime } from "./runtimes.js";
 
 const runtimes: Readonly<Record<string, Runtime>> = { "this Node.js": [process.execPath], ...others };
-const folder = mkdtempSync(join(tmpdir(), "hearsay-foreigners-"));
+const folder = tempFolder();
 const authority = new TestAuthority(folder, "ours");
 const foreignAuthority = new TestAuthority(folder, "theirs");
 const [secret, foreignSecret] = [createSecret(), createSecret()];
@@ -48,15 +46,11 @@ const ways = {
 const cases = Object.keys(runtimes).flatMap((name) => Object.keys(ways).map((way) => [name, way] as const));
 
 const listen = { host: "127.0.0.1" };
-const children: ChildProcess[] = [];
-afterEach(() => {
-  for (const child of children.splice(0)) child.kill("SIGKILL");
-});
-afterAll(() => rmSync(folder, { recursive: true }));
 
 function run([command, ...args]: Runtime, role: Role): () => Promise<Answer> {
-  const child = spawn(command, [...args, program, JSON.stringify(role)], { stdio: ["pipe", "pipe", "inherit"] });
-  children.push(child);
+  const child = killedAtEnd(
+    spawn(command, [...args, program, JSON.stringify(role)], { stdio: ["pipe", "pipe", "inherit"] }),
+  );
   return answersOf(child);
 }
 

@@ -5,13 +5,13 @@
 import { type ChildProcess, execFile, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { copyFile, mkdir, mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { freePorts } from "../interop/programs.js";
 import { patienceMs } from "../patience.js";
+import { tempFolder } from "../support/cleanup.js";
+import { freePorts } from "../support/ports.js";
 
 const isLong = process.env.HEARSAY_LONG !== undefined;
 const entries = isLong ? 100_000 : 600;
@@ -36,7 +36,7 @@ let rounds = 0;
 
 beforeAll(async () => {
   const execute = promisify(execFile);
-  folder = await mkdtemp(join(tmpdir(), "hearsay-guides-"));
+  folder = tempFolder();
   const packing = await execute("npm", ["pack", "--ignore-scripts", "--json", "--pack-destination", folder]);
   const [{ filename }] = JSON.parse(packing.stdout) as [{ readonly filename: string }];
   const installed = join(folder, "node_modules/hearsay");
@@ -47,7 +47,6 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await Promise.all(servers.map((_server, place) => kill(place)));
-  await rm(folder, { recursive: true });
 });
 
 async function order<Result>(place: number, ...words: readonly unknown[]): Promise<Result> {

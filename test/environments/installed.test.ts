@@ -5,11 +5,11 @@
  * it. Without it they are skipped.
  */
 import { execFile } from "node:child_process";
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
+import { tempFolder } from "../support/cleanup.js";
 import { hasNoOthers, others, within } from "./runtimes.js";
 
 const execute = promisify(execFile);
@@ -55,7 +55,7 @@ let unpackedBytes: number;
 let installed: string;
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "hearsay-installed-"));
+  folder = tempFolder();
   const packing = await execute("npm", ["pack", "--ignore-scripts", "--json", "--pack-destination", folder]);
   const [packed] = JSON.parse(packing.stdout) as [{ readonly filename: string; readonly unpackedSize: number }];
   tarball = join(folder, packed.filename);
@@ -64,7 +64,6 @@ beforeAll(async () => {
   await writeFile(join(folder, "package.json"), "{}");
   installed = await run("npm", "install", "--offline", "--no-audit", "--no-fund", tarball);
 }, 120_000);
-afterAll(() => rm(folder, { recursive: true }));
 
 /** Runs a program in the project, for a minute at most. What it prints. */
 async function run(program: string, ...args: readonly string[]): Promise<string> {

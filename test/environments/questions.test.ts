@@ -1,23 +1,18 @@
 /** Questions to several processes, one of which is stopped. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, expect, test } from "vitest";
-import { createPeer, type Peer } from "../../src/index.js";
+import { expect, test } from "vitest";
+import { createPeer } from "../../src/index.js";
+import { killedAtEnd } from "../support/cleanup.js";
+import { startTestPeer } from "../support/loopback.js";
 import { answersOf, program, type Role } from "./programs.js";
 
-const others: ChildProcess[] = [];
-let peer: Peer | undefined;
-afterEach(async () => {
-  for (const child of others.splice(0)) child.kill("SIGKILL");
-  await peer?.close();
-});
-
 test("a stopped process is named when it is found dead, and no question fails for it", async () => {
-  peer = await createPeer({ listen: { host: "127.0.0.1" } });
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
   const role: Role = { peer: { peers: [peer.address] }, greetings: 1 };
-  for (let i = 0; i < 9; i++) {
-    others.push(spawn(process.execPath, [program, JSON.stringify(role)], { stdio: ["pipe", "pipe", "inherit"] }));
-  }
+  const others = Array.from({ length: 9 }, () =>
+    killedAtEnd(spawn(process.execPath, [program, JSON.stringify(role)], { stdio: ["pipe", "pipe", "inherit"] })),
+  );
   await Promise.all(others.map((child) => answersOf(child)()));
   await peer.ready({ atLeast: 10 });
   const first = await peer.ask("pid");
@@ -42,7 +37,7 @@ test("a stopped process is named when it is found dead, and no question fails fo
 });
 
 test("a question is answered by a peer that closes right after", async () => {
-  peer = await createPeer({ listen: { host: "127.0.0.1" } });
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
   const last = await createPeer({ peers: [peer.address] });
   await peer.ready();
   // The goodbye takes another way, and is there sooner.

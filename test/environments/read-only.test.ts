@@ -1,13 +1,12 @@
 /** Programs that run in a folder where they may write nothing, as in a container or as a service of another user. */
 import { chmodSync } from "node:fs";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { until, Workshop } from "../cli/running.js";
 
 /** The user `nobody`. Root may write everywhere, and so has to be somebody else here. */
 const nobody = 65_534;
 const workshop = new Workshop(process.getuid?.() === 0 ? nobody : undefined);
 chmodSync(workshop.folder, 0o555);
-afterAll(() => workshop.close());
 
 test.skipIf(process.platform === "win32")(
   "a log that can't be written is a warning, and the program runs",

@@ -1,14 +1,13 @@
-/** Processes that are started again and again, under a stream and in a crash loop, and clocks that are wrong. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { Seed } from "../../src/runtime/create-seed.js";
 import type { Report } from "../net/actor.js";
-import { Actors, freePort, type Played } from "../net/actors.js";
+import { Actors, type Played } from "../net/actors.js";
 import { untilAll, untilAllSay } from "../net/played.js";
+import { tempFolder } from "../support/cleanup.js";
+import { freePort } from "../support/ports.js";
 
 const isLong = Boolean(process.env.HEARSAY_LONG);
 const actors = new Actors("as processes");
@@ -16,11 +15,7 @@ const actors = new Actors("as processes");
 const quick = new Actors("in one process");
 let folder: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "hearsay-restarts-"));
-});
-afterEach(async () => {
-  await Promise.all([actors.clear(), quick.clear()]);
-  rmSync(folder, { recursive: true });
+  folder = tempFolder();
 });
 
 const hourMs = 3_600_000;

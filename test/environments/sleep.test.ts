@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { createPeer, type PeerOptions } from "../../src/index.js";
-import { until } from "../net/scene.js";
+import { until } from "../patience.js";
+import { killedAtEnd } from "../support/cleanup.js";
 
 test("a peer that slept takes nobody for alive who has left meanwhile, and its messages have the right time", async () => {
   const optionsOf = (name: string, ...peers: string[]): PeerOptions => {
@@ -13,31 +14,29 @@ test("a peer that slept takes nobody for alive who has left meanwhile, and its m
   await using stayer = await createPeer(optionsOf("stayer"));
   await using leaver = await createPeer(optionsOf("leaver", stayer.address));
   const options = JSON.stringify(optionsOf("sleeper", stayer.address));
-  const sleeper = fork(fileURLToPath(new URL("./sleeper.mjs", import.meta.url)), [options], { execArgv: [] });
-  try {
-    await once(sleeper, "message");
-    sleeper.send("?");
-    const [before] = await once(sleeper, "message");
-    expect(before.alive).toContain("leaver");
+  const sleeper = killedAtEnd(
+    fork(fileURLToPath(new URL("./sleeper.mjs", import.meta.url)), [options], { execArgv: [] }),
+  );
+  await once(sleeper, "message");
+  sleeper.send("?");
+  const [before] = await once(sleeper, "message");
+  expect(before.alive).toContain("leaver");
 
-    sleeper.kill("SIGSTOP");
-    const isDead = () => stayer.peers({ where: { status: "dead", tags: { name: "sleeper" } } }).length > 0;
-    await until(isDead, "the sleeper is taken for dead, and nobody tells it anything");
-    await leaver.close();
-    const returned: string[] = [];
-    for (const type of ["join", "alive"] as const) stayer.on(type, ({ peer }) => returned.push(peer.tags.name!));
-    sleeper.kill("SIGCONT");
-    // What the leaver said before it left may still wait to be read: the sleeper learns better at once, and tells nobody.
-    let alive = ["leaver"];
-    while (alive.includes("leaver") || !alive.includes("stayer")) {
-      sleeper.send("?");
-      const [answer] = await once(sleeper, "message");
-      alive = answer.alive;
-      expect(Math.abs(answer.lateMs)).toBeLessThan(1_000);
-    }
-    await until(() => returned.includes("sleeper"), "the sleeper is back");
-    expect(returned).not.toContain("leaver");
-  } finally {
-    sleeper.kill("SIGKILL");
+  sleeper.kill("SIGSTOP");
+  const isDead = () => stayer.peers({ where: { status: "dead", tags: { name: "sleeper" } } }).length > 0;
+  await until(isDead, "the sleeper is taken for dead, and nobody tells it anything");
+  await leaver.close();
+  const returned: string[] = [];
+  for (const type of ["join", "alive"] as const) stayer.on(type, ({ peer }) => returned.push(peer.tags.name!));
+  sleeper.kill("SIGCONT");
+  // What the leaver said before it left may still wait to be read: the sleeper learns better at once, and tells nobody.
+  let alive = ["leaver"];
+  while (alive.includes("leaver") || !alive.includes("stayer")) {
+    sleeper.send("?");
+    const [answer] = await once(sleeper, "message");
+    alive = answer.alive;
+    expect(Math.abs(answer.lateMs)).toBeLessThan(1_000);
   }
+  await until(() => returned.includes("sleeper"), "the sleeper is back");
+  expect(returned).not.toContain("leaver");
 });

@@ -2,20 +2,19 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { buildLastRelease, hasLastRelease, lastRelease } from "../../build/release.js";
-import { freePorts } from "../interop/programs.js";
 import { patienceMs } from "../patience.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.js";
+import { freePorts } from "../support/ports.js";
 
 const script = fileURLToPath(new URL("./upgrade-program.mjs", import.meta.url));
-const children: ChildProcess[] = [];
 const places = [0, 1, 2];
 const addressOf = (port: number) => `127.0.0.1:${port}`;
 
@@ -39,7 +38,7 @@ class Program {
     readonly name: string,
   ) {
     this.#child = spawn(process.execPath, [script, library], { stdio: ["pipe", "pipe", "inherit"] });
-    children.push(this.#child);
+    killedAtEnd(this.#child);
     this.#lines = createInterface(this.#child.stdout!)[Symbol.asyncIterator]();
   }
 
@@ -194,13 +193,9 @@ describe.runIf(process.env.CI || hasLastRelease())(`release ${lastRelease.versio
   let folder: string;
 
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), "hearsay-upgrade-"));
+    folder = tempFolder();
     released = { name: "old", library: await buildLastRelease(join(folder, "release")) };
   });
-  afterEach(() => {
-    for (const child of children.splice(0)) child.kill("SIGKILL");
-  });
-  afterAll(() => rmSync(folder, { recursive: true }));
 
   test.each([
     ["with a secret and seeds", randomBytes(32).toString("base64url"), [0, 1]],

@@ -1,9 +1,9 @@
 /** `npm run lint` checks the arrows and the purity of the core. Here it gets violations of each kind, and must refuse them. */
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
+import { tempFolder } from "../support/cleanup.js";
 
 type Planted = readonly [path: string, code: string, rule: string];
 
@@ -42,7 +42,7 @@ const accepted = {
   "web/dashboard/fine.ts": 'import type { X } from "../../src/http/schemas.js";\nexport type Y = X;',
 };
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-lint-"));
+const folder = tempFolder();
 let complaints: readonly { readonly category: string; readonly location: { readonly path: string } }[];
 
 beforeAll(() => {
@@ -54,7 +54,6 @@ beforeAll(() => {
   const lint = [resolve("node_modules/@biomejs/biome/bin/biome"), "lint", "--reporter=json", "--max-diagnostics=none"];
   complaints = JSON.parse(spawnSync(process.execPath, lint, { cwd: folder, encoding: "utf8" }).stdout).diagnostics;
 });
-afterAll(() => rmSync(folder, { recursive: true }));
 
 function rulesBrokenBy(path: string): string[] {
   return complaints

@@ -1,6 +1,15 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { json, type NetworkScene, networkScene, type PeerScene, peerScene, type Scene, seedScene } from "./scene.js";
+import { beforeAll, describe, expect, test } from "vitest";
+import { until } from "../patience.js";
+import {
+  json,
+  type NetworkScene,
+  networkScene,
+  type PeerScene,
+  peerScene,
+  type Scene,
+  seedScene,
+} from "./endpoints.js";
 
 let peer: PeerScene;
 let seed: Scene;
@@ -8,9 +17,6 @@ let network: NetworkScene;
 beforeAll(async () => {
   const config = { broadcast: { straightPeersMax: 0 } };
   [peer, seed, network] = await Promise.all([peerScene({}, { config }), seedScene(), networkScene(4, {}, config)]);
-});
-afterAll(async () => {
-  await Promise.all([peer?.close(), seed?.close(), network?.close()]);
 });
 
 const bodies: Record<string, unknown> = {
@@ -143,7 +149,7 @@ describe("what is answered", () => {
   test("of a network: each peer by its name, links with their kind, the way of a message", async () => {
     const { post, get, network: local } = network;
     await post("/api/v1/heal");
-    while (!local.connected) await new Promise((resolve) => setTimeout(resolve, 10));
+    await until(() => local.connected, "the network is connected");
     const others = local.living().length - 1;
     let way: { hops: { peer: string; from: string | null; round: number; at: number }[]; delivered: number };
     let answer: { messages: { id: string }[]; links: { a: string; b: string; kind: string; roots: string[] }[] };
@@ -171,12 +177,9 @@ describe("what is answered", () => {
     expect((await post("/api/v1/partition", { groups: [["p1"], ["p1"]] })).status).toBe(400);
   });
 
-  test("a small network says that it sends straight, and all hops begin at the publisher", async ({
-    onTestFinished,
-  }) => {
+  test("a small network says that it sends straight, and all hops begin at the publisher", async () => {
     // With seven others, some are not neighbors of the publisher.
-    const { get, post, close } = await networkScene(8);
-    onTestFinished(close);
+    const { get, post } = await networkScene(8);
     const read = async (path: string) => json(await get(`/api/v1/${path}`));
     await expect.poll(() => read("directory?peer=p2")).toMatchObject({ counts: { alive: 8 } });
     const hopsOfNext = async () => {
@@ -196,7 +199,7 @@ describe("what is answered", () => {
     expect((await get("/readyz")).status).toBe(200);
     const alone = local.living()[0]!;
     await post("/api/v1/partition", { groups: [[alone]] });
-    while (local.reachable() === local.living().length) await new Promise((resolve) => setTimeout(resolve, 20));
+    await until(() => local.reachable() !== local.living().length, "a peer is out of reach");
     const answer = await get("/readyz");
     expect(answer.status).toBe(503);
     expect((await json(answer)).reasons[0]).toMatch(/^only \d of \d peers are linked/);

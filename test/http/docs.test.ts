@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { routesFor } from "../../src/http/routes.js";
 import { streamEventTypes } from "../../src/http/schemas.js";
-import { type NetworkScene, networkScene } from "./scene.js";
+import { type NetworkScene, networkScene } from "./endpoints.js";
 
 const page = readFileSync("docs/http.md", "utf8");
 const run = promisify(execFile);
@@ -12,7 +12,6 @@ let scene: NetworkScene;
 beforeAll(async () => {
   scene = await networkScene(4);
 });
-afterAll(() => scene?.close());
 
 test("docs/http.md has every path, every event and every limit as it is", () => {
   const paths = (["peer", "seed", "network"] as const).flatMap((kind) => routesFor(kind));

@@ -1,13 +1,7 @@
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { EventRing } from "../../src/http/event-ring.js";
 import { type StreamEvent, streamEventSchema, streamEventTypes } from "../../src/http/schemas.js";
-import { eventsUntil, json, networkScene, peerScene, type Scene } from "./scene.js";
-
-let scene: Scene | undefined;
-afterEach(async () => {
-  await scene?.close();
-  scene = undefined;
-});
+import { eventsUntil, json, networkScene, peerScene } from "./endpoints.js";
 
 const has =
   (...types: string[]) =>
@@ -17,7 +11,6 @@ const has =
 describe("the stream of events", () => {
   test("of a peer: hello, messages with a preview, and all of the form that is described", async () => {
     const { first, second, ...rest } = await peerScene();
-    scene = rest;
     const stream = await rest.get("/api/v1/events");
     expect(stream.headers.get("content-type")).toBe("text/event-stream");
     expect(stream.headers.get("cache-control")).toBe("no-store");
@@ -42,7 +35,6 @@ describe("the stream of events", () => {
 
   test("goes on where an earlier connection has ended, and says when it cannot", async () => {
     const { first, second, ...rest } = await peerScene();
-    scene = rest;
     const say = (text: string) => second.peer.publish("news", text);
     const opened = await rest.get("/api/v1/events?types=message");
     await say("one");
@@ -68,7 +60,6 @@ describe("the stream of events", () => {
 
   test("of a network: hops, deeds, and one word of each death", async () => {
     const network = await networkScene(5);
-    scene = network;
     const stream = await network.get("/api/v1/events");
     await network.post("/api/v1/publish", { text: "hop", peer: "p1" });
     await network.post("/api/v1/links/cut", { a: "p1", b: "p2" });
@@ -91,7 +82,6 @@ describe("the stream of events", () => {
 
   test("tells whoever comes later what has happened before, messages excluded", async () => {
     const { second, ...rest } = await peerScene();
-    scene = rest;
     const id = second.peer.id;
     await second.peer.publish("news", "nobody listens to the stream yet");
     await second.peer.close();
@@ -110,7 +100,6 @@ describe("the stream of events", () => {
 
   test("refuses more listeners than it may have, and takes others when they have gone", async () => {
     const rest = await peerScene({ stream: { clientsMax: 2 } });
-    scene = rest;
     const opened = await Promise.all([rest.get("/api/v1/events"), rest.get("/api/v1/events")]);
     const refused = await rest.get("/api/v1/events");
     expect(refused.status).toBe(503);

@@ -1,17 +1,14 @@
 import { request } from "node:http";
 import { connect } from "node:net";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { startEndpoint } from "../../src/http/server.js";
-import { json, type PeerScene, peerScene } from "./scene.js";
+import { json, type PeerScene, peerScene } from "./endpoints.js";
 
 const token = "correct-horse-battery-staple";
 let open: PeerScene;
 let closed: PeerScene;
 beforeAll(async () => {
   [open, closed] = await Promise.all([peerScene(), peerScene({ token })]);
-});
-afterAll(async () => {
-  await Promise.all([open?.close(), closed?.close()]);
 });
 
 /** With headers that fetch would not send. */

@@ -1,15 +1,12 @@
 /** Shared maps over HTTP. */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { until } from "../cli/running.js";
-import { json, type NetworkScene, networkScene, type PeerScene, peerScene } from "./scene.js";
+import { json, type NetworkScene, networkScene, type PeerScene, peerScene } from "./endpoints.js";
 
 let scene: PeerScene;
 let network: NetworkScene;
 beforeAll(async () => {
   [scene, network] = await Promise.all([peerScene(), networkScene(2)]);
-});
-afterAll(async () => {
-  await Promise.all([scene?.close(), network?.close()]);
 });
 
 const read = async (path: string) => json(await scene.get(`/api/v1/${path}`));

@@ -1,16 +1,14 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { readFileSync } from "node:fs";
+import { beforeAll, expect, test } from "vitest";
 import { queryDirectory } from "../../src/net/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { environment } from "../../src/runtime/environment.js";
 import { TestAuthority } from "../net/security/test-authority.js";
-import { networkScene, type PeerScene, peerScene, type Scene, seedScene } from "./scene.js";
+import { tempFolder } from "../support/cleanup.js";
+import { networkScene, type PeerScene, peerScene, seedScene } from "./endpoints.js";
 
 const expiresAt = Math.ceil(Date.now() / 1_000) * 1_000 + 86_400_000;
-const folder = mkdtempSync(join(tmpdir(), "hearsay-metrics-"));
-const scenes: Scene[] = [];
+const folder = tempFolder();
 /** By kind of endpoint. */
 const texts: Record<string, string> = {};
 beforeAll(async () => {
@@ -25,14 +23,9 @@ beforeAll(async () => {
   };
   for (const [kind, making] of Object.entries(made)) {
     const scene = await making;
-    scenes.push(scene);
     if (kind !== "seed") await scene.post("/api/v1/publish", { text: "x" });
     texts[kind] = await (await scene.get("/metrics")).text();
   }
-});
-afterAll(async () => {
-  for (const scene of scenes) await scene.close();
-  rmSync(folder, { recursive: true });
 });
 
 /** By somebody without a secret, who is turned away. */

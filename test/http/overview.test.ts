@@ -1,22 +1,15 @@
 /** The whole network, as one peer has asked it together. */
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { type OverviewAnswer, overviewSchema } from "../../src/http/schemas.js";
 import { journalOf } from "../../src/observe/peer-journal.js";
-import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
-import { json, type PeerScene, peerScene } from "./scene.js";
-
-let scene: PeerScene | undefined;
-const more: StartedPeer[] = [];
-afterAll(async () => {
-  for (const one of more) one.crash();
-  await scene?.close();
-});
+import { startPeer } from "../../src/runtime/create-peer.js";
+import { atEnd } from "../support/cleanup.js";
+import { json, peerScene } from "./endpoints.js";
 
 test("any peer tells what all peers see, and a killed one is one change that all have seen", async () => {
-  scene = await peerScene();
-  const { first, second, get } = scene;
+  const { first, second, get } = await peerScene();
   const victim = await startPeer({ listen: { host: "127.0.0.1" }, peers: [first.peer.address] });
-  more.push(victim);
+  atEnd(() => victim.crash());
   await victim.join();
   await second.peer.ready({ atLeast: 3 });
   const read = async (): Promise<OverviewAnswer> => overviewSchema.parse(await json(await get("/api/v1/overview")));
@@ -44,14 +37,13 @@ test("any peer tells what all peers see, and a killed one is one change that all
 
 test("a killed observer is no incident in the overview, the directory or the log", async () => {
   const own = await peerScene();
-  onTestFinished(() => own.close());
   const { peer } = own.first;
   await peer.ready();
   const lines: string[] = [];
   journalOf(peer, { onLine: (line) => lines.push(line), onWarning: (line) => lines.push(line) });
   const joined = peer.once("join");
   const tool = await startPeer({ observer: true, peers: [peer.address] });
-  more.push(tool);
+  atEnd(() => tool.crash());
   await Promise.all([tool.join(), joined]);
   tool.crash();
   await peer.once("dead");

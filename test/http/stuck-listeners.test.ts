@@ -1,22 +1,12 @@
-import { createServer, type Server } from "node:http";
-import { type AddressInfo, connect, type Socket } from "node:net";
+import { createServer } from "node:http";
+import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { EventStream, type StreamLimits, streamLimits } from "../../src/http/event-stream.js";
 import type { StreamEvent } from "../../src/http/schemas.js";
-import { peerScene, type Scene } from "./scene.js";
-
-const sockets: Socket[] = [];
-let server: Server | undefined;
-let stream: EventStream | undefined;
-let scene: Scene | undefined;
-afterEach(async () => {
-  for (const socket of sockets.splice(0)) socket.destroy();
-  stream?.close();
-  server?.close();
-  await scene?.close();
-  scene = undefined;
-});
+import { atEnd, closedAtEnd } from "../support/cleanup.js";
+import { serve } from "../support/ports.js";
+import { peerScene } from "./endpoints.js";
 
 /** A stream that tells what the test wants, over a real server. */
 async function streaming(limits: Partial<StreamLimits>) {
@@ -30,13 +20,11 @@ async function streaming(limits: Partial<StreamLimits>) {
       };
     },
   };
-  const events = new EventStream(told, {}, { ...streamLimits, ...limits });
-  stream = events;
-  server = createServer((_request, response) =>
+  const events = closedAtEnd(new EventStream(told, {}, { ...streamLimits, ...limits }));
+  const server = createServer((_request, response) =>
     events.open(response, { types: undefined, lastEventId: undefined, past: 0 }),
   );
-  await new Promise<void>((resolve) => server!.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = await serve(server);
   const observer = { id: null, name: null, address: "a" };
   const say = (text: string) => tell({ type: "notice", at: 1, observer, code: "c", text });
   return { events, port, say };
@@ -45,7 +33,7 @@ async function streaming(limits: Partial<StreamLimits>) {
 /** A listener that asks, and after the first answer reads nothing. */
 function deaf(port: number) {
   const socket = connect(port, "127.0.0.1");
-  sockets.push(socket);
+  atEnd(() => socket.destroy());
   let text = "";
   let isClosed = false;
   socket.on("data", (bytes) => {
@@ -111,7 +99,6 @@ describe("a listener who does not read", () => {
 
 test.skipIf(!process.env.HEARSAY_LONG)("200 of them do not slow gossip down (figures, not judged)", async () => {
   const { first, second, ...rest } = await peerScene({ stream: { stuckMs: 60_000 } });
-  scene = rest;
   const topic = "t".repeat(250);
   const measured = async () => {
     const took: number[] = [];

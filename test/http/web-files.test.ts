@@ -1,14 +1,14 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { type PeerScene, peerScene } from "./scene.js";
+import { beforeAll, expect, test } from "vitest";
+import { tempFolder } from "../support/cleanup.js";
+import { type PeerScene, peerScene } from "./endpoints.js";
 
 let folder: string;
 let scene: PeerScene;
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "hearsay-web-"));
+  folder = tempFolder();
   const web = join(folder, "web");
   mkdirSync(join(web, "assets"), { recursive: true });
   writeFileSync(join(folder, "secret.txt"), "secret");
@@ -18,10 +18,6 @@ beforeAll(async () => {
   writeFileSync(join(web, ".hidden"), "hidden");
   symlinkSync(join(folder, "secret.txt"), join(web, "link.txt"));
   scene = await peerScene({ webFolder: web });
-});
-afterAll(async () => {
-  await scene?.close();
-  rmSync(folder, { recursive: true, force: true });
 });
 
 test("the files of the folder are served with their types, and the page with its policy", async () => {
@@ -62,7 +58,6 @@ test("with a token the files can be had without it, and nothing else: no answer,
     expect((await closed.post("/api/v1/publish", { text: "x" })).status).toBe(401);
     expect((await closed.post("/", {})).status).toBe(401);
   } finally {
-    await closed.close();
     rmSync(join(web, "api"), { recursive: true });
     rmSync(join(web, "metrics"));
   }

@@ -1,14 +1,14 @@
 import { afterEach, describe, expect, test } from "vitest";
-import { Scene } from "../net/scene.js";
-import { freePorts, type Pace, type Program, Programs, until } from "./programs.js";
+import { until } from "../patience.js";
+import { freePorts } from "../support/ports.js";
+import { startClassicPeer, startSeed } from "../support/sockets.js";
+import { type Pace, type Program, Programs } from "./programs.js";
 
 /** The originals' pace, many times faster. A process that gets no processor for two intervals is taken for dead. */
 const pace: Pace = { messages: 12, everyMs: 250, livenessMs: 2_000 };
 
 let programs = new Programs();
-const scene = new Scene();
 afterEach(async () => {
-  scene.clear();
   await programs.end();
   programs = new Programs();
 });
@@ -40,8 +40,8 @@ describe("their seeds, our peers", () => {
   test("our peers register with an original seed once, however often they renew with ours", async () => {
     const [theirs] = await freePorts(1);
     const original = await programs.seed("theirs", theirs!);
-    const own = await scene.seed();
-    const { address } = await scene.peer([original.address, own.address], { config: { renewIntervalMs: 200 } });
+    const own = await startSeed();
+    const { address } = await startClassicPeer([original.address, own.address], { config: { renewIntervalMs: 200 } });
     // The peer stays on the line for 2 s to see whether a seed hangs up; an original never does.
     await until(() => own.events.filter(({ type }) => type === "renewed").length >= 15, "it is renewed with ours");
     expect(original.listed()).toEqual([address]);
@@ -51,13 +51,13 @@ describe("their seeds, our peers", () => {
   test("a peer that is restarted stands twice on an original's list, and is its own neighbor never", async () => {
     const [theirs, port, other] = await freePorts(3);
     const seeds = [await programs.seed("theirs", theirs!)];
-    const first = await scene.peer([seeds[0]!.address], { port: port! });
+    const first = await startClassicPeer([seeds[0]!.address], { port: port! });
     await until(() => first.peer.joined, "it has joined");
     first.peer.crash();
-    const second = await scene.peer([seeds[0]!.address], { port: port! });
+    const second = await startClassicPeer([seeds[0]!.address], { port: port! });
     await until(() => second.peer.joined, "it has joined again");
     expect(seeds[0]!.listed()).toEqual([second.address, second.address]);
-    const third = await scene.peer([seeds[0]!.address], { port: other! });
+    const third = await startClassicPeer([seeds[0]!.address], { port: other! });
     await until(() => third.peer.neighbors().length > 0 && second.peer.neighbors().length > 0, "they are linked");
     expect(second.peer.neighbors()).toEqual([third.address]);
     expect(third.peer.neighbors()).toEqual([second.address]);
@@ -69,7 +69,7 @@ describe("our seeds, their peers", () => {
     // In this process, for the sake of short leases: originals never renew, so the seeds ask them at each lease's end.
     // Who is dead refuses at once; only who is slow needs the time.
     const config = { leaseMs: 1_500, checkTimeoutMs: 10_000, recheckMs: 200 };
-    const seeds = await Promise.all([1, 2, 3].map(() => scene.seed({ config })));
+    const seeds = await Promise.all([1, 2, 3].map(() => startSeed({ config })));
     const peers: Program[] = [];
     // Until they are killed: on a busy machine the first is through before the last is up, otherwise.
     const talkative = { ...pace, messages: 1_000 };

@@ -3,14 +3,12 @@
  * ../stand-ins/README.md). Each has a folder of its own, and none outlives its test.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Address, joinAddress } from "../../src/core/address.js";
-import { until } from "../net/scene.js";
-import { patienceMs } from "../patience.js";
+import { patienceMs, until } from "../patience.js";
+import { tempFolder } from "../support/cleanup.js";
 
 const loopback = "127.0.0.1";
 const ownProgram = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));
@@ -137,7 +135,7 @@ export class Program {
 /** All programs of one test. */
 export class Programs {
   readonly all: Program[] = [];
-  readonly #folder = mkdtempSync(join(tmpdir(), "hearsay-programs-"));
+  readonly #folder = tempFolder();
   readonly #endAll = () => {
     for (const { child } of this.all) child.kill("SIGKILL");
   };
@@ -161,7 +159,6 @@ export class Programs {
     this.#endAll();
     process.off("exit", this.#endAll);
     await until(() => this.all.every(({ isRunning }) => !isRunning), "all programs have ended");
-    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
   }
 
   async #start(
@@ -218,31 +215,6 @@ function theirCommand(kind: "seed" | "peer", port: number, pace: Pace | undefine
   return [[program], variables];
 }
 
-/**
- * Ports free a moment ago, in ascending order. Below those that systems give to outgoing connections (32768 and up on
- * Linux), or one of the programs' own connections may take a port before its listener does; all of five digits, so that
- * the order of the addresses is that of the ports.
- */
-export async function freePorts(count: number): Promise<number[]> {
-  const ports = new Set<number>();
-  for (let tries = 0; ports.size < count; tries++) {
-    if (tries > 1_000) throw new Error("no free ports");
-    const port = 10_000 + Math.floor(Math.random() * 22_000);
-    if (await isFree(port)) ports.add(port);
-  }
-  return [...ports].sort((a, b) => a - b);
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false));
-    server.listen(port, () => server.close(() => resolve(true)));
-  });
-}
-
 function linesOf(text: string): string[] {
   return text.split("\n").filter((line) => line !== "");
 }
-
-export { until };

@@ -1,9 +1,8 @@
 import { fileURLToPath } from "node:url";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { until, Workshop } from "../cli/running.js";
 
 const workshop = new Workshop(undefined, fileURLToPath(new URL("../../dist/lab/main.js", import.meta.url)));
-afterAll(() => workshop.close());
 
 const experiment = (...args: string[]) => workshop.run(args);
 

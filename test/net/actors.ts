@@ -5,11 +5,11 @@
 import { type ChildProcess, execFileSync, fork, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll } from "vitest";
+import { atEnd, atFileEnd } from "../support/cleanup.js";
+import { freePort } from "../support/ports.js";
 import {
   Actor,
   type ActorCommand,
@@ -53,10 +53,9 @@ export interface Played {
 
 type Tell = <Value>(command: ActorCommand, argument?: unknown) => Promise<Value>;
 
-/** All peers of one test. */
+/** Starts peers, which end with the test. */
 export class Actors {
   readonly #kind: Kind;
-  readonly #endings: (() => unknown)[] = [];
 
   constructor(kind: Kind) {
     this.#kind = kind;
@@ -104,11 +103,6 @@ export class Actors {
     };
   }
 
-  /** Ends all. */
-  async clear(): Promise<void> {
-    await Promise.all(this.#endings.splice(0).map((end) => end()));
-  }
-
   #here(): { tell: Tell } & Pick<Played, "kill" | "signal"> {
     const actor = new Actor();
     let isOver = false;
@@ -116,7 +110,7 @@ export class Actors {
       if (!isOver) await actor.crash();
       isOver = true;
     };
-    this.#endings.push(kill);
+    atEnd(kill);
     return {
       tell: (command, argument) => (actor[command] as (argument: unknown) => Promise<never>).call(actor, argument),
       kill,
@@ -137,7 +131,7 @@ export class Actors {
       // Its port is free then.
       await exited;
     };
-    this.#endings.push(kill);
+    atEnd(kill);
     return { tell: tellerOf(child), kill, signal: (signal) => void child.kill(signal) };
   }
 }
@@ -146,29 +140,6 @@ export class Actors {
 function movedClock(aheadMs: number): string {
   const code = `const { now } = Date; Date.now = () => now() + ${aheadMs};`;
   return `data:text/javascript,${encodeURIComponent(code)}`;
-}
-
-/** Ports that peers will listen on in a moment. */
-const promisedPorts = new Set<number>();
-
-/**
- * A port that is free, and still will be when a process has started. Not one that the system would choose: it might give
- * that to somebody else in the meantime.
- */
-export async function freePort(): Promise<number> {
-  while (true) {
-    const port = 12_000 + Math.floor(Math.random() * 20_000);
-    if (promisedPorts.has(port)) continue;
-    promisedPorts.add(port);
-    const server = createServer();
-    const isFree = await new Promise<boolean>((resolve) => {
-      server.once("error", () => resolve(false));
-      server.listen({ port, host: "127.0.0.1" }, () => resolve(true));
-    });
-    if (!isFree) continue;
-    await new Promise((resolve) => server.close(resolve));
-    return port;
-  }
 }
 
 interface Answer {
@@ -200,19 +171,18 @@ function tellerOf(child: ChildProcess): Tell {
 }
 
 let program: string | undefined;
-let programFolder: string | undefined;
-
-afterAll(() => {
-  if (programFolder !== undefined) rmSync(programFolder, { recursive: true, force: true, maxRetries: 3 });
-});
 
 /** Bundles the actor with all it needs: processes start faster so, and whoever builds meanwhile is no harm. */
 function actorProgram(): string {
   if (program !== undefined) return program;
-  programFolder = mkdtempSync(join(tmpdir(), "hearsay-actor-"));
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-actor-"));
+  atFileEnd(() => {
+    program = undefined;
+    rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  });
   const source = fileURLToPath(new URL("actor-process.ts", import.meta.url));
-  const options = ["--platform", "node", "--dir", programFolder, "--entryFileNames", "actor.mjs"];
+  const options = ["--platform", "node", "--dir", folder, "--entryFileNames", "actor.mjs"];
   execFileSync(process.execPath, ["node_modules/rolldown/bin/cli.mjs", source, ...options]);
-  program = join(programFolder, "actor.mjs");
+  program = join(folder, "actor.mjs");
   return program;
 }

@@ -1,36 +1,31 @@
-/** What one bad neighbor can do to a small network: lies about others, peers that it made up, and places that it takes. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
 import type { Address } from "../../src/core/address.js";
 import type { PeerRecord, PeerState } from "../../src/core/record.js";
-import { createPeer } from "../../src/runtime/create-peer.js";
+import { until } from "../patience.js";
+import { tempFolder } from "../support/cleanup.js";
+import { startTestPeer } from "../support/loopback.js";
+import { bytesInUse } from "../support/memory.js";
+import { serve } from "../support/ports.js";
 import { Enemy, strangeId } from "./enemy.js";
-import { until } from "./scene.js";
-import { bytesInUse } from "./victims.js";
 
 const megabyte = 1_048_576;
 
 let folder: string;
 let peers: Peer[];
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "hearsay-bad-neighbor-"));
+  folder = tempFolder();
   peers = [];
-});
-afterEach(async () => {
-  await Promise.all(peers.map((peer) => peer.close()));
-  rmSync(folder, { recursive: true });
 });
 
 /** One more peer. `number`: who it is. */
 async function start(number: number, ip = "127.0.0.1"): Promise<Peer> {
   const identity = join(folder, `${number}.pem`);
   const others = peers.map(({ address }) => address);
-  const peer = await createPeer({ listen: { host: ip }, identity, peers: others });
+  const peer = await startTestPeer({ listen: { host: ip }, identity, peers: others });
   peers.push(peer);
   return peer;
 }
@@ -83,8 +78,7 @@ test.each([
     dials++;
     socket.destroy();
   });
-  await new Promise<void>((resolve) => target.listen({ port: 0, host: "0.0.0.0" }, resolve));
-  const { port } = target.address() as { port: number };
+  const port = await serve(target, "0.0.0.0");
   const enemy = await Enemy.befriend(peers[0]!.address);
   const text = "x".repeat(255);
   const tags = { a: text, b: text, c: text };

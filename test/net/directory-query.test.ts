@@ -1,28 +1,20 @@
-import { once } from "node:events";
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { afterEach, describe, expect, test } from "vitest";
+import { createServer, type Socket } from "node:net";
+import { describe, expect, test } from "vitest";
 import type { Address } from "../../src/core/address.js";
-import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../src/core/message.js";
 import { type DirectoryAnswer, queryDirectory } from "../../src/net/directory-query.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { Seed } from "../../src/runtime/create-seed.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
-
-const ends: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
-});
+import { closedAtEnd } from "../support/cleanup.js";
+import { idOf } from "../support/numbered.js";
+import { serve } from "../support/ports.js";
 
 const timeoutMs = 5_000;
 
 function ask(address: string, changes: Partial<Parameters<typeof queryDirectory>[0]> = {}): Promise<DirectoryAnswer> {
   return queryDirectory({ address: address as Address, network: environment.network, timeoutMs, ...changes });
-}
-
-function idOf(index: number): PeerId {
-  return parsePeerId(index.toString(16).padStart(32, "0"))!;
 }
 
 function entryOf(index: number, changes: Partial<DirectoryEntry> = {}): DirectoryEntry {
@@ -59,12 +51,10 @@ async function liar(
   answer: (count: number, after: string, socket: Socket) => readonly Message[],
   hello: Partial<Hello> = {},
 ): Promise<Liar> {
-  const server: Server = createServer((socket) => {
+  const address = await listener((socket) => {
     one.connections++;
-    ends.push(() => socket.destroy());
     const reader = new NativeReader();
-    socket.on("error", () => {});
-    const self = { id: idOf(0xffff), address: one.address };
+    const self = { id: idOf(0xffff), address };
     const own: Hello = {
       type: "hello",
       version: 1,
@@ -84,32 +74,24 @@ async function liar(
       }
     });
   });
-  const one: Liar = { address: "127.0.0.1:1" as Address, questions: [], connections: 0 };
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  ends.push(() => server.close());
-  return Object.assign(one, { address: `127.0.0.1:${(server.address() as AddressInfo).port}` as Address });
+  const one: Liar = { address, questions: [], connections: 0 };
+  return one;
 }
 
 /** A server that does with each connection what the test says. */
 async function listener(onConnection: (socket: Socket) => void): Promise<Address> {
   const server = createServer((socket) => {
-    ends.push(() => socket.destroy());
     socket.on("error", () => {});
     onConnection(socket);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  ends.push(() => server.close());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}` as Address;
+  });
+  return `127.0.0.1:${await serve(server)}` as Address;
 }
 
 describe("asking for the directory", () => {
   test("a peer tells of all it knows, itself included, and has no new neighbor for it", async () => {
     const listen = { host: "127.0.0.1" };
-    const elder = await createPeer({ listen, tags: { role: "elder" } });
-    ends.push(() => elder.close());
-    const other = await createPeer({ listen, peers: [elder.address], tags: { role: "other" } });
-    ends.push(() => other.close());
+    const elder = closedAtEnd(await createPeer({ listen, tags: { role: "elder" } }));
+    const other = closedAtEnd(await createPeer({ listen, peers: [elder.address], tags: { role: "other" } }));
     await elder.ready({ signal: AbortSignal.timeout(5_000) });
     const { entries, asked, isSeed } = await ask(elder.address);
     expect({ asked, isSeed }).toEqual({ asked: elder.id, isSeed: false });
@@ -125,11 +107,9 @@ describe("asking for the directory", () => {
   });
 
   test("a seed tells who is registered, and says that it is one", async () => {
-    const seed = await Seed.start({ port: 0, host: "127.0.0.1" });
-    ends.push(() => seed.close());
+    const seed = closedAtEnd(await Seed.start({ port: 0, host: "127.0.0.1" }));
     const seeds = [`127.0.0.1:${seed.port}`];
-    const peer = await createPeer({ listen: { host: "127.0.0.1" }, seeds, tags: { role: "worker" } });
-    ends.push(() => peer.close());
+    const peer = closedAtEnd(await createPeer({ listen: { host: "127.0.0.1" }, seeds, tags: { role: "worker" } }));
     const { entries, isSeed } = await ask(seeds[0]!);
     expect(isSeed).toBe(true);
     expect(entries).toMatchObject([

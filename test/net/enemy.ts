@@ -6,7 +6,7 @@ import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.
 import type { Hello, Message } from "../../src/core/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
-import { until } from "./scene.js";
+import { until } from "../patience.js";
 
 /** An id that nobody else has. */
 export function strangeId(): PeerId {

@@ -1,35 +1,44 @@
 import { networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Listener, type PeerOnStage, Scene, type SeedOnStage, until } from "./scene.js";
+import { beforeEach, describe, expect, test } from "vitest";
+import { until } from "../patience.js";
+import {
+  askOnce,
+  type Listener,
+  listenAsPeer,
+  listenAsSeed,
+  openWire,
+  type PeerOnStage,
+  type SeedOnStage,
+  startClassicPeer,
+  startSeed,
+} from "../support/sockets.js";
 
 const ts = "1731234567.1234567890123456789";
 const hasIPv6 = Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === "::1"));
-const scene = new Scene();
-afterEach(() => scene.clear());
 
 describe("a seed, byte for byte", () => {
   let stage: SeedOnStage;
   beforeEach(async () => {
-    stage = await scene.seed();
+    stage = await startSeed();
   });
 
   test("a registration is answered with the list: comma-separated, the asker last, nothing after it", async () => {
-    expect(await scene.ask(stage.port, "127.0.0.1:6001")).toBe("127.0.0.1:6001");
-    expect(await scene.ask(stage.port, "127.0.0.1:6002")).toBe("127.0.0.1:6001,127.0.0.1:6002");
-    expect(await scene.ask(stage.port, "127.0.0.1:6003")).toBe("127.0.0.1:6001,127.0.0.1:6002,127.0.0.1:6003");
-    expect(await scene.ask(stage.port, "127.0.0.1:6001")).toBe("127.0.0.1:6002,127.0.0.1:6003,127.0.0.1:6001");
+    expect(await askOnce(stage.port, "127.0.0.1:6001")).toBe("127.0.0.1:6001");
+    expect(await askOnce(stage.port, "127.0.0.1:6002")).toBe("127.0.0.1:6001,127.0.0.1:6002");
+    expect(await askOnce(stage.port, "127.0.0.1:6003")).toBe("127.0.0.1:6001,127.0.0.1:6002,127.0.0.1:6003");
+    expect(await askOnce(stage.port, "127.0.0.1:6001")).toBe("127.0.0.1:6002,127.0.0.1:6003,127.0.0.1:6001");
     expect(stage.seed.peers()).toEqual(["127.0.0.1:6001", "127.0.0.1:6002", "127.0.0.1:6003"]);
   });
 
   test("who registers as 0.0.0.0, or as somebody else, is listed where the connection came from", async () => {
-    expect(await scene.ask(stage.port, "0.0.0.0:6001")).toBe("127.0.0.1:6001");
-    expect(await scene.ask(stage.port, "10.9.8.7:6002")).toBe("127.0.0.1:6001,127.0.0.1:6002");
+    expect(await askOnce(stage.port, "0.0.0.0:6001")).toBe("127.0.0.1:6001");
+    expect(await askOnce(stage.port, "10.9.8.7:6002")).toBe("127.0.0.1:6001,127.0.0.1:6002");
   });
 
   test("an asker that keeps its side open, as the original does, is answered all the same, and not hung up on", async () => {
-    const wire = await scene.connect(stage.port);
+    const wire = await openWire(stage.port);
     await wire.say("127.0.0.1:6001").hears("127.0.0.1:6001");
     await sleep(100);
     expect([wire.ended, wire.closed]).toEqual([false, false]);
@@ -39,33 +48,33 @@ describe("a seed, byte for byte", () => {
   });
 
   test("on all interfaces, IPv4 askers are listed as such, IPv6 ones in brackets", async () => {
-    const wide = await scene.seed({ host: undefined, insecure: true });
-    expect(await scene.ask(wide.port, "0.0.0.0:6001")).toBe("127.0.0.1:6001");
+    const wide = await startSeed({ host: undefined, insecure: true });
+    expect(await askOnce(wide.port, "0.0.0.0:6001")).toBe("127.0.0.1:6001");
     if (!hasIPv6) return;
-    expect(await scene.ask(wide.port, "[::]:6002", "::1")).toBe("127.0.0.1:6001,[::1]:6002");
-    expect(await scene.ask(wide.port, "0.0.0.0:6003", "::1")).toBe("127.0.0.1:6001,[::1]:6002,[::1]:6003");
+    expect(await askOnce(wide.port, "[::]:6002", "::1")).toBe("127.0.0.1:6001,[::1]:6002");
+    expect(await askOnce(wide.port, "0.0.0.0:6003", "::1")).toBe("127.0.0.1:6001,[::1]:6002,[::1]:6003");
   });
 
   test("a death report has no answer; its line stands in the log as it came", async () => {
-    expect(await scene.ask(stage.port, `Dead Node:127.0.0.1:6009:${ts}:127.0.0.1`)).toBe("");
+    expect(await askOnce(stage.port, `Dead Node:127.0.0.1:6009:${ts}:127.0.0.1`)).toBe("");
     expect(stage.lines).toEqual([`Dead Node:127.0.0.1:6009:${ts}:127.0.0.1`, "Not on the list -- 127.0.0.1:6009"]);
   });
 
   test("before it believes a report it asks the accused, in the words of a peer", async () => {
-    const accused = await scene.listenAsPeer();
-    await scene.ask(stage.port, `127.0.0.1:${accused.port}`);
-    await scene.ask(stage.port, `Dead Node:127.0.0.1:${accused.port}:${ts}:127.0.0.1`);
+    const accused = await listenAsPeer();
+    await askOnce(stage.port, `127.0.0.1:${accused.port}`);
+    await askOnce(stage.port, `Dead Node:127.0.0.1:${accused.port}:${ts}:127.0.0.1`);
     expect(await accused.hears("Liveness")).toMatch(/^Liveness Request:\d{10}\.\d{6}:127\.0\.0\.1$/);
     await until(() => stage.events.some(({ type }) => type === "kept"), "the accused is kept");
     expect(stage.seed.peers()).toEqual([accused.address]);
   });
 
   test("registrations in pieces, wherever they are cut, are registrations", async () => {
-    const slow = await scene.seed({ settleMs: 500 });
+    const slow = await startSeed({ settleMs: 500 });
     const cuts = fc.sample(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 4 }), { numRuns: 12, seed: 1 });
     const answers = await Promise.all(
       cuts.map(async (places, index) => {
-        const wire = await scene.connect(slow.port);
+        const wire = await openWire(slow.port);
         await wire.sayInPieces(pieces(`127.0.0.1:${6001 + index}`, places), 30);
         return (await wire.end().isHungUp()).text.split(",").at(-1);
       }),
@@ -76,37 +85,37 @@ describe("a seed, byte for byte", () => {
   });
 
   test("glued registrations are several registrations", async () => {
-    await scene.ask(stage.port, "127.0.0.1:6001127.0.0.1:6002127.0.0.1:6003");
+    await askOnce(stage.port, "127.0.0.1:6001127.0.0.1:6002127.0.0.1:6003");
     expect(stage.seed.peers()).toEqual(["127.0.0.1:6001", "127.0.0.1:6002", "127.0.0.1:6003"]);
-    await scene.ask(stage.port, `127.0.0.1:6004Dead Node:127.0.0.1:6099:${ts}:127.0.0.1`);
+    await askOnce(stage.port, `127.0.0.1:6004Dead Node:127.0.0.1:6099:${ts}:127.0.0.1`);
     expect(stage.seed.peers()).toContain("127.0.0.1:6004");
     expect(stage.lines.at(-1)).toBe("Not on the list -- 127.0.0.1:6099");
-    expect(await scene.ask(stage.port, "127.0.0.1:6005")).toMatch(/^(127\.0\.0\.1:600[1-4],){4}127\.0\.0\.1:6005$/);
+    expect(await askOnce(stage.port, "127.0.0.1:6005")).toMatch(/^(127\.0\.0\.1:600[1-4],){4}127\.0\.0\.1:6005$/);
   });
 });
 
 describe("a peer, byte for byte", () => {
   test("registers by the IP that its connection comes from, though it listens on all", async () => {
-    const seed = await scene.listenAsSeed([]);
-    const { port, peer, lines } = await scene.peer([seed.address], { host: undefined });
+    const seed = await listenAsSeed([]);
+    const { port, peer, lines } = await startClassicPeer([seed.address], { host: undefined });
     expect(await seed.hears(/./)).toBe(`127.0.0.1:${port}`);
     await until(() => peer.joined, "it has joined");
     expect(lines).toEqual([`List of seed ${seed.address}: 0 peers`, `Joined as 127.0.0.1:${port}, the first here`]);
   });
 
   test.skipIf(process.platform !== "linux")("calls from the address it is to be known by", async () => {
-    const seed = await scene.seed();
-    const { port, peer } = await scene.peer([seed.address], { host: undefined, advertiseIp: "127.0.0.2" });
+    const seed = await startSeed();
+    const { port, peer } = await startClassicPeer([seed.address], { host: undefined, advertiseIp: "127.0.0.2" });
     await until(() => peer.joined, "it has joined");
     expect(seed.seed.peers()).toEqual([`127.0.0.2:${port}`]);
     expect(peer.own).toBe(`127.0.0.2:${port}`);
-    expect(await scene.ask(port, "Liveness Request:1:127.0.0.1")).toBe("Liveness Reply:1:127.0.0.1:127.0.0.2");
+    expect(await askOnce(port, "Liveness Request:1:127.0.0.1")).toBe("Liveness Reply:1:127.0.0.1:127.0.0.2");
   });
 
   test("asks for a link, tests liveness, gossips and reports a death in the exact words, a connection for each", async () => {
-    const neighbor = await scene.listenAsPeer();
-    const seed = await scene.listenAsSeed([neighbor.address]);
-    const { peer, port } = await scene.peer([seed.address], {
+    const neighbor = await listenAsPeer();
+    const seed = await listenAsSeed([neighbor.address]);
+    const { peer, port } = await startClassicPeer([seed.address], {
       config: { messages: 2, messageIntervalMs: 50, probeIntervalMs: 200 },
     });
     expect(await neighbor.hears("New")).toBe(`New Connect Request From:127.0.0.1:${port}`);
@@ -122,22 +131,22 @@ describe("a peer, byte for byte", () => {
   });
 
   test("accepts a link in the exact words, whether or not the asker has ended its side", async () => {
-    const { port, peer } = await scene.peer([(await scene.listenAsSeed([])).address]);
-    expect(await scene.ask(port, "New Connect Request From:127.0.0.1:6001")).toBe("New Connect Accepted");
-    const wire = await scene.connect(port);
+    const { port, peer } = await startClassicPeer([(await listenAsSeed([])).address]);
+    expect(await askOnce(port, "New Connect Request From:127.0.0.1:6001")).toBe("New Connect Accepted");
+    const wire = await openWire(port);
     await wire.say("New Connect Request From:0.0.0.0:6002").hears("New Connect Accepted");
     expect(peer.neighbors()).toEqual(["127.0.0.1:6001", "127.0.0.1:6002"]);
   });
 
   test("refuses a fifth neighbor by closing, without a word and without a reset", async () => {
-    const { port, peer } = await scene.peer([(await scene.listenAsSeed([])).address]);
+    const { port, peer } = await startClassicPeer([(await listenAsSeed([])).address]);
     for (const asker of [6001, 6002, 6003, 6004]) {
-      expect(await scene.ask(port, `New Connect Request From:127.0.0.1:${asker}`)).toBe("New Connect Accepted");
+      expect(await askOnce(port, `New Connect Request From:127.0.0.1:${asker}`)).toBe("New Connect Accepted");
     }
-    const wire = await scene.connect(port);
+    const wire = await openWire(port);
     await wire.say("New Connect Request From:127.0.0.1:6005").isHungUp();
     expect([wire.text, wire.ended, wire.error]).toEqual(["", true, undefined]);
-    expect(await scene.ask(port, "New Connect Request From:127.0.0.1:6006")).toBe("");
+    expect(await askOnce(port, "New Connect Request From:127.0.0.1:6006")).toBe("");
     expect(peer.neighbors()).toHaveLength(4);
   });
 
@@ -147,10 +156,10 @@ describe("a peer, byte for byte", () => {
     ["0001731234567.10", "somewhere"],
     ["1731234567.", "[::1]"],
   ])("answers a liveness request of %s:%s with both as they came", async (when, ip) => {
-    const { peer, port } = await scene.peer([(await scene.listenAsSeed([])).address]);
+    const { peer, port } = await startClassicPeer([(await listenAsSeed([])).address]);
     await until(() => peer.own !== undefined, "the peer knows its address");
-    expect(await scene.ask(port, `Liveness Request:${when}:${ip}`)).toBe(`Liveness Reply:${when}:${ip}:127.0.0.1`);
-    const wire = await scene.connect(port);
+    expect(await askOnce(port, `Liveness Request:${when}:${ip}`)).toBe(`Liveness Reply:${when}:${ip}:127.0.0.1`);
+    const wire = await openWire(port);
     await wire.say(`Liveness Request:${when}:${ip}`).hears(`Liveness Reply:${when}:${ip}:127.0.0.1`);
     expect([wire.ended, wire.closed]).toEqual([false, false]);
   });
@@ -159,10 +168,10 @@ describe("a peer, byte for byte", () => {
     let stage: PeerOnStage;
     let neighbors: Listener[];
     beforeEach(async () => {
-      neighbors = [await scene.listenAsPeer(), await scene.listenAsPeer(), await scene.listenAsPeer()];
-      const seed = await scene.listenAsSeed([]);
-      stage = await scene.peer([seed.address], { settleMs: 400 });
-      for (const { port } of neighbors) await scene.ask(stage.port, `New Connect Request From:127.0.0.1:${port}`);
+      neighbors = [await listenAsPeer(), await listenAsPeer(), await listenAsPeer()];
+      const seed = await listenAsSeed([]);
+      stage = await startClassicPeer([seed.address], { settleMs: 400 });
+      for (const { port } of neighbors) await askOnce(stage.port, `New Connect Request From:127.0.0.1:${port}`);
     });
 
     const head = "1731234567.8901:127.0.0.1:6001:";
@@ -181,18 +190,18 @@ describe("a peer, byte for byte", () => {
       `${head}GOSSIP${"x".repeat(1024 - head.length - 6)}`,
     ];
     test.each(texts.map((text) => [JSON.stringify(text).slice(0, 80), text]))("%s", async (_name, text) => {
-      expect(await scene.ask(stage.port, text)).toBe("");
+      expect(await askOnce(stage.port, text)).toBe("");
       for (const neighbor of neighbors) expect(await neighbor.hears(ours)).toBe(text);
       // Once seen, it is dropped; and the next one needs a connection of its own.
-      await scene.ask(stage.port, text);
-      await scene.ask(stage.port, "1731234599.5:127.0.0.1:6002:GOSSIP2");
+      await askOnce(stage.port, text);
+      await askOnce(stage.port, "1731234599.5:127.0.0.1:6002:GOSSIP2");
       for (const neighbor of neighbors) expect(await neighbor.hears(/GOSSIP2$/)).toMatch(/^1731234599\.5:/);
       for (const neighbor of neighbors) expect(gossipHeard(neighbor)).toEqual([text, gossipHeard(neighbor)[1]]);
       expect(stage.warnings).toEqual([]);
     });
 
     test("a sender that keeps its side open is understood after a moment of silence", async () => {
-      const wire = await scene.connect(stage.port);
+      const wire = await openWire(stage.port);
       wire.say(`${head}GOSSIP1`);
       for (const neighbor of neighbors) expect(await neighbor.hears(ours)).toBe(`${head}GOSSIP1`);
       expect([wire.text, wire.ended]).toEqual(["", false]);
@@ -203,7 +212,7 @@ describe("a peer, byte for byte", () => {
       const sent = cuts.map((_, index) => `${head}GOSSIP ${index} Grüße 🎉`);
       await Promise.all(
         cuts.map(async (places, index) => {
-          const wire = await scene.connect(stage.port);
+          const wire = await openWire(stage.port);
           await wire.sayInPieces(pieces(sent[index]!, places), 30);
           // Half of them keep their side open.
           if (index % 2 === 0) wire.end();
@@ -218,7 +227,7 @@ describe("a peer, byte for byte", () => {
       const one = "1731234567.8901:127.0.0.1:6001:GOSSIP1";
       const two = "1731234568.8901:127.0.0.1:6001:GOSSIP2";
       const request = "Liveness Request:1731234567:127.0.0.1";
-      expect(await scene.ask(stage.port, `${one}${two}${request}${one}`)).toBe(
+      expect(await askOnce(stage.port, `${one}${two}${request}${one}`)).toBe(
         "Liveness Reply:1731234567:127.0.0.1:127.0.0.1",
       );
       await until(() => neighbors.every((neighbor) => gossipHeard(neighbor).length >= 2), "both are relayed");
@@ -226,14 +235,14 @@ describe("a peer, byte for byte", () => {
     });
 
     test("a text of three fields goes nowhere: it would kill the original's connection", async () => {
-      const wire = await scene.connect(stage.port);
+      const wire = await openWire(stage.port);
       await wire.say("1731234567:127.0.0.1:Msg1").end().isHungUp();
       expect(wire.text).toBe("");
       await until(() => stage.warnings.length > 0, "the peer says what it refused");
       expect(stage.warnings[0]).toMatch(
         /^refused 25 bytes from 127\.0\.0\.1:\d+ \(.*\): "1731234567:127\.0\.0\.1:Msg1"$/,
       );
-      await scene.ask(stage.port, `${head}GOSSIP1`);
+      await askOnce(stage.port, `${head}GOSSIP1`);
       for (const neighbor of neighbors) expect(await neighbor.hears(ours)).toBe(`${head}GOSSIP1`);
       for (const neighbor of neighbors) expect(gossipHeard(neighbor)).toHaveLength(1);
     });

@@ -5,9 +5,10 @@ import { NewBatch } from "../../src/core/batch.js";
 import type { PeerId } from "../../src/core/identity.js";
 import type { Announcement, Message } from "../../src/core/message.js";
 import { encodeNative } from "../../src/wire/native.js";
+import { until } from "../patience.js";
+import { bytesInUse } from "../support/memory.js";
 import { Enemy, strangeId } from "./enemy.js";
-import { until } from "./scene.js";
-import { bytesInUse, PeerVictim, SeedVictim } from "./victims.js";
+import { PeerVictim, SeedVictim } from "./victims.js";
 
 const isLong = Boolean(process.env.HEARSAY_LONG);
 const most = Number.MAX_SAFE_INTEGER;

@@ -5,10 +5,10 @@ import type { PeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, nativePreamble } from "../../src/wire/native.js";
+import { until } from "../patience.js";
 import { aimed, attack, deadAddress, type Names } from "../wire/aimed-messages.js";
 import { message as anyMessage, cut, cuts } from "../wire/native-messages.js";
 import { Enemy, Trap } from "./enemy.js";
-import { until } from "./scene.js";
 import { PeerVictim, SeedVictim } from "./victims.js";
 
 const isLong = Boolean(process.env.HEARSAY_LONG);

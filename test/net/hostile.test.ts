@@ -1,25 +1,22 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import fc from "fast-check";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import type { DriverOptions } from "../../src/net/driver.js";
-import { patienceMs } from "../patience.js";
-import { Scene, until, type Wire } from "./scene.js";
-
-setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
-
-function bytesInUse(): number {
-  collectGarbage();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return heapUsed + arrayBuffers;
-}
+import { patienceMs, until } from "../patience.js";
+import { bytesInUse } from "../support/memory.js";
+import {
+  askOnce,
+  forgetWires,
+  listenAsSeed,
+  openWire,
+  startClassicPeer,
+  startListener,
+  startSeed,
+  type Wire,
+} from "../support/sockets.js";
 
 /** Short, so that what ends by lapse of time does so within a test. */
 const connectionLifeMs = 1_000;
-const scene = new Scene();
-afterEach(() => scene.clear());
 
 /** A seed or a peer under attack, and how one sees that it still serves its own. */
 interface Target {
@@ -33,14 +30,14 @@ interface Target {
 }
 
 async function seedTarget(options: Partial<DriverOptions> = {}): Promise<Target> {
-  const { seed, port, warnings } = await scene.seed({ connectionLifeMs, ...options });
+  const { seed, port, warnings } = await startSeed({ connectionLifeMs, ...options });
   const honest = "127.0.0.1:6001";
-  expect(await scene.ask(port, honest)).toBe(honest);
+  expect(await askOnce(port, honest)).toBe(honest);
   return {
     port,
     warnings,
     connections: () => seed.connections,
-    serves: async () => expect((await scene.ask(port, honest)).split(",").at(-1)).toBe(honest),
+    serves: async () => expect((await askOnce(port, honest)).split(",").at(-1)).toBe(honest),
     isClean: () => expect(seed.peers()).toEqual([honest]),
   };
 }
@@ -48,15 +45,19 @@ async function seedTarget(options: Partial<DriverOptions> = {}): Promise<Target>
 async function peerTarget(options: Partial<DriverOptions> = {}): Promise<Target> {
   // Its own traffic would be counted among the connections: no tests, no renewals.
   const config = { probeIntervalMs: 3_600_000, renewIntervalMs: 3_600_000 };
-  const own = await scene.listenAsSeed([]);
-  const { peer, port, warnings, events } = await scene.peer([own.address], { connectionLifeMs, ...options, config });
+  const own = await listenAsSeed([]);
+  const { peer, port, warnings, events } = await startClassicPeer([own.address], {
+    connectionLifeMs,
+    ...options,
+    config,
+  });
   await until(() => peer.joined && peer.connections === 0, "the peer has joined");
   return {
     port,
     warnings,
     connections: () => peer.connections,
     serves: async () => {
-      expect(await scene.ask(port, "Liveness Request:1731234567.5:127.0.0.1")).toBe(
+      expect(await askOnce(port, "Liveness Request:1731234567.5:127.0.0.1")).toBe(
         "Liveness Reply:1731234567.5:127.0.0.1:127.0.0.1",
       );
     },
@@ -95,7 +96,7 @@ describe.each([
       fc.asyncProperty(fc.array(attack, { minLength: 5, maxLength: 20 }), async (attacks) => {
         await Promise.all(
           attacks.map(async ({ pieces, leave }) => {
-            const wire = await scene.connect(target.port);
+            const wire = await openWire(target.port);
             await wire.sayInPieces(pieces, 1);
             if (leave === "end") wire.end();
             else if (leave === "reset") wire.socket.resetAndDestroy();
@@ -134,7 +135,7 @@ describe.each([
     const tail = fc.constantFrom("", "\n", "\0", "~", "\r\n\r\n");
     await fc.assert(
       fc.asyncProperty(fc.array(fc.tuple(wrong, tail), { minLength: 3, maxLength: 10 }), async (texts) => {
-        const answers = await Promise.all(texts.map(([text, end]) => scene.ask(target.port, text + end)));
+        const answers = await Promise.all(texts.map(([text, end]) => askOnce(target.port, text + end)));
         expect(answers.join("")).toBe("");
       }),
       { numRuns: process.env.HEARSAY_LONG ? 200 : 20 },
@@ -147,7 +148,7 @@ describe.each([
     ["an SSH greeting", "SSH-2.0-OpenSSH_9.6\r\n", /\(not-a-message\): "SSH-2\.0/],
     ["broken UTF-8", Buffer.from("3132372e302e302e313a36303032ff", "hex"), /\((not-utf8|not-a-message)\): "127/],
   ])("%s is shown out at once, and the warning says what it was", async (_what, bytes, warning) => {
-    const wire = await scene.connect(target.port);
+    const wire = await openWire(target.port);
     await wire.say(bytes).isHungUp();
     expect(wire.text).toBe("");
     expect(target.warnings).toHaveLength(1);
@@ -163,7 +164,7 @@ describe.each([
     ["line ends", "\n"],
     ["gossip without an end", "x", "1731234567.5:127.0.0.1:6001:GOSSIP"],
   ])("a megabyte of %s does not stay in memory", async (_what, unit, head = "") => {
-    const wires = await Promise.all(Array.from({ length: 10 }, () => scene.connect(target.port)));
+    const wires = await Promise.all(Array.from({ length: 10 }, () => openWire(target.port)));
     const megabyte = Buffer.from(head + unit.repeat(Math.ceil(1_048_576 / unit.length)));
     const before = bytesInUse();
     for (const wire of wires) wire.say(megabyte);
@@ -180,7 +181,7 @@ describe.each([
       () => target.connections() === 0,
       () => `${target.connections()} connections are left`,
     );
-    scene.forgetWires();
+    forgetWires();
     // What a socket held is let go of in the collections after its close, not always in the first.
     await until(
       () => bytesInUse() - before < 4_000_000,
@@ -193,10 +194,10 @@ describe.each([
   test("silent connections, half a message, and a side left half open: all end with their time", async () => {
     const wires: Wire[] = [];
     for (let i = 0; i < 10; i++) {
-      wires.push(await scene.connect(target.port));
-      wires.push((await scene.connect(target.port)).say("Liveness Req"));
-      wires.push((await scene.connect(target.port)).say("New Connect Request From:127.0.0.1"));
-      wires.push((await scene.connect(target.port)).say("1731234567.5:127.0.0.1:6001:GOS"));
+      wires.push(await openWire(target.port));
+      wires.push((await openWire(target.port)).say("Liveness Req"));
+      wires.push((await openWire(target.port)).say("New Connect Request From:127.0.0.1"));
+      wires.push((await openWire(target.port)).say("1731234567.5:127.0.0.1:6001:GOS"));
     }
     expect(target.connections()).toBe(wires.length);
     await target.serves();
@@ -211,7 +212,7 @@ describe.each([
     const bad = ["", "GET / HTTP/1.1\r\n\r\n", "127.0.0.1:700000", "x".repeat(5_000), "\xff\xfe\x00", "Dead Node:::"];
     const wires = await Promise.all(
       Array.from({ length: 200 }, async (_, index) => {
-        const wire = await scene.connect(target.port);
+        const wire = await openWire(target.port);
         const text = bad[index % bad.length]!;
         if (text !== "") wire.say(text);
         return wire;
@@ -224,7 +225,7 @@ describe.each([
 
   test("more connections than it may have: the rest is turned away with a word, and served again when there is room", async () => {
     const small = await start({ connectionsMax: 20 });
-    const wires = await Promise.all(Array.from({ length: 40 }, () => scene.connect(small.port)));
+    const wires = await Promise.all(Array.from({ length: 40 }, () => openWire(small.port)));
     await until(() => wires.filter(({ closed, ended }) => closed || ended).length >= 20, "the rest is turned away");
     expect(small.connections()).toBe(20);
     expect(small.warnings.join("\n")).toContain("too many connections are open");
@@ -235,7 +236,7 @@ describe.each([
   test("resets at every moment", async () => {
     const texts = ["", "127.0.0.1:70000", "Liveness Request:1:", "\0".repeat(3_000), "GET /"];
     for (let round = 0; round < 40; round++) {
-      const wire = await scene.connect(target.port);
+      const wire = await openWire(target.port);
       wire.say(texts[round % texts.length] || "\n");
       if (round % 3 === 0) await sleep(1);
       wire.socket.resetAndDestroy();
@@ -245,11 +246,11 @@ describe.each([
 
   test("a flood of garbage makes ten warnings a second and a count, not a flood of warnings", async () => {
     const startedAt = performance.now();
-    for (let i = 0; i < 300; i++) await scene.ask(target.port, `garbage ${i}`);
+    for (let i = 0; i < 300; i++) await askOnce(target.port, `garbage ${i}`);
     const seconds = (performance.now() - startedAt) / 1_000;
     expect(target.warnings.length).toBeLessThanOrEqual(11 * Math.ceil(seconds + 1));
     await sleep(1_050);
-    await scene.ask(target.port, "garbage 300");
+    await askOnce(target.port, "garbage 300");
     const counts = target.warnings.map((line) => Number(/and (\d+) more warnings/.exec(line)?.[1] ?? 1));
     expect(counts.reduce((sum, count) => sum + count, 0)).toBe(301);
     await survives();
@@ -258,7 +259,7 @@ describe.each([
 
 test("a connection that asks for ever and never reads is closed, and what waits for it stays bounded", async () => {
   const target = await peerTarget({ connectionLifeMs: 30_000 });
-  const wire = await scene.connect(target.port);
+  const wire = await openWire(target.port);
   wire.socket.pause();
   const requests = Buffer.from("Liveness Request:1731234567.5:127.0.0.1\n".repeat(2_000));
   const before = bytesInUse();
@@ -270,14 +271,14 @@ test("a connection that asks for ever and never reads is closed, and what waits 
   }
   await target.serves();
   await until(() => target.connections() === 0, "the connection is gone");
-  scene.forgetWires();
+  forgetWires();
   await until(() => bytesInUse() - before < 8_000_000, "what it has cost is free again");
   expect(target.warnings[0]).toMatch(/^closed the connection of 127\.0\.0\.1:\d+: it does not read its answers$/);
 });
 
 test("a connection that says good things for ever is served, and ends with its time", async () => {
   const { port, warnings, serves, connections } = await peerTarget();
-  const wire = await scene.connect(port);
+  const wire = await openWire(port);
   const startedAt = performance.now();
   while (!wire.ended && !wire.closed) {
     wire.say("Liveness Request:1731234567.5:127.0.0.1\n");
@@ -304,22 +305,22 @@ test.each([
   ["with white space inside", "127.0.0.1: 26120"],
   ["with a line end and another", "127.0.0.1:26120\n127.0.0.1:26121"],
 ])("a seed's list holds addresses only, after a registration %s", async (_what, text) => {
-  const { seed, port } = await scene.seed();
-  await scene.ask(port, "127.0.0.1:6001");
-  await scene.ask(port, text);
+  const { seed, port } = await startSeed();
+  await askOnce(port, "127.0.0.1:6001");
+  await askOnce(port, text);
   for (const peer of seed.peers()) expect(peer).toMatch(/^127\.0\.0\.1:(6001|26120|26121)$/);
-  const list = await scene.ask(port, "127.0.0.1:6002");
+  const list = await askOnce(port, "127.0.0.1:6002");
   expect(list).toMatch(/^127\.0\.0\.1:6001,(127\.0\.0\.1:2612[01],){0,2}127\.0\.0\.1:6002$/);
 });
 
 test("a thousand registrations from one place fill the list up to its limit and no further, and a list is never cut", async () => {
-  const { port, seed, warnings } = await scene.seed({ config: { registrationsMax: 800 } });
+  const { port, seed, warnings } = await startSeed({ config: { registrationsMax: 800 } });
   for (let start = 0; start < 1_000; start += 50) {
-    await Promise.all(Array.from({ length: 50 }, (_, i) => scene.ask(port, `127.0.0.1:${20_000 + start + i}`)));
+    await Promise.all(Array.from({ length: 50 }, (_, i) => askOnce(port, `127.0.0.1:${20_000 + start + i}`)));
   }
   expect(seed.size).toBe(800);
   expect(warnings[0]).toMatch(/^refused a registration from 127\.0\.0\.1:\d+: too many registrations$/);
-  const list = await scene.ask(port, "127.0.0.1:20000");
+  const list = await askOnce(port, "127.0.0.1:20000");
   expect(Buffer.byteLength(list)).toBeLessThanOrEqual(10_240);
   expect(Buffer.byteLength(list)).toBeGreaterThan(10_200);
   expect(list).toMatch(/^(127\.0\.0\.1:20\d{3},)+127\.0\.0\.1:20000$/);
@@ -335,10 +336,10 @@ describe("a peer among liars", () => {
   ])(
     "a seed that answers %s is said to fail, is asked again, and does not keep the peer from the others",
     async (_what, answer) => {
-      const liar = await scene.listen(() => Buffer.from(answer, "latin1"));
-      const honest = await scene.seed();
+      const liar = await startListener(() => Buffer.from(answer, "latin1"));
+      const honest = await startSeed();
       const before = bytesInUse();
-      const { peer, warnings, address } = await scene.peer([liar.address, honest.address], {
+      const { peer, warnings, address } = await startClassicPeer([liar.address, honest.address], {
         connectionLifeMs,
         config: { retryMinMs: 50, retryMaxMs: 50 },
       });
@@ -354,13 +355,13 @@ describe("a peer among liars", () => {
   );
 
   test("who answers a connect request or a liveness test with something else is no neighbor", async () => {
-    const liar = await scene.listen((text) => (text.startsWith("New") ? "New Connect Rejected" : undefined));
-    const turncoat = await scene.listen((text) => {
+    const liar = await startListener((text) => (text.startsWith("New") ? "New Connect Rejected" : undefined));
+    const turncoat = await startListener((text) => {
       if (text.startsWith("New")) return "New Connect Accepted";
       return text.startsWith("Live") ? "Liveness Reply:1:1:1:1\nDead Node:127.0.0.1:1:1:1" : undefined;
     });
-    const seed = await scene.listenAsSeed([liar.address, turncoat.address]);
-    const { peer, events } = await scene.peer([seed.address], { config: { probeIntervalMs: 100 } });
+    const seed = await listenAsSeed([liar.address, turncoat.address]);
+    const { peer, events } = await startClassicPeer([seed.address], { config: { probeIntervalMs: 100 } });
     await until(
       () => events.some(({ type }) => type === "dead"),
       "the turncoat's replies to other questions don't count",

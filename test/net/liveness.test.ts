@@ -1,24 +1,21 @@
-/** What applications see of each other's lives and deaths, over real sockets. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
 import { splitAddress } from "../../src/core/address.js";
 import type { PeerStatus } from "../../src/core/record.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
-import { patienceMs } from "../patience.js";
+import { patienceMs, until } from "../patience.js";
+import { atEnd, tempFolder } from "../support/cleanup.js";
+import { listenAsSeed, startSeed } from "../support/sockets.js";
 import { Actors, type Kind, type Played } from "./actors.js";
 import { started, untilAllSay } from "./played.js";
-import { Scene, until } from "./scene.js";
 
 /** Far more than any of it takes: the machine may be busy. */
 
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   const actors = new Actors(kind);
-  afterEach(() => actors.clear());
 
   test("a killed peer is dead at all others, and it alone", async () => {
     const [first, victim, ...others] = (await started(actors, 6)) as [Played, Played, ...Played[]];
@@ -50,38 +47,19 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
 
 test("a process that does nothing else for 1.5 s is never dead, and takes nobody for dead", async () => {
   const actors = new Actors("as processes");
-  try {
-    const [busy, ...others] = (await started(actors, 5)) as [Played, ...Played[]];
-    await untilAllSay([busy, ...others], ({ peers }) => alive(peers) === 5, "all know all");
-    await busy.block(1_500);
-    await sleep(2_000);
-    for (const { sayings } of await untilAllSay(
-      [busy, ...others],
-      ({ peers }) => alive(peers) === 5,
-      "all are alive",
-    )) {
-      expect(sayings.filter((saying) => saying.startsWith("dead"))).toEqual([]);
-    }
-  } finally {
-    await actors.clear();
+  const [busy, ...others] = (await started(actors, 5)) as [Played, ...Played[]];
+  await untilAllSay([busy, ...others], ({ peers }) => alive(peers) === 5, "all know all");
+  await busy.block(1_500);
+  await sleep(2_000);
+  for (const { sayings } of await untilAllSay([busy, ...others], ({ peers }) => alive(peers) === 5, "all are alive")) {
+    expect(sayings.filter((saying) => saying.startsWith("dead"))).toEqual([]);
   }
 }, 60_000);
 
 describe("a peer", () => {
-  const running: StartedPeer[] = [];
-  const scene = new Scene();
-  let folder: string | undefined;
-
-  afterEach(async () => {
-    for (const one of running.splice(0)) one.crash();
-    scene.clear();
-    if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
-    folder = undefined;
-  });
-
   async function start(options: PeerOptions): Promise<StartedPeer & { readonly said: string[] }> {
     const one = await startPeer({ ...options, listen: { host: "127.0.0.1", ...options.listen } });
-    running.push(one);
+    atEnd(() => one.crash());
     const said: string[] = [];
     for (const type of ["join", "update", "alive", "dead", "leave"] as const) {
       one.peer.on(type, ({ peer: { id, address, epoch } }) => {
@@ -142,8 +120,7 @@ describe("a peer", () => {
   test.each(["at the same port", "at another port"])(
     "that was killed and comes back with its identity, %s, is the same peer in a new life",
     async (where) => {
-      folder = mkdtempSync(join(tmpdir(), "hearsay-identity-"));
-      const identity = join(folder, "peer.pem");
+      const identity = join(tempFolder(), "peer.pem");
       const first = await start({});
       const peers = [first.peer.address];
       const second = await start({ peers });
@@ -169,8 +146,8 @@ describe("a peer", () => {
   );
 
   test("that is killed is reported to the seeds of both dialects, and the seed takes it off its list", async () => {
-    const seed = await scene.seed();
-    const classic = await scene.listenAsSeed([]);
+    const seed = await startSeed();
+    const classic = await listenAsSeed([]);
     const seeds = [seed.address, classic.address];
     const first = await start({ seeds });
     const second = await start({ seeds });

@@ -3,7 +3,8 @@
  * way, wires that are cut in one direction or in both, and one machine that is gone from one moment to the next.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import { atEnd } from "../support/cleanup.js";
 import type { Sayings } from "./actor.js";
 import { Actors, type Played } from "./actors.js";
 import { Land, type Weather } from "./namespaces/land.js";
@@ -42,10 +43,8 @@ describe.skipIf(obstacle !== undefined && !isRequired)(`${count} machines, 5 % l
     for (const one of played) await one.join();
   });
 
-  afterAll(async () => {
-    await actors.clear();
-    land?.remove();
-  });
+  // Before any peer starts, so that all have ended when it runs.
+  atEnd(() => land?.remove());
 
   test("all find each other", async () => {
     await untilAllSay(played, knowsAll, "all know all", limitMs);

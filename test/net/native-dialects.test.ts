@@ -1,21 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Batch } from "../../src/core/batch.js";
 import type { Message } from "../../src/core/message.js";
+import { until } from "../patience.js";
+import { listenAsPeer, openWire, startListener, type Wire } from "../support/sockets.js";
 import { cutAt, gossip, heardOn, linked, probe, spoken, startToy, type ToyOnStage } from "./native-toys.js";
-import { Scene, until, type Wire } from "./scene.js";
-
-const scene = new Scene();
-const ends: (() => unknown)[] = [];
-afterEach(() => {
-  scene.clear();
-  for (const end of ends.splice(0)) end();
-});
 
 /** Answers probes with acks, and classic liveness requests with replies. */
 function answering(options = {}): Promise<ToyOnStage> {
-  return startToy(ends, options, ({ effects }, link, message) => {
+  return startToy(options, ({ effects }, link, message) => {
     if (message.type === "probe") effects.send(link, { type: "ack", nonce: message.nonce });
     if (message.type === "liveness-request") {
       effects.send(link, { ...message, type: "liveness-reply", ownIp: "127.0.0.1" });
@@ -37,8 +31,8 @@ async function hears(wire: Wire, messages: readonly Message[]): Promise<void> {
 
 test("both dialects are spoken on one port at the same time, each answered in kind", async () => {
   const toy = await answering();
-  const native = await scene.connect(toy.port);
-  const classic = await scene.connect(toy.port);
+  const native = await openWire(toy.port);
+  const classic = await openWire(toy.port);
   native.say(spoken(probe(7)));
   classic.say(classicRequest).end();
   await hears(native, [{ type: "ack", nonce: 7 }]);
@@ -50,13 +44,13 @@ test("both dialects are spoken on one port at the same time, each answered in ki
 
 test("the core hears of a connection when its first bytes have shown what it speaks, however slowly they come", async () => {
   const toy = await answering();
-  const native = await scene.connect(toy.port);
+  const native = await openWire(toy.port);
   const bytes = spoken(probe(300));
   await native.sayInPieces(cutAt(bytes.subarray(0, 2), [1]), 20);
   expect([toy.core.told, toy.driver.connections]).toEqual([[], 1]);
   await native.sayInPieces(cutAt(bytes.subarray(2), [1, 2, 3, 4, 5, 6, 7]), 5);
   await hears(native, [{ type: "ack", nonce: 300 }]);
-  const classic = await scene.connect(toy.port);
+  const classic = await openWire(toy.port);
   expect(toy.core.told).toEqual(["up 1 native"]);
   await classic.sayInPieces([...classicRequest], 2);
   await classic.end().isHungUp();
@@ -65,9 +59,9 @@ test("the core hears of a connection when its first bytes have shown what it spe
 
 test("who connects and leaves without a word, or in the middle of the first one, leaves no trace", async () => {
   const toy = await answering();
-  (await scene.connect(toy.port)).end();
-  (await scene.connect(toy.port)).socket.resetAndDestroy();
-  (await scene.connect(toy.port)).say(spoken().subarray(0, 2)).end();
+  (await openWire(toy.port)).end();
+  (await openWire(toy.port)).socket.resetAndDestroy();
+  (await openWire(toy.port)).say(spoken().subarray(0, 2)).end();
   await sleep(50);
   await until(() => toy.driver.connections === 0, "all are gone");
   expect([toy.core.told, toy.turned]).toEqual([[], []]);
@@ -79,7 +73,7 @@ test.each([
   ["nothing but a high byte", Buffer.from("ff", "hex")],
 ])("%s is shown out, and said once", async (_what, bytes) => {
   const toy = await answering();
-  await (await scene.connect(toy.port)).say(bytes).isHungUp();
+  await (await openWire(toy.port)).say(bytes).isHungUp();
   expect(toy.turned).toHaveLength(1);
   expect(toy.turned[0]).toMatchObject({ refusal: { reason: expect.stringMatching(/not-a-message|not-utf8/) } });
   expect(toy.core.told).toEqual(["up 1 classic", "down 1 garbage"]);
@@ -87,7 +81,7 @@ test.each([
 
 test("who speaks a dialect that is not spoken here is turned away, and the core never hears of it", async () => {
   const toy = await answering({ dialects: ["native"] });
-  const classic = await scene.connect(toy.port);
+  const classic = await openWire(toy.port);
   await classic.say(classicRequest).isHungUp();
   expect(toy.turned).toEqual([{ remote: expect.stringMatching(/^127\.0\.0\.1:\d+$/), why: "not-spoken" }]);
   expect([classic.text, toy.core.told]).toEqual(["", []]);
@@ -95,13 +89,13 @@ test("who speaks a dialect that is not spoken here is turned away, and the core 
 
 test("where only classic is spoken, the core hears of a connection before it says anything, and dials are classic", async () => {
   const toy = await answering({ dialects: ["classic"] });
-  const silent = await scene.connect(toy.port);
+  const silent = await openWire(toy.port);
   await until(() => toy.core.told.length === 1, "the core is told");
-  const native = await scene.connect(toy.port);
+  const native = await openWire(toy.port);
   await native.say(spoken(probe(1))).isHungUp();
   expect(toy.turned).toMatchObject([{ refusal: { reason: "not-utf8" } }]);
   silent.socket.destroy();
-  const listener = await scene.listenAsPeer();
+  const listener = await listenAsPeer();
   const link = toy.driver.call(({ effects }) => effects.dial(listener.address));
   await until(() => toy.core.told.includes(`up ${link} classic`), "the link is up");
 });
@@ -121,7 +115,7 @@ test("one driver dials both dialects; what is left unsaid is native", async () =
 
 test("whoever answers a native dial in another language is not listened to", async () => {
   const toy = await answering();
-  const listener = await scene.listen(() => "500 What do you want?\r\n");
+  const listener = await startListener(() => "500 What do you want?\r\n");
   const link = toy.driver.call(({ effects }) => effects.dial(listener.address));
   await until(() => toy.core.told.length === 2, "the link is down");
   expect(toy.core.told).toEqual([`up ${link} native`, `down ${link} garbage`]);
@@ -135,8 +129,8 @@ test.each([
   ["a payload beyond the limit", spoken(gossip(1, 3_000)), "too-long"],
   ["a field that is cut off", Buffer.from("f6485302000000013100", "hex"), "truncated"],
 ])("%s closes the link, is said once, and what came before it counts", async (_what, bytes, reason) => {
-  const toy = await startToy(ends, { maxPayloadBytes: 1_000 });
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy({ maxPayloadBytes: 1_000 });
+  const wire = await openWire(toy.port);
   const good = reason === "other-version" ? spoken().subarray(0, 0) : spoken(probe(1)).subarray(4);
   wire.say(Buffer.concat([bytes.subarray(0, 4), good, bytes.subarray(4), bytes.subarray(4), bytes.subarray(4)]));
   await wire.isHungUp();
@@ -160,7 +154,7 @@ test("frames arrive whole and in order, wherever the stream is cut", async () =>
   await fc.assert(
     fc.asyncProperty(messages, fc.array(fc.nat(300_000), { maxLength: 12 }), async (said, cuts) => {
       toy.core.messages.length = 0;
-      const wire = await scene.connect(toy.port);
+      const wire = await openWire(toy.port);
       await wire.sayInPieces(cutAt(spoken(...said), cuts), 1);
       await until(() => toy.core.messages.length === said.length, "all have arrived");
       wire.socket.destroy();

@@ -1,26 +1,14 @@
 import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { afterEach, expect, test, vi } from "vitest";
+import { until } from "../patience.js";
+import { atEnd } from "../support/cleanup.js";
+import { bytesInUse } from "../support/memory.js";
+import { forgetWires, openWire, startListener } from "../support/sockets.js";
 import { gossip, heardOn, linked, probe, spoken, startToy } from "./native-toys.js";
-import { Scene, until } from "./scene.js";
 
-setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
-
-function bytesInUse(): number {
-  collectGarbage();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return heapUsed + arrayBuffers;
-}
-
-const scene = new Scene();
-const ends: (() => unknown)[] = [];
 afterEach(() => {
   vi.restoreAllMocks();
-  scene.clear();
-  for (const end of ends.splice(0)) end();
 });
 
 /** Counts what reaches the kernel: writes of one buffer and of several. */
@@ -37,7 +25,7 @@ function countWrites(): { count: number } {
 }
 
 test("10,000 messages arrive in order, in far fewer writes", async () => {
-  const [from, to] = [await startToy(ends), await startToy(ends)];
+  const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
   const writes = countWrites();
   for (let nonce = 0; nonce < 10_000; nonce++) from.send(link, probe(nonce));
@@ -47,10 +35,10 @@ test("10,000 messages arrive in order, in far fewer writes", async () => {
 });
 
 test("what is answered to messages that come in together goes out in one write a link", async () => {
-  const toy = await startToy(ends, {}, ({ effects }, link, message) => {
+  const toy = await startToy({}, ({ effects }, link, message) => {
     if (message.type === "probe") effects.send(link, { type: "ack", nonce: message.nonce });
   });
-  const wire = await scene.connect(toy.port);
+  const wire = await openWire(toy.port);
   wire.say(spoken(probe(0)));
   await until(() => heardOn(wire).length === 1, "the first is answered");
   let pieces = 0;
@@ -64,8 +52,8 @@ test("what is answered to messages that come in together goes out in one write a
 });
 
 test("a large payload goes to every link in one write each, without a copy", async () => {
-  const from = await startToy(ends);
-  const wires = await Promise.all([1, 2, 3].map(() => scene.connect(from.port)));
+  const from = await startToy();
+  const wires = await Promise.all([1, 2, 3].map(() => openWire(from.port)));
   for (const wire of wires) wire.say(spoken());
   await until(() => from.core.told.length === 3, "all are up");
   await until(() => wires.every((wire) => wire.bytes.length === 4), "all have the preamble");
@@ -80,7 +68,7 @@ test("a large payload goes to every link in one write each, without a copy", asy
 });
 
 test("what a publisher says right before the driver closes still arrives, and the link ends in good order", async () => {
-  const [from, to] = [await startToy(ends), await startToy(ends)];
+  const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
   from.send(link, ...Array.from({ length: 1_000 }, (_, index) => gossip(index + 1, 1_000)));
   await from.driver.close();
@@ -91,11 +79,11 @@ test("what a publisher says right before the driver closes still arrives, and th
 });
 
 test("last words arrive although the other side goes on speaking before it reads them: a close is never a reset", async () => {
-  const toy = await startToy(ends, {}, ({ effects }, link) => {
+  const toy = await startToy({}, ({ effects }, link) => {
     effects.send(link, { type: "disconnect" });
     effects.close(link);
   });
-  const wire = await scene.connect(toy.port);
+  const wire = await openWire(toy.port);
   wire.socket.pause();
   wire.say(spoken(probe(1)));
   await until(() => toy.core.messages.length === 1, "the link is closed");
@@ -110,8 +98,8 @@ test("last words arrive although the other side goes on speaking before it reads
 });
 
 test("whoever does not end after a close is waited for for a moment only", async () => {
-  const toy = await startToy(ends, { lingerMs: 200 }, ({ effects }, link) => effects.close(link));
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy({ lingerMs: 200 }, ({ effects }, link) => effects.close(link));
+  const wire = await openWire(toy.port);
   await wire.say(spoken(probe(1))).isHungUp();
   expect(toy.driver.connections).toBe(1);
   await until(() => toy.driver.connections === 0, "it is gone");
@@ -119,10 +107,10 @@ test("whoever does not end after a close is waited for for a moment only", async
 });
 
 test("a driver that closes waits half a second at most for those who do not", async () => {
-  const toy = await startToy(ends);
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy();
+  const wire = await openWire(toy.port);
   wire.say(spoken());
-  await scene.connect(toy.port);
+  await openWire(toy.port);
   await until(() => toy.core.told.length === 1, "up");
   const startedAt = performance.now();
   await toy.driver.close();
@@ -132,9 +120,9 @@ test("a driver that closes waits half a second at most for those who do not", as
 });
 
 test("a side that has ended may still be spoken to, if the core wants to", async () => {
-  const toy = await startToy(ends);
+  const toy = await startToy();
   toy.core.closesEnded = false;
-  const wire = await scene.connect(toy.port);
+  const wire = await openWire(toy.port);
   wire.say(spoken(probe(1))).end();
   await until(() => toy.core.told.includes("ended 1"), "the end is told");
   toy.send(1, probe(2));
@@ -144,8 +132,8 @@ test("a side that has ended may still be spoken to, if the core wants to", async
 });
 
 test("a process that is killed in the middle of a frame has ended, and is not said to have sent garbage", async () => {
-  const toy = await startToy(ends);
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy();
+  const wire = await openWire(toy.port);
   wire.say(spoken(probe(1), gossip(1, 1_000)).subarray(0, 500));
   await until(() => toy.core.messages.length === 1, "the first message is there");
   wire.socket.destroy();
@@ -156,13 +144,13 @@ test("a process that is killed in the middle of a frame has ended, and is not sa
 });
 
 test("a link that breaks, and a dial that is refused, are told with their reasons", async () => {
-  const toy = await startToy(ends);
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy();
+  const wire = await openWire(toy.port);
   wire.say(spoken());
   await until(() => toy.core.told.length === 1, "up");
   wire.socket.resetAndDestroy();
   await until(() => toy.core.told.length === 2, "down");
-  const gone = await scene.listen();
+  const gone = await startListener();
   const { address } = gone;
   gone.close();
   toy.driver.call(({ effects }) => effects.dial(address));
@@ -171,15 +159,15 @@ test("a link that breaks, and a dial that is refused, are told with their reason
 });
 
 test("a dial that is given up before it is answered is never heard of again", async () => {
-  const [from, to] = [await startToy(ends), await startToy(ends)];
+  const [from, to] = [await startToy(), await startToy()];
   from.driver.call(({ effects }) => effects.close(effects.dial(to.address)));
   await until(() => from.driver.connections === 0 && to.driver.connections === 0, "it is gone");
   expect([from.core.told, to.core.told]).toEqual([[], []]);
 });
 
 test("a link whose reader pauses is congested; when it reads on, everything arrives and the link is free again", async () => {
-  const toy = await startToy(ends, { queueMaxBytes: 400_000 });
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy({ queueMaxBytes: 400_000 });
+  const wire = await openWire(toy.port);
   wire.say(spoken());
   await until(() => toy.core.told.length === 1, "up");
   wire.socket.pause();
@@ -196,8 +184,8 @@ test("a link whose reader pauses is congested; when it reads on, everything arri
 });
 
 test("congestion is told within one call: a loop that publishes without end can see it", async () => {
-  const toy = await startToy(ends, { queueMaxBytes: 400_000, queueHardMaxBytes: 30_000_000 });
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy({ queueMaxBytes: 400_000, queueHardMaxBytes: 30_000_000 });
+  const wire = await openWire(toy.port);
   wire.say(spoken());
   await until(() => toy.core.told.length === 1, "up");
   wire.socket.pause();
@@ -207,8 +195,8 @@ test("congestion is told within one call: a loop that publishes without end can 
 });
 
 test("a link that never reads is closed at the hard bound, and its memory is given back", async () => {
-  const toy = await startToy(ends, { queueMaxBytes: 500_000, queueHardMaxBytes: 2_000_000 });
-  const wire = await scene.connect(toy.port);
+  const toy = await startToy({ queueMaxBytes: 500_000, queueHardMaxBytes: 2_000_000 });
+  const wire = await openWire(toy.port);
   wire.say(spoken());
   await until(() => toy.core.told.length === 1, "up");
   wire.socket.pause();
@@ -224,7 +212,7 @@ test("a link that never reads is closed at the hard bound, and its memory is giv
   expect(toy.core.told).toEqual(["up 1 native", "congested 1 true", "down 1 reset"]);
   expect(toy.turned).toMatchObject([{ why: "does-not-read" }]);
   expect(highest).toBeLessThan(6_000_000);
-  scene.forgetWires();
+  forgetWires();
   await until(
     () => bytesInUse() - before < 2_000_000,
     () => `${bytesInUse() - before} bytes are still in use`,
@@ -232,19 +220,19 @@ test("a link that never reads is closed at the hard bound, and its memory is giv
 });
 
 test("lengths that lie cost the liar: megabytes that never come take no memory here", async () => {
-  const toy = await startToy(ends);
+  const toy = await startToy();
   const before = bytesInUse();
   // A gossip of 1 MiB, of which 200 bytes come.
   const start = Buffer.concat([spoken(), Buffer.from("0010000010", "hex"), Buffer.alloc(200)]);
-  for (let i = 0; i < 100; i++) (await scene.connect(toy.port)).say(start);
+  for (let i = 0; i < 100; i++) (await openWire(toy.port)).say(start);
   await until(() => toy.core.told.length === 100, "all are up");
   expect(bytesInUse() - before).toBeLessThan(10_000_000);
 });
 
 test("a flood of silent connections does not keep a native peer out, stays within its bound, and ends", async () => {
-  const toy = await startToy(ends, { undecidedMax: 50, undecidedLifeMs: 400, connectionsMax: 100 });
-  const other = await startToy(ends);
-  for (let i = 0; i < 300; i++) await scene.connect(toy.port);
+  const toy = await startToy({ undecidedMax: 50, undecidedLifeMs: 400, connectionsMax: 100 });
+  const other = await startToy();
+  for (let i = 0; i < 300; i++) await openWire(toy.port);
   await until(() => toy.driver.connections <= 50, "the oldest are closed");
   await linked(other, toy);
   expect(toy.turned.length).toBeGreaterThanOrEqual(250);
@@ -256,7 +244,7 @@ test("a flood of silent connections does not keep a native peer out, stays withi
 
 test("a native link is not ended by lapse of time", async () => {
   const options = { connectionLifeMs: 1_000, undecidedLifeMs: 1_000, lingerMs: 1_000 };
-  const [from, to] = [await startToy(ends, options), await startToy(ends, options)];
+  const [from, to] = [await startToy(options), await startToy(options)];
   const link = await linked(from, to);
   await sleep(1_300);
   from.send(link, probe(1));
@@ -264,8 +252,8 @@ test("a native link is not ended by lapse of time", async () => {
 });
 
 test("a message that can't be written is lost and told, and nothing else is", async () => {
-  const toy = await startToy(ends);
-  const wire = (await scene.connect(toy.port)).say(spoken());
+  const toy = await startToy();
+  const wire = (await openWire(toy.port)).say(spoken());
   await until(() => toy.core.told.length === 1, "up");
   toy.send(1, probe(1), probe(-1), probe(2));
   await until(() => heardOn(wire).length === 2, "the others are heard");
@@ -274,15 +262,15 @@ test("a message that can't be written is lost and told, and nothing else is", as
 });
 
 test("one that floods does not keep another from being heard", async () => {
-  const toy = await startToy(ends, {}, ({ effects }, link, message) => {
+  const toy = await startToy({}, ({ effects }, link, message) => {
     if (message.type === "probe") effects.send(link, { type: "ack", nonce: message.nonce });
   });
-  const flood = await scene.connect(toy.port);
+  const flood = await openWire(toy.port);
   flood.say(spoken());
   const bulk = spoken(...Array.from({ length: 2_000 }, () => gossip(1, 200))).subarray(4);
   const flooding = setInterval(() => flood.socket.writableLength < 4_000_000 && flood.say(bulk), 1);
-  ends.push(() => clearInterval(flooding));
-  const quiet = await scene.connect(toy.port);
+  atEnd(() => clearInterval(flooding));
+  const quiet = await openWire(toy.port);
   quiet.say(spoken());
   for (let nonce = 1; nonce <= 20; nonce++) {
     quiet.say(spoken(probe(nonce)).subarray(4));
@@ -293,7 +281,7 @@ test("one that floods does not keep another from being heard", async () => {
 
 test("a core whose timer is late is woken before it is told what has waited", async () => {
   const inputs: string[] = [];
-  const toy = await startToy(ends, {}, (_core, _link, message) => {
+  const toy = await startToy({}, (_core, _link, message) => {
     if (message.type === "probe") inputs.push(`probe ${message.nonce}`);
     // The first one blocks this process, until the timer is late. The other one waits at its socket.
     if (inputs.length === 1) for (const end = performance.now() + 100; performance.now() < end; );
@@ -302,7 +290,7 @@ test("a core whose timer is late is woken before it is told what has waited", as
     inputs.push("wake");
     toy.core.nextWake = Number.POSITIVE_INFINITY;
   };
-  const wires = [await scene.connect(toy.port), await scene.connect(toy.port)];
+  const wires = [await openWire(toy.port), await openWire(toy.port)];
   for (const wire of wires) wire.say(spoken());
   await until(() => toy.core.told.length === 2, "both are up");
   toy.driver.call((core, now) => {

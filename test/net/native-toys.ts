@@ -11,7 +11,9 @@ import type { Message, NativeGossip } from "../../src/core/message.js";
 import { type DialectOptions, Driver } from "../../src/net/driver.js";
 import type { Turned } from "../../src/net/refusals.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
-import { until, type Wire } from "./scene.js";
+import { until } from "../patience.js";
+import { atEnd } from "../support/cleanup.js";
+import type { Wire } from "../support/sockets.js";
 
 type AnyMessage = Message | ClassicMessage;
 
@@ -72,9 +74,8 @@ export interface ToyOnStage {
   send(link: LinkId, ...messages: AnyMessage[]): void;
 }
 
-/** Starts a toy; it crashes when `ends` is run through. */
+/** Starts a toy; it crashes at the end of the test. */
 export async function startToy(
-  ends: (() => unknown)[],
   options: Partial<DialectOptions> = {},
   reaction: Reaction = () => {},
 ): Promise<ToyOnStage> {
@@ -85,7 +86,7 @@ export async function startToy(
     owner,
     (effects) => new ToyCore(effects, reaction),
   );
-  ends.push(() => driver.crash());
+  atEnd(() => driver.crash());
   return {
     driver,
     core: driver.core,

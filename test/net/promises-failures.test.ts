@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Report, Streamed } from "./actor.js";
 import { Actors, type Kind, type Played } from "./actors.js";
 import { lackingOf, started, untilAll } from "./played.js";
@@ -10,10 +10,6 @@ const payloadBytes = 256;
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   const actors = new Actors(kind);
   const sleepers = new Actors("as processes");
-  afterEach(async () => {
-    await actors.clear();
-    await sleepers.clear();
-  });
 
   // Each in the way that shows more; the long tests do both in both ways.
   const peers = isLong ? 20 : 8;

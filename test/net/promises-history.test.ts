@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Report } from "./actor.js";
 import { Actors, type Kind } from "./actors.js";
 import { lackingOf, started, untilAll } from "./played.js";
@@ -7,7 +7,6 @@ const isLong = Boolean(process.env.HEARSAY_LONG);
 
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   const actors = new Actors(kind);
-  afterEach(() => actors.clear());
 
   // Both are the same in both ways, and cheaper in one process; the long tests do both in both.
   const isDone = isLong || kind === "in one process";

@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
-import { afterEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { atEnd } from "../support/cleanup.js";
 import { Actors, type Kind, type Played } from "./actors.js";
 import { Crossings } from "./crossings.js";
 import { lackingOf, started, untilAll } from "./played.js";
@@ -16,10 +17,7 @@ const kinds: readonly Kind[] = isLong ? ["in one process", "as processes"] : ["i
 describe.each(kinds)("peers %s", (kind) => {
   const actors = new Actors(kind);
   const crossings = new Crossings();
-  afterEach(async () => {
-    await actors.clear();
-    crossings.clear();
-  });
+  beforeEach(() => atEnd(() => crossings.clear()));
 
   const short: readonly Scene[] = [
     [5_000, "silent"],

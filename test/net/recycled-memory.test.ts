@@ -1,10 +1,10 @@
 /** The memory of a dropped batch is used again. Everybody who still needs the batch must see its own bytes. */
 
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as turn } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Address } from "../../src/core/address.js";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { Publisher } from "../../src/core/broadcast/publisher.js";
@@ -16,6 +16,7 @@ import { Timers } from "../../src/core/timers.js";
 import { NativeConnection } from "../../src/net/native-connection.js";
 import { encodeBatch, sealedBatch } from "../../src/wire/native/batch.js";
 import { NativeReader } from "../../src/wire/native.js";
+import { serve } from "../support/ports.js";
 
 const config = { ...historyDefaults, retainedMax: 1 };
 const payloadOf = (seq: number) => Buffer.alloc(40_000, seq);
@@ -97,10 +98,8 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
 });
 
 test("batches that wait in a socket keep their bytes until they are sent", async () => {
-  const server = createServer().listen(0, "127.0.0.1");
-  onTestFinished(() => void server.close());
-  await once(server, "listening");
-  const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  const server = createServer();
+  const socket = connect(await serve(server), "127.0.0.1");
   const [other] = await once(server, "connection");
   const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1e6, queueHardMaxBytes: 1e6 };
   const owner = { flushLater() {}, ended() {}, closed() {}, down() {} };

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { freePorts, type Pace, type Program, Programs } from "../interop/programs.js";
-import { Scene, until } from "./scene.js";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { type Pace, type Program, Programs } from "../interop/programs.js";
+import { until } from "../patience.js";
+import { freePorts } from "../support/ports.js";
+import { askOnce, startClassicPeer } from "../support/sockets.js";
 
 /** Slow enough that a busy machine lets all who are well answer one of three tests in a row. */
 const pace: Pace = { messages: 200, everyMs: 500, livenessMs: 2_500 };
 const ts = "1731234567.5";
-const scene = new Scene();
-afterEach(() => scene.clear());
 
 describe("a network of processes", () => {
   const programs = new Programs();
@@ -27,9 +27,9 @@ describe("a network of processes", () => {
     const report = `Dead Node:${accused.address}:${ts}:127.0.0.1`;
     for (const seed of seeds) {
       for (let batch = 0; batch < 10; batch++) {
-        await Promise.all(Array.from({ length: 50 }, () => scene.ask(seed.port, report)));
+        await Promise.all(Array.from({ length: 50 }, () => askOnce(seed.port, report)));
       }
-      await scene.ask(seed.port, report.repeat(500));
+      await askOnce(seed.port, report.repeat(500));
     }
     const asked = () => seeds.filter((seed) => seed.listed().includes(accused.address));
     await until(() => asked().every((seed) => seed.told("kept").length > 0), "the seeds have asked the accused");
@@ -42,7 +42,7 @@ describe("a network of processes", () => {
     for (const seed of asked()) {
       // However often it says so, it is one reporter.
       expect(new Set(seed.told("kept").map(({ reporters }) => reporters))).toEqual(new Set([1]));
-      expect((await scene.ask(seed.port, "0.0.0.0:9")).split(",")).toContain(accused.address);
+      expect((await askOnce(seed.port, "0.0.0.0:9")).split(",")).toContain(accused.address);
     }
     for (const peer of peers) expect(deadWithoutSilences(peer)).toEqual([]);
   });
@@ -98,7 +98,7 @@ test("a stopped seed does not hold up a peer's start: another is asked in its pl
     const [stopped, ...going] = seeds as [Program, ...Program[]];
     stopped.kill("SIGSTOP");
     const addresses = seeds.map(({ address }) => address);
-    const stages = await Promise.all([1, 2, 3, 4].map((randomSeed) => scene.peer(addresses, { randomSeed })));
+    const stages = await Promise.all([1, 2, 3, 4].map((randomSeed) => startClassicPeer(addresses, { randomSeed })));
     await until(() => stages.every(({ peer }) => peer.joined), "all have joined");
     const both = ({ address }: { address: string }) => going.every((seed) => seed.listed().includes(address));
     await until(() => stages.every(both), "all are registered with a majority");

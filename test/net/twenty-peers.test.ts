@@ -1,24 +1,22 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, test } from "vitest";
-import { freePorts, type Program, Programs } from "../interop/programs.js";
-import { patienceMs } from "../patience.js";
-import { type PeerOnStage, Scene, until } from "./scene.js";
-
-const scene = new Scene();
-afterEach(() => scene.clear());
+import { describe, expect, test } from "vitest";
+import { type Program, Programs } from "../interop/programs.js";
+import { patienceMs, until } from "../patience.js";
+import { freePorts } from "../support/ports.js";
+import { type PeerOnStage, startClassicPeer, startSeed } from "../support/sockets.js";
 
 // The simulated overlay, and `hearsay up` with a few processes, promise the same in the short tests.
 describe.skipIf(!process.env.HEARSAY_LONG)("3 seeds and 20 peers that start 0.2 s apart", () => {
   test("in one process, over real sockets: every message reaches all that had joined by then, each once", async () => {
     const messages = 10;
-    const seeds = await Promise.all([1, 2, 3].map(() => scene.seed()));
+    const seeds = await Promise.all([1, 2, 3].map(() => startSeed()));
     const addresses = seeds.map(({ address }) => address);
     const stages: PeerOnStage[] = [];
     /** Text → the peers that had joined when it was published. */
     const due = new Map<string, PeerOnStage[]>();
     for (let i = 0; i < 20; i++) {
       const events: PeerOnStage["events"] = [];
-      const stage = await scene.peer(addresses, {
+      const stage = await startClassicPeer(addresses, {
         config: { messages, messageIntervalMs: 500 },
         onEvent: (event) => {
           events.push(event);

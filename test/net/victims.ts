@@ -1,24 +1,10 @@
-/** A peer or a seed under attack among honest ones, and how one sees that these go on undisturbed. */
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { expect } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
 import type { Address } from "../../src/core/address.js";
 import type { PeerTuning } from "../../src/core/config.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { createSeed, type Seed } from "../../src/runtime/create-seed.js";
-import { patienceMs } from "../patience.js";
-import { until } from "./scene.js";
-
-setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
-
-/** What this process holds after a collection of garbage. */
-export function bytesInUse(): number {
-  collectGarbage();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return heapUsed + arrayBuffers;
-}
+import { patienceMs, until } from "../patience.js";
 
 /** What honest peers publish, and nobody else. */
 const topic = "honest";

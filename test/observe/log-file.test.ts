@@ -1,14 +1,12 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { LogFile } from "../../src/observe/log-file.js";
-import { Scene, until } from "../net/scene.js";
+import { until } from "../patience.js";
+import { tempFolder } from "../support/cleanup.js";
+import { askOnce, listenAsPeer, listenAsSeed, startClassicPeer, startSeed } from "../support/sockets.js";
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-log-file-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
-const scene = new Scene();
-afterEach(() => scene.clear());
+const folder = tempFolder();
 
 const hasFullDisk = existsSync("/dev/full");
 
@@ -125,14 +123,14 @@ describe("a log file", () => {
 
 describe("what stands in the logs", () => {
   test("a seed: every new peer once, and death reports with what came of them", async () => {
-    const { port, seed } = await scene.seed({ logDir: folder });
-    const living = await scene.listenAsPeer();
-    const dead = await scene.listenAsPeer();
-    for (const asker of [living.port, dead.port, living.port]) await scene.ask(port, `0.0.0.0:${asker}`);
+    const { port, seed } = await startSeed({ logDir: folder });
+    const living = await listenAsPeer();
+    const dead = await listenAsPeer();
+    for (const asker of [living.port, dead.port, living.port]) await askOnce(port, `0.0.0.0:${asker}`);
     const { address } = dead;
     dead.close();
-    await scene.ask(port, `Dead Node:${address}:1731234567.5:127.0.0.1`);
-    await scene.ask(port, `Dead Node:${living.address}:1731234567.5:127.0.0.1`);
+    await askOnce(port, `Dead Node:${address}:1731234567.5:127.0.0.1`);
+    await askOnce(port, `Dead Node:${living.address}:1731234567.5:127.0.0.1`);
     await until(() => living.texts().some((text) => text.startsWith("Liveness")), "the accused is asked");
     await until(() => seed.size === 1 && seed.connections === 0, "the dead one is removed");
     await seed.close();
@@ -149,15 +147,15 @@ describe("what stands in the logs", () => {
   });
 
   test("a peer: the list bare line by line, gossip beginning with its time, the Message List, death reports", async () => {
-    const neighbor = await scene.listenAsPeer();
-    const seed = await scene.listenAsSeed([neighbor.address]);
-    const { peer, port } = await scene.peer([seed.address], {
+    const neighbor = await listenAsPeer();
+    const seed = await listenAsSeed([neighbor.address]);
+    const { peer, port } = await startClassicPeer([seed.address], {
       logDir: folder,
       config: { probeIntervalMs: 100, messages: 1, messageIntervalMs: 50 },
     });
     await until(() => peer.neighbors().length === 1, "they are linked");
-    await scene.ask(port, "1731234567.8901:127.0.0.1:6001:GOSSIP1\n");
-    await scene.ask(port, "1731234567.8901:127.0.0.1:6001:GOSSIP \u001b[31mred");
+    await askOnce(port, "1731234567.8901:127.0.0.1:6001:GOSSIP1\n");
+    await askOnce(port, "1731234567.8901:127.0.0.1:6001:GOSSIP \u001b[31mred");
     const own = await neighbor.hears(new RegExp(`:${port}:GOSSIP1$`));
     const { address } = neighbor;
     neighbor.close();

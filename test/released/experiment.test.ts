@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { tempFolder } from "../support/cleanup.js";
 
 function run(program: string, ...words: string[]) {
   const { status, stdout, stderr } = spawnSync(process.execPath, [program, ...words], { encoding: "utf8" });
@@ -18,8 +18,7 @@ test("in a clone, sim experiment prints what the lab prints", () => {
 });
 
 test("without the lab, sim experiment says where it is", () => {
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-installed-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = tempFolder();
   for (const name of ["lib", "package.json"]) cpSync(name, join(folder, name), { recursive: true });
   const result = run(join(folder, "lib/cli/main.js"), "sim", "experiment", "demers");
   expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining("in a clone of Hearsay") });

@@ -1,25 +1,21 @@
 /** Files that release 0.2 wrote, with `write-files.ts`. They are never written again: a later release gets a folder of its own. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { readScenario } from "../../src/cli/commands/sim/scenario-file.js";
-import { createPeer, type Latest, type Peer, type PeerOptions } from "../../src/index.js";
+import type { Latest, PeerOptions } from "../../src/index.js";
+import { tempFolder } from "../support/cleanup.js";
+import { startTestPeer } from "../support/loopback.js";
 import { secret, values, writtenAt } from "./contents.js";
 
 const stored = "test/released/0.2";
-const peers: Peer[] = [];
 let folder: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
+  folder = tempFolder();
   for (const name of readdirSync(stored))
     writeFileSync(join(folder, name), readFileSync(join(stored, name)), { mode: 0o600 });
-});
-afterEach(async () => {
-  for (const peer of peers.splice(0)) await peer.close();
-  rmSync(folder, { recursive: true });
 });
 
 const textOf = (name: string) => readFileSync(join(stored, name), "utf8");
@@ -33,8 +29,7 @@ const contentOf = (map: Latest) =>
   Object.fromEntries(map.entries().map(({ key, payload }) => [key, payload.toString("latin1")]));
 
 async function open(options: PeerOptions, file?: string) {
-  const peer = await createPeer({ ...options, listen: { host: "127.0.0.1" }, preset: "wan" });
-  peers.push(peer);
+  const peer = await startTestPeer({ ...options, listen: { host: "127.0.0.1" }, preset: "wan" });
   const troubles: string[] = [];
   peer.on("storage", ({ message }) => troubles.push(message));
   const map = peer.latest("settings", { file });

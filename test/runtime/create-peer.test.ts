@@ -1,21 +1,12 @@
-import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
-import { createPeer } from "../../src/runtime/create-peer.js";
+import { expect, test } from "vitest";
 import { type CreateSeedOptions, createSeed } from "../../src/runtime/create-seed.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
+import { atEnd, tempFolder } from "../support/cleanup.js";
+import { startTestPeer } from "../support/loopback.js";
 
-const ends: (() => Promise<unknown>)[] = [];
-afterEach(async () => {
-  await Promise.all(ends.splice(0).map((end) => end()));
-});
-
-async function start(options: PeerOptions) {
-  const peer = await createPeer({ listen: { host: "127.0.0.1" }, ...options });
-  ends.push(() => peer.close());
-  return peer;
-}
+const start = (options: PeerOptions) => startTestPeer({ listen: { host: "127.0.0.1" }, ...options });
 
 test.each([
   [{ seeds: ["nonsense"] }, `"nonsense" is no address: write ip:port or name:port`],
@@ -51,8 +42,7 @@ test.each([
 });
 
 test("a peer that keeps its identity is the same one after a restart, in another life", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "hearsay-identity-"));
-  ends.push(() => rm(folder, { recursive: true }));
+  const folder = tempFolder();
   const identity = join(folder, "peer.pem");
   const elder = await start({});
   const options = { peers: [elder.address], identity, tags: { role: "worker" } };
@@ -68,8 +58,7 @@ test("a peer that keeps its identity is the same one after a restart, in another
 });
 
 test("with an identity an epoch is higher than the last one, whatever the clock says, and no nonsense is counted on from", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "hearsay-identity-"));
-  ends.push(() => rm(folder, { recursive: true }));
+  const folder = tempFolder();
   const identity = join(folder, "peer.pem");
   const epochOf = async () => (await start({ identity })).peers()[0]!.epoch;
   const first = await epochOf();
@@ -85,8 +74,7 @@ test("with an identity an epoch is higher than the last one, whatever the clock 
 });
 
 test("an identity that others may read is refused, and nothing is open", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "hearsay-identity-"));
-  ends.push(() => rm(folder, { recursive: true }));
+  const folder = tempFolder();
   const identity = join(folder, "peer.pem");
   await (await start({ identity })).close();
   await chmod(identity, 0o644);
@@ -140,7 +128,7 @@ test("the event alone, and its error, say what the last address did", async () =
 
 test("a seed that is named as a peer is used as a seed, and a peer that is named as a seed as a peer", async () => {
   const seed = await createSeed({ listen: { host: "127.0.0.1" } });
-  ends.push(() => seed.close());
+  atEnd(() => seed.close());
   const address = `127.0.0.1:${seed.port}`;
   const first = await start({ peers: [address] });
   expect(first.isAlone).toBe(true);

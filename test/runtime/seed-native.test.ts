@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Address, joinAddress } from "../../src/core/address.js";
 import type { Hello, Message } from "../../src/core/message.js";
 import { seededRandom } from "../../src/core/random.js";
@@ -6,18 +6,13 @@ import { Driver } from "../../src/net/driver.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
-import { Scene, until, type Wire } from "../net/scene.js";
+import { until } from "../patience.js";
 import { helloOf, RegisteringCore } from "../seed/registering-peers.js";
+import { atEnd } from "../support/cleanup.js";
 import { idOf } from "../support/numbered.js";
+import { askOnce, openWire, startListener, startSeed, type Wire } from "../support/sockets.js";
 
 const loopback = "127.0.0.1";
-const scene = new Scene();
-const drivers: Driver<RegisteringCore, never>[] = [];
-
-afterEach(() => {
-  scene.clear();
-  for (const driver of drivers.splice(0)) driver.crash();
-});
 
 /** A peer that registers, on a real port. */
 async function registering(index: number, seeds: readonly Address[]) {
@@ -30,7 +25,7 @@ async function registering(index: number, seeds: readonly Address[]) {
       return new RegisteringCore(self, seededRandom(index), effects);
     },
   );
-  drivers.push(driver);
+  atEnd(() => driver.crash());
   driver.call((core, at) => core.registration.start(at, seeds));
   return { driver, core: driver.core, address: joinAddress(loopback, driver.port)! };
 }
@@ -51,10 +46,10 @@ const knock = helloOf(1, { address, network: environment.network }, { type: "reg
 
 describe("a seed on a real port", () => {
   test("registers native and classic peers side by side, and tells each of all", async () => {
-    const seed = await scene.seed();
+    const seed = await startSeed();
     const peers = [await registering(1, [seed.address]), await registering(2, [seed.address])];
     await until(() => seed.seed.size === 2, "both are registered");
-    const list = await scene.ask(seed.port, `${loopback}:7001`);
+    const list = await askOnce(seed.port, `${loopback}:7001`);
     const [one, other] = peers.map((peer) => peer.address);
     expect(list.split(",").sort()).toEqual([one, other, `${loopback}:7001`].sort());
     const third = await registering(3, [seed.address]);
@@ -68,7 +63,7 @@ describe("a seed on a real port", () => {
 
   test("is renewed by its peers, tests those that don't renew, and hears of those that leave", async () => {
     const config = { leaseMs: 3_000, recheckMs: 50, checkTimeoutMs: 300 };
-    const seed = await scene.seed({ config });
+    const seed = await startSeed({ config });
     const [stays, leaves, dies] = [
       await registering(1, [seed.address]),
       await registering(2, [seed.address]),
@@ -95,8 +90,8 @@ describe("a seed on a real port", () => {
   });
 
   test("understands a peer byte by byte, and answers it in frames behind its own preamble", async () => {
-    const seed = await scene.seed();
-    const wire = await scene.connect(seed.port);
+    const seed = await startSeed();
+    const wire = await openWire(seed.port);
     await wire.sayInPieces(
       [...bytesOf(...knock)].map((byte) => Uint8Array.of(byte)),
       0,
@@ -112,8 +107,8 @@ describe("a seed on a real port", () => {
   });
 
   test("tells a peer of another network which one this is, and its owner too", async () => {
-    const seed = await scene.seed({ network: "blue" });
-    const wire = await scene.connect(seed.port);
+    const seed = await startSeed({ network: "blue" });
+    const wire = await openWire(seed.port);
     await wire.say(bytesOf(...knock)).isHungUp();
     expect(framesOf(wire)).toMatchObject([{ type: "hello", network: "blue" }]);
     expect(seed.warnings).toHaveLength(1);
@@ -127,7 +122,7 @@ describe("a seed on a real port", () => {
   });
 
   test("ends every conversation, however it goes wrong, and serves honest peers all the while", async () => {
-    const seed = await scene.seed({ config: { conversationTimeoutMs: 500 }, connectionLifeMs: 1_000 });
+    const seed = await startSeed({ config: { conversationTimeoutMs: 500 }, connectionLifeMs: 1_000 });
     const hello = bytesOf(knock[0]!);
     const wires: Wire[] = [];
     for (let i = 0; i < 40; i++) {
@@ -139,7 +134,7 @@ describe("a seed on a real port", () => {
         Buffer.concat([hello, encodeNative({ type: "neighbor-request", priority: "high" })]),
         Buffer.from("f6485399", "hex"),
       ]) {
-        wires.push((await scene.connect(seed.port)).say(bytes));
+        wires.push((await openWire(seed.port)).say(bytes));
       }
     }
     const peer = await registering(2, [seed.address]);
@@ -151,17 +146,17 @@ describe("a seed on a real port", () => {
   });
 
   test("speaks the classic dialect alone when it is told to", async () => {
-    const seed = await scene.seed({ dialects: ["classic"] });
+    const seed = await startSeed({ dialects: ["classic"] });
     const peer = await registering(1, [seed.address]);
     await until(() => peer.core.told.length > 0, "the peer knows");
     expect(peer.core.told).toMatchObject([{ type: "classic-seed", seed: seed.address }]);
-    expect(await scene.ask(seed.port, `${loopback}:7001`)).toBe(`${loopback}:7001`);
+    expect(await askOnce(seed.port, `${loopback}:7001`)).toBe(`${loopback}:7001`);
   });
 
   test("that is an original is left to the classic side: one that hangs up, one that says nothing", async () => {
-    const hangsUp = await scene.listen((text) => (text === "" ? undefined : ""));
-    const saysNothing = await scene.listen();
-    const answersText = await scene.listen(() => `${loopback}:7001`);
+    const hangsUp = await startListener((text) => (text === "" ? undefined : ""));
+    const saysNothing = await startListener();
+    const answersText = await startListener(() => `${loopback}:7001`);
     const seeds = [hangsUp.address, saysNothing.address, answersText.address];
     for (const seed of seeds) {
       const peer = await registering(1, [seed]);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { queueHardMaxBytes, queueMaxBytes } from "../../src/sim/uplink.js";
-import { addressOf, Stage, say } from "./toys.js";
+import { addressOf } from "../support/numbered.js";
+import { Stage, say } from "./toys.js";
 
 /** A message of so many bytes: `x:500`. */
 const measure = (message: string) => Number(message.split(":")[1]);

@@ -4,7 +4,7 @@ import { type Random, sample, seededRandom } from "../../src/core/random.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 import { seededRuns } from "../seeded.js";
-import { addressOf } from "./toys.js";
+import { addressOf } from "../support/numbered.js";
 
 interface Numbered {
   readonly from: LinkId;

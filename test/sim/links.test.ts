@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { seededRuns } from "../seeded.js";
-import { addressOf, nobody, Stage, say } from "./toys.js";
+import { addressOf } from "../support/numbered.js";
+import { nobody, Stage, say } from "./toys.js";
 
 describe("dialing", () => {
   test("gives the acceptor its link after one latency and the dialer after a round trip", () => {

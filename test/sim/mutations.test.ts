@@ -3,11 +3,11 @@
  * worth nothing. Three of them here, all with `HEARSAY_LONG=1`.
  */
 import { execFile } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { tempFolder } from "../support/cleanup.js";
 import { type Mutation, mutations } from "./mutations/list.js";
 
 const run = promisify(execFile);
@@ -15,8 +15,7 @@ const isLong = process.env.HEARSAY_LONG === "1";
 /** Runs of the swarm until a bug counts as not found. */
 const runsMax = 100;
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-mutations-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempFolder();
 
 /** A copy of the built code with a bug in it. */
 function planted({ file, from, to }: Mutation, index: number): string {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Effects } from "../../src/core/effects.js";
-import { addressOf, Recorder, Stage, say } from "./toys.js";
+import { addressOf } from "../support/numbered.js";
+import { Recorder, Stage, say } from "./toys.js";
 
 describe("a crash", () => {
   test("delivers what was sent before, then resets the link", () => {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { VirtualNetwork } from "../../src/sim/network.js";
-import { addressOf, Flooder } from "./toys.js";
+import { addressOf } from "../support/numbered.js";
+import { Flooder } from "./toys.js";
 
 /** Toy cores, so that the number changes with the simulator only, and not with the protocol. */
 function flooded(): number {

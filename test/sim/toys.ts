@@ -3,11 +3,7 @@ import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.j
 import type { Random } from "../../src/core/random.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
-
-/** The n-th test address: 10.0.0.1:5000, 10.0.0.2:5000, … */
-export function addressOf(n: number): Address {
-  return joinAddress(`10.${(n >> 16) & 255}.${(n >> 8) & 255}.${n & 255}`, 5000)!;
-}
+import { addressOf } from "../support/numbered.js";
 
 export const nobody = parseAddress("10.9.9.9:9")!;
 

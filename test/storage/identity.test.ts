@@ -1,16 +1,15 @@
 import { createHash, createPublicKey, sign, verify } from "node:crypto";
-import { chmod, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { createIdentity } from "../../src/net/security/keys.js";
 import { loadIdentity } from "../../src/storage/identity-file.js";
+import { tempFolder } from "../support/cleanup.js";
 
 let folder: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "hearsay-identity-"));
+  folder = tempFolder();
 });
-afterEach(() => rm(folder, { recursive: true }));
 
 test("an id is the first half of the hash of the public key, and the private key signs for it", () => {
   const { id, publicKey, privateKey } = createIdentity();

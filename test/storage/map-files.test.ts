@@ -1,31 +1,26 @@
 /** What happens to the file of a map in trouble. */
 import * as fs from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Peer } from "../../src/api/peer.js";
 import type { StorageEvent } from "../../src/api/shared-maps.js";
-import { createPeer } from "../../src/runtime/create-peer.js";
 import { readSnapshot } from "../../src/storage/snapshot-format.js";
+import { tempFolder } from "../support/cleanup.js";
+import { startTestPeer } from "../support/loopback.js";
 
-const peers: Peer[] = [];
 let folder: string;
 let file: string;
 
 beforeEach(() => {
-  folder = fs.mkdtempSync(join(tmpdir(), "hearsay-map-files-"));
+  folder = tempFolder();
   file = join(folder, "map");
 });
 afterEach(async () => {
   vi.restoreAllMocks();
-  for (const peer of peers.splice(0)) await peer.close();
-  fs.rmSync(folder, { recursive: true });
 });
 
 async function start(path = file, name = "settings") {
-  const peer = await createPeer({ listen: { host: "127.0.0.1" } });
-  peers.push(peer);
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
   const told: StorageEvent[] = [];
   peer.on("storage", (event) => told.push(event));
   const map = peer.latest(name, { file: path });

@@ -1,15 +1,14 @@
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { chmodSync, truncateSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { SeedsFileError } from "../../src/net/errors.js";
 import { parseSeeds, readSeedsFile } from "../../src/storage/seeds-file.js";
+import { tempFolder } from "../support/cleanup.js";
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-seeds-file-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = tempFolder();
 
 const isRoot = process.getuid?.() === 0;
 const two = ["127.0.0.1:5001", "127.0.0.1:5002"];

@@ -1,13 +1,11 @@
-import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { createPeer } from "../../src/runtime/create-peer.js";
-import { until } from "../net/scene.js";
+import { until } from "../patience.js";
+import { tempFolder } from "../support/cleanup.js";
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-snapshot-"));
-afterAll(() => rm(folder, { recursive: true }));
+const folder = tempFolder();
 
 async function peerWith(file: string) {
   const peer = await createPeer({ listen: { host: "127.0.0.1" } });

@@ -5,14 +5,11 @@ import { PageBudget, pageAfter } from "../../../src/core/directory/page.js";
 import { type PeerId, parsePeerId } from "../../../src/core/identity.js";
 import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../../../src/core/message.js";
 import { encodeNative } from "../../../src/wire/native.js";
+import { idOf } from "../../support/numbered.js";
 import { directoryEntry } from "../../wire/native-messages.js";
 
 /** What the wire takes. */
 const bodyMaxBytes = 65_536;
-
-function idOf(index: number): PeerId {
-  return parsePeerId(index.toString(16).padStart(32, "0"))!;
-}
 
 function entryOf(id: PeerId | undefined, address: string, tags: Readonly<Record<string, string>> = {}): DirectoryEntry {
   return {

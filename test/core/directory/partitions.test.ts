@@ -2,19 +2,16 @@ import { describe, expect, test } from "vitest";
 import { ExperimentWorld } from "../../../lab/experiments/world.js";
 import { type PartitionEvent, Partitions } from "../../../src/core/directory/partitions.js";
 import type { DirectoryTable } from "../../../src/core/directory/table.js";
-import { type Contact, type PeerId, parsePeerId } from "../../../src/core/identity.js";
+import type { Contact, PeerId } from "../../../src/core/identity.js";
 import { Stillness } from "../../../src/core/pace.js";
 import { runScenario } from "../../../src/sim/scenario/run.js";
 import { scenario } from "../../../src/sim/scenario/scenario.js";
 import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
+import { idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
-function id(number: number): PeerId {
-  return parsePeerId(number.toString(16).padStart(32, "0"))!;
-}
-
 /** What one peer knows of partitions, and when it has told what. */
-function scene(table: Partial<DirectoryTable> = {}, ownId = id(4), stillness = new Stillness()) {
+function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), stillness = new Stillness()) {
   const told: [type: PartitionEvent["type"], at: number][] = [];
   const part = partIo<PartitionEvent>((now, { type }) => void told.push([type, now]));
   const partitions = new Partitions(ownId, table as DirectoryTable, stillness, part.io);
@@ -24,12 +21,12 @@ function scene(table: Partial<DirectoryTable> = {}, ownId = id(4), stillness = n
 describe("a pulse", () => {
   test("is due every 10 s, or 40 while nothing changes, at the peer with the lowest id of those that are there", () => {
     const table = {
-      records: () => [5, 3, 4].map((number) => ({ id: id(number) })),
-      isPresent: (one: PeerId) => one !== id(3),
+      records: () => [5, 3, 4].map((number) => ({ id: idOf(number) })),
+      isPresent: (one: PeerId) => one !== idOf(3),
     } as unknown as DirectoryTable;
     const stillness = new Stillness();
     stillness.stir(0);
-    const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, id(number), stillness));
+    const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, idOf(number), stillness));
     fourth!.partitions.start(1_000);
     expect(fourth!.io.timers.get("send-pulse").at).toBe(11_000);
     expect(fourth!.partitions.isPulseDue(11_000)).toBe(true);
@@ -86,9 +83,9 @@ describe("a peer that only a seed knows", () => {
   test("is called some seconds later, unless the directory has it by then", () => {
     const present = new Set<PeerId>();
     const { partitions, told, run } = scene({ isPresent: (one: PeerId) => present.has(one), present: 2 });
-    const contacts = [7, 8].map((number) => ({ id: id(number) }) as Contact);
+    const contacts = [7, 8].map((number) => ({ id: idOf(number) }) as Contact);
     partitions.named(0, contacts);
-    present.add(id(7));
+    present.add(idOf(7));
     run(60_000);
     expect(told.map(([type]) => type)).toEqual(["separated"]);
     expect(told[0]![1]).toBeGreaterThanOrEqual(5_000);

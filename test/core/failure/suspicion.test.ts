@@ -8,23 +8,20 @@ import {
   type SuspicionEvent,
   suspicionMaxMs,
 } from "../../../src/core/failure/suspicion.js";
-import { type PeerId, parsePeerId } from "../../../src/core/identity.js";
+import type { PeerId } from "../../../src/core/identity.js";
 import { LocalHealth } from "../../../src/core/local-health.js";
 import { Pace } from "../../../src/core/pace.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
 import { noSignatures } from "../../../src/core/signatures.js";
+import { idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
 const { refusedGraceMs, silentGraceMs } = directoryDefaults;
 
-function id(number: number): PeerId {
-  return parsePeerId(number.toString(16).padStart(32, "0"))!;
-}
-
-const subject = id(0);
+const subject = idOf(0);
 
 function by(accuser: number, evidence: Evidence, incarnation = 7): Accusation {
-  return { subject, incarnation, accuser: id(accuser), evidence };
+  return { subject, incarnation, accuser: idOf(accuser), evidence };
 }
 
 /** One peer's suspicion, in a network in which everybody is there until it is judged. The time starts at 0. */
@@ -53,7 +50,7 @@ class Scene {
     };
     if (hears) for (let now = -suspicionMaxMs; now <= 0; now += 1_000) this.health.heard(now);
     this.suspicion = new Suspicion(
-      { id: id(99), signatures: noSignatures },
+      { id: idOf(99), signatures: noSignatures },
       directoryDefaults,
       members,
       this.health,
@@ -174,10 +171,10 @@ describe("an accused peer", () => {
 
   test("has longer for a minute after another peer that was said to be gone has refuted", () => {
     const scene = new Scene();
-    const other = (accuser: number) => ({ ...by(accuser, "refused"), subject: id(9) });
+    const other = (accuser: number) => ({ ...by(accuser, "refused"), subject: idOf(9) });
     for (const accuser of [1, 2]) scene.accuse(other(accuser));
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
-    scene.suspicion.renewed(300, { id: id(9), epoch: 5, incarnation: 8, hasLeft: false } as PeerRecord, false);
+    scene.suspicion.renewed(300, { id: idOf(9), epoch: 5, incarnation: 8, hasLeft: false } as PeerRecord, false);
     scene.run(70_000);
     expect(scene.died).toEqual([[subject, 10 * refusedGraceMs]]);
   });
@@ -222,7 +219,7 @@ describe("accusations", () => {
 
   test("are less credible for a minute after a peer that was said to be gone has refuted", () => {
     const credibility = new Credibility();
-    credibility.refuted(1_000, id(1), true);
+    credibility.refuted(1_000, idOf(1), true);
     expect(credibility.factor(61_000, true, 20)).toBeGreaterThan(1);
     expect(credibility.factor(61_001, true, 20)).toBe(1);
     expect(credibility.factor(1_000, false, 20)).toBe(1);
@@ -234,11 +231,11 @@ describe("accusations", () => {
     [10_000, 64],
   ])("of silence are less credible, among %i peers, after %i have refuted", (others, refuters) => {
     const credibility = new Credibility();
-    for (let number = 1; number < refuters; number++) credibility.refuted(number, id(number), false);
+    for (let number = 1; number < refuters; number++) credibility.refuted(number, idOf(number), false);
     // One that hears badly refutes again and again.
-    for (let again = 0; again < 10; again++) credibility.refuted(900, id(1), false);
+    for (let again = 0; again < 10; again++) credibility.refuted(900, idOf(1), false);
     expect(credibility.factor(1_000, false, others)).toBe(1);
-    credibility.refuted(1_000, id(refuters), false);
+    credibility.refuted(1_000, idOf(refuters), false);
     expect(credibility.factor(1_000, false, others)).toBeGreaterThan(1);
     expect(credibility.factor(1_000, true, others)).toBe(1);
     expect(credibility.factor(70_000, false, others)).toBe(1);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { VersionsOf } from "../../../src/core/message.js";
-import { entryOf, legacy, stateScene } from "./scene.js";
+import { entryOf, legacy, stateScene } from "./played-neighbors.js";
 
 const value = new Uint8Array(16_384);
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { Entry } from "../../../src/core/message.js";
 import { keysMax } from "../../../src/core/state/store.js";
 import { tombstoneAgeMs } from "../../../src/core/state/tombstones.js";
-import { current, entryOf, stateScene } from "./scene.js";
+import { current, entryOf, stateScene } from "./played-neighbors.js";
 
 const many = (count: number, fields: Partial<Entry>) =>
   Array.from({ length: count }, (_, index) => entryOf(`${index}`, fields));

@@ -1,5 +1,14 @@
 import { describe, expect, test, vi } from "vitest";
-import { badProof, current, entryOf, goodProof, idOf, legacy, markedSignatures, stateScene } from "./scene.js";
+import {
+  badProof,
+  current,
+  entryOf,
+  goodProof,
+  idOf,
+  legacy,
+  markedSignatures,
+  stateScene,
+} from "./played-neighbors.js";
 
 const signed = { signatures: markedSignatures };
 

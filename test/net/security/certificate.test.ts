@@ -1,11 +1,11 @@
 import { execFileSync } from "node:child_process";
 import { createPublicKey, generateKeyPairSync, hkdfSync, scryptSync, X509Certificate } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { issueCertificate } from "../../../src/net/security/certificate.js";
 import { authorityName, authorityOf, createSecret } from "../../../src/net/security/secret.js";
+import { tempFolder } from "../../support/cleanup.js";
 
 test("OpenSSL reads the certificates, and finds that one has signed the other", async () => {
   const { mark, certificate, privateKey } = await authorityOf(createSecret());
@@ -18,16 +18,12 @@ test("OpenSSL reads the certificates, and finds that one has signed the other", 
   const authority = new X509Certificate(certificate);
   expect(authority.ca).toBe(true);
   expect([read.checkIssued(authority), read.verify(createPublicKey(privateKey))]).toEqual([true, true]);
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-certificate-"));
-  try {
-    const [ca, leaf] = [join(folder, "ca.pem"), join(folder, "own.pem")];
-    writeFileSync(ca, certificate);
-    writeFileSync(leaf, own);
-    const printed = execFileSync("openssl", ["verify", "-CAfile", ca, leaf], { encoding: "utf8" });
-    expect(printed).toContain("own.pem: OK");
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  const folder = tempFolder();
+  const [ca, leaf] = [join(folder, "ca.pem"), join(folder, "own.pem")];
+  writeFileSync(ca, certificate);
+  writeFileSync(leaf, own);
+  const printed = execFileSync("openssl", ["verify", "-CAfile", ca, leaf], { encoding: "utf8" });
+  expect(printed).toContain("own.pem: OK");
 });
 
 test("a secret stands for the key that the protocol's page tells", async () => {

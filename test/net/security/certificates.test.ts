@@ -1,11 +1,10 @@
 /** Links between programs with certificates of an authority, on real sockets. */
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, connect as connectPlain, createServer } from "node:net";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
+import { connect as connectPlain, createServer } from "node:net";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { afterAll, afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Address } from "../../../src/core/address.js";
 import type { Hello, Message } from "../../../src/core/message.js";
 import { readCertificates } from "../../../src/net/security/certificate-files.js";
@@ -14,17 +13,13 @@ import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../.
 import { Security } from "../../../src/net/security/security.js";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
 import { encodeNative, nativePreamble } from "../../../src/wire/native.js";
+import { until } from "../../patience.js";
+import { atEnd, tempFolder } from "../../support/cleanup.js";
+import { serve } from "../../support/ports.js";
 import { linked, probe, startToy, type ToyOnStage } from "../native-toys.js";
-import { until } from "../scene.js";
 import { TestAuthority } from "./test-authority.js";
 
-const ends: (() => unknown)[] = [];
-afterEach(() => {
-  for (const end of ends.splice(0)) end();
-});
-
-const folder = mkdtempSync(join(tmpdir(), "hearsay-tls-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = tempFolder();
 const ours = new TestAuthority(folder, "ours");
 const branch = new TestAuthority(folder, "branch", ours);
 const theirs = new TestAuthority(folder, "theirs");
@@ -37,7 +32,7 @@ interface Certified extends ToyOnStage {
 async function certified(tls: TlsOptions): Promise<Certified> {
   const identity = createIdentity();
   const security = new Security(trustCertificates(identity, await readCertificates(tls)));
-  return { ...(await startToy(ends, { security })), identity, security };
+  return { ...(await startToy({ security })), identity, security };
 }
 
 function hello({ id }: { readonly id: string }, more: object = {}): Message {
@@ -113,10 +108,8 @@ test("a hello must prove its id on this very connection, also among peers that s
 
 test("a hello that is sent back to its maker proves nothing", async () => {
   const { security } = await certified(ours.issue("mirror"));
-  const mirror = security.listen({ secured: (socket) => socket.pipe(socket), failed() {} }).listen(0, "127.0.0.1");
-  ends.push(() => mirror.close());
-  await once(mirror, "listening");
-  const { port } = mirror.address() as AddressInfo;
+  const mirror = security.listen({ secured: (socket) => socket.pipe(socket), failed() {} });
+  const port = await serve(mirror);
   const to = await certified(ours.issue("to"));
   const link = to.driver.call((core) => core.effects.dial(`127.0.0.1:${port}` as Address));
   await until(() => to.core.told.length === 1, "the link is up");
@@ -184,14 +177,10 @@ test("a handshake that was begun before an authority was removed does not get in
       outer.on("data", (bytes) => held.push(bytes));
     });
     outer.on("error", () => {});
-  }).listen(0, "127.0.0.1");
-  ends.push(
-    () => middle.close(),
-    () => inner.destroy(),
-  );
-  await once(middle, "listening");
-  const socket = security.dial({ host: "127.0.0.1", port: (middle.address() as AddressInfo).port });
-  ends.push(() => socket.destroy());
+  });
+  atEnd(() => inner.destroy());
+  const socket = security.dial({ host: "127.0.0.1", port: await serve(middle) });
+  atEnd(() => socket.destroy());
   socket.on("error", () => {});
   await until(() => held.length > 0, "the certificate is on its way");
 

@@ -1,52 +1,33 @@
 /** Peers and seeds with certificates of an authority, as applications start them. */
 import { X509Certificate } from "node:crypto";
-import {
-  copyFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { afterAll, afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { peerSubject } from "../../../src/http/peer-subject.js";
 import { startEndpoint } from "../../../src/http/server.js";
 import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../src/index.js";
 import { markOf } from "../../../src/net/security/secret.js";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
-import { patienceMs } from "../../patience.js";
-import { until } from "../scene.js";
+import { patienceMs, until } from "../../patience.js";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { startTestPeer } from "../../support/loopback.js";
 import { TestAuthority } from "./test-authority.js";
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-certified-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = tempFolder();
 const ours = new TestAuthority(folder, "ours");
 const theirs = new TestAuthority(folder, "theirs");
 
-const open: { close(): Promise<void> }[] = [];
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((one) => one.close()));
   vi.useRealTimers();
   vi.unstubAllEnvs();
 });
 
-async function started(options: PeerOptions): Promise<Peer> {
-  const peer = await createPeer(options);
-  open.push(peer);
-  return peer;
-}
-
 test("whom the authority has certified gets in, and is known by its name; others are told why not", async () => {
-  const seed = await createSeed({ tls: ours.issue("seed") });
-  open.push(seed);
+  const seed = closedAtEnd(await createSeed({ tls: ours.issue("seed") }));
   const seeds = [`127.0.0.1:${seed.port}`];
-  const one = await started({ seeds, tls: ours.issue("one") });
-  const two = await started({ seeds, tls: ours.issue("two", { uris: ["spiffe://example.org/two", "urn:two"] }) });
+  const one = await startTestPeer({ seeds, tls: ours.issue("one") });
+  const two = await startTestPeer({ seeds, tls: ours.issue("two", { uris: ["spiffe://example.org/two", "urn:two"] }) });
   const news = two.subscribe("news");
   await one.publish("news", "hello");
   expect((await news.next()).value?.text()).toBe("hello");
@@ -116,8 +97,8 @@ test("new files count when they fit together", async () => {
   const both = join(folder, "both.crt");
   writeFileSync(both, readFileSync(ours.ca, "utf8") + readFileSync(theirs.ca, "utf8"));
   const files = mounted({ ...ours.issue("before", { uris: ["urn:before"] }), ca: both });
-  const one = await started({ tls: files.tls });
-  const two = await started({ tls: { ...ours.issue("two"), ca: both }, peers: [one.address] });
+  const one = await startTestPeer({ tls: files.tls });
+  const two = await startTestPeer({ tls: { ...ours.issue("two"), ca: both }, peers: [one.address] });
   const told: string[] = [];
   one.on("credentials", ({ state, message }) => told.push(`${state}: ${message}`));
   expect(two.neighbors()).toMatchObject([{ names: ["urn:before"] }]);
@@ -131,7 +112,7 @@ test("new files count when they fit together", async () => {
   files.put(next);
   await vi.advanceTimersByTimeAsync(5_000);
   const namesTold = async () => {
-    const late = await started({ tls: { ...ours.issue("late"), ca: both }, peers: [one.address] });
+    const late = await startTestPeer({ tls: { ...ours.issue("late"), ca: both }, peers: [one.address] });
     return late.neighbors().flatMap(({ names }) => names);
   };
   // Reading takes a moment; the test's own limit ends it.
@@ -144,9 +125,9 @@ test("a certificate that runs out is told in time; then the program lives and is
   const end = Date.now() + 8_000;
   const tls = ours.issue("short", { from: end - 30_000, to: end });
   const short = await startPeer({ tls });
-  open.push(short.peer);
+  closedAtEnd(short.peer);
   await short.join();
-  const other = await started({ tls: ours.issue("other"), peers: [short.peer.address] });
+  const other = await startTestPeer({ tls: ours.issue("other"), peers: [short.peer.address] });
   const subject = peerSubject(short, { isJoined: () => true });
   const told: string[] = [];
   short.peer.on("credentials", ({ state }) => told.push(state));
@@ -177,7 +158,7 @@ test("an authority is replaced in three steps: nobody dies, and no message is lo
   const peers: Peer[] = [];
   const troubles: string[] = [];
   for (const { files } of machines) {
-    const peer = await started({ tls: files.tls, peers: peers.map(({ address }) => address) });
+    const peer = await startTestPeer({ tls: files.tls, peers: peers.map(({ address }) => address) });
     for (const type of ["dead", "gap", "credentials"] as const) peer.on(type, () => troubles.push(type));
     peers.push(peer);
   }
@@ -218,5 +199,5 @@ test("an authority is replaced in three steps: nobody dies, and no message is lo
   await expect(createPeer(late)).rejects.toMatchObject({ code: "wrong-secret" });
   expect(refusals).toContainEqual(expect.stringMatching(/no authority that is accepted here/));
   expect(publisher.peers()).toHaveLength(peers.length);
-  await started({ tls: theirs.issue("new"), peers: [publisher.address] });
+  await startTestPeer({ tls: theirs.issue("new"), peers: [publisher.address] });
 });

@@ -1,19 +1,16 @@
 /** Without a secret, peers and seeds have nothing to do with other machines, unless that is meant. */
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { createPeer, createSeed, type PeerOptions } from "../../../src/index.js";
 import { createSecret } from "../../../src/net/security/secret.js";
 import { likelyIp } from "../../../src/net/socket-address.js";
 import { patienceMs } from "../../patience.js";
+import { tempFolder } from "../../support/cleanup.js";
 import { TestAuthority } from "./test-authority.js";
 
-const folder = mkdtempSync(join(tmpdir(), "hearsay-exposure-"));
+const folder = tempFolder();
 afterEach(() => void vi.unstubAllEnvs());
-afterAll(() => rmSync(folder, { recursive: true }));
 
 /** How others reach this machine. Linux answers to all of 127.0.0.0/8, so one without a network can be tested, too. */
 const outerIp = likelyIp() === "127.0.0.1" ? "127.0.0.2" : likelyIp();

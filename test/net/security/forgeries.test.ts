@@ -1,13 +1,13 @@
 /** A member that has the secret, and speaks in others' names: nobody believes it, and whoever it says so to cuts it. */
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { type Batch, type BatchHead, NewBatch } from "../../../src/core/batch.js";
 import type { PeerId } from "../../../src/core/identity.js";
 import type { Message, News } from "../../../src/core/message.js";
 import type { PeerRecord } from "../../../src/core/record.js";
 import type { Statement } from "../../../src/core/signatures.js";
-import { createPeer, type Peer } from "../../../src/index.js";
+import type { Peer } from "../../../src/index.js";
 import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
@@ -16,28 +16,23 @@ import { isProven, signaturesOf } from "../../../src/net/security/signatures.js"
 import { environment } from "../../../src/runtime/environment.js";
 import { sealedBatch } from "../../../src/wire/native/batch.js";
 import { signedPartOf } from "../../../src/wire/native/signed.js";
+import { until } from "../../patience.js";
+import { startTestPeer } from "../../support/loopback.js";
 import { startToy, type ToyOnStage } from "../native-toys.js";
-import { until } from "../scene.js";
 
 const secret = createSecret();
-const ends: (() => unknown)[] = [];
 let peers: readonly [alice: Peer, bob: Peer, carol: Peer];
 let mallory: ToyOnStage;
 let identity: Identity;
 
 beforeEach(async () => {
-  const alice = await createPeer({ secret });
-  const [bob, carol] = await Promise.all([1, 2].map(() => createPeer({ secret, peers: [alice.address] })));
+  const alice = await startTestPeer({ secret });
+  const [bob, carol] = await Promise.all([1, 2].map(() => startTestPeer({ secret, peers: [alice.address] })));
   peers = [alice, bob!, carol!];
   await until(() => peers.every((peer) => peer.peers().length === 3), "all know each other");
   identity = createIdentity();
   const security = new Security(trustSecrets(identity, [await authorityOf(secret)]));
-  mallory = await startToy(ends, { security, dialects: ["native"] });
-});
-
-afterEach(async () => {
-  for (const end of ends.splice(0)) end();
-  await Promise.all(peers.map((peer) => peer.close()));
+  mallory = await startToy({ security, dialects: ["native"] });
 });
 
 /** Mallory becomes a neighbor of alice, and says this. @returns whether alice has cut it for that */

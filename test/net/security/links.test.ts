@@ -1,19 +1,15 @@
 /** Links between programs that have a secret, another one, or none, on real sockets. */
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { DialectOptions } from "../../../src/net/driver.js";
 import { createIdentity } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
 import { Security } from "../../../src/net/security/security.js";
+import { until } from "../../patience.js";
+import { atEnd } from "../../support/cleanup.js";
 import { linked, probe, startToy, type ToyOnStage } from "../native-toys.js";
-import { until } from "../scene.js";
-
-const ends: (() => unknown)[] = [];
-afterEach(() => {
-  for (const end of ends.splice(0)) end();
-});
 
 const [ours, theirs] = await Promise.all([authorityOf(createSecret()), authorityOf(createSecret())]);
 
@@ -22,7 +18,7 @@ async function trusted(
   options: Partial<DialectOptions> = {},
 ): Promise<ToyOnStage & { readonly id: string }> {
   const identity = createIdentity();
-  const toy = await startToy(ends, { ...options, security: new Security(trustSecrets(identity, authorities)) });
+  const toy = await startToy({ ...options, security: new Security(trustSecrets(identity, authorities)) });
   return { ...toy, id: identity.id };
 }
 
@@ -64,7 +60,7 @@ test("who names another id than its certificate proves is cut", async () => {
 
 test.each([
   ["another secret", () => trusted([theirs]), ["wrong-secret"]],
-  ["no secret", () => startToy(ends), ["not-encrypted"]],
+  ["no secret", () => startToy(), ["not-encrypted"]],
 ])("who has %s is refused, and both sides say why", async (_name, start, reasons) => {
   const [from, to] = [await start(), await trusted()];
   expect(await refused(from, to)).toEqual({ dialer: "down 1 untrusted", acceptor: [] });
@@ -74,7 +70,7 @@ test.each([
 });
 
 test("who has a secret dials one without: both sides say why", async () => {
-  const [from, to] = [await trusted(), await startToy(ends)];
+  const [from, to] = [await trusted(), await startToy()];
   expect(await refused(from, to)).toEqual({ dialer: "down 1 untrusted", acceptor: [] });
   expect(to.turned).toMatchObject([{ why: "encrypted" }]);
 });
@@ -106,7 +102,7 @@ test("no certificate, and TLS 1.2: refused before any frame", async () => {
 
 test("a dialect that is not spoken here is not dialed in either: nothing goes out in plain text", async () => {
   const security = new Security(trustSecrets(createIdentity(), [ours]));
-  const [from, to] = [await startToy(ends, { security, dialects: ["native"] }), await startToy(ends)];
+  const [from, to] = [await startToy({ security, dialects: ["native"] }), await startToy()];
   from.driver.call((core) => core.effects.dial(to.address, "classic"));
   await until(() => from.core.told.length > 0, "the core is told");
   expect([from.core.told, to.core.told]).toEqual([["down 1 untrusted"], []]);
@@ -142,7 +138,7 @@ test("handshakes that fail are answered 20 times a second for each IP, and other
 function beginHandshake(port: number): Promise<Socket> {
   return new Promise((resolve) => {
     const socket = connect({ host: "127.0.0.1", port, localAddress: "127.0.0.2" });
-    ends.push(() => socket.destroy());
+    atEnd(() => socket.destroy());
     socket.on("error", () => {}).resume();
     socket.on("close", () => resolve(socket)).on("connect", () => resolve(socket));
     socket.write(Buffer.from("1603010200010001fc0303", "hex"));

@@ -1,11 +1,8 @@
-/** Peers and seeds with a secret, as applications start them. */
-import { once } from "node:events";
-import { chmodSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
+import { chmodSync, renameSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../src/index.js";
 import { queryDirectory } from "../../../src/net/directory-query.js";
 import { createIdentity } from "../../../src/net/security/keys.js";
@@ -13,26 +10,19 @@ import { securityOf } from "../../../src/net/security/options.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
 import { environment } from "../../../src/runtime/environment.js";
-import { freePorts } from "../../interop/programs.js";
-import { until } from "../scene.js";
-
-const open: { close(): Promise<void> }[] = [];
-afterEach(async () => {
-  await Promise.all(open.splice(0).map((one) => one.close()));
-});
-
-async function started(options: PeerOptions): Promise<Peer> {
-  const peer = await createPeer(options);
-  open.push(peer);
-  return peer;
-}
+import { until } from "../../patience.js";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { startTestPeer } from "../../support/loopback.js";
+import { freePorts, serve } from "../../support/ports.js";
 
 test("who has the secret gets in, whoever lacks it is told so and learns nothing", async () => {
   const secret = createSecret();
-  const seed = await createSeed({ secret });
-  open.push(seed);
+  const seed = closedAtEnd(await createSeed({ secret }));
   const seeds = [`127.0.0.1:${seed.port}`];
-  const [one, two] = [await started({ seeds, secret }), await started({ seeds, secret: [secret, createSecret()] })];
+  const [one, two] = [
+    await startTestPeer({ seeds, secret }),
+    await startTestPeer({ seeds, secret: [secret, createSecret()] }),
+  ];
   const news = two.subscribe("news");
   await one.publish("news", "hello");
   expect((await news.next()).value?.text()).toBe("hello");
@@ -50,10 +40,9 @@ test("who has the secret gets in, whoever lacks it is told so and learns nothing
 test("a seed with a secret forgets a peer that was killed, and keeps those that live", async () => {
   const secret = createSecret();
   const leaseMs = 1_000;
-  const seed = await createSeed({ secret, config: { leaseMs } });
-  open.push(seed);
+  const seed = closedAtEnd(await createSeed({ secret, config: { leaseMs } }));
   const options = { secret, seeds: [`127.0.0.1:${seed.port}`], listen: { host: "127.0.0.1" } };
-  const living = await started(options);
+  const living = await startTestPeer(options);
   const killed = await startPeer(options);
   await killed.join();
   await until(() => seed.peers().length === 2, "both are registered");
@@ -65,7 +54,7 @@ test("a seed with a secret forgets a peer that was killed, and keeps those that 
 });
 
 test("a wrong secret is an error also where the list of addresses names the peer itself", async () => {
-  const other = await started({ secret: createSecret(), listen: { host: "127.0.0.1" } });
+  const other = await startTestPeer({ secret: createSecret(), listen: { host: "127.0.0.1" } });
   const [port] = await freePorts(1);
   const peers = [`127.0.0.1:${port}`, other.address];
   const start = createPeer({ secret: createSecret(), peers, listen: { host: "127.0.0.1", port: port! } });
@@ -74,18 +63,18 @@ test("a wrong secret is an error also where the list of addresses names the peer
 
 test("one of those that are named has another secret: the others may still come, and are joined then", async () => {
   const secret = createSecret();
-  const stranger = await started({ secret: createSecret(), listen: { host: "127.0.0.1" } });
+  const stranger = await startTestPeer({ secret: createSecret(), listen: { host: "127.0.0.1" } });
   const [port, ...others] = await freePorts(2);
   const peers = [stranger.address, ...[port, ...others].map((one) => `127.0.0.1:${one}`)];
-  const early = await started({ secret, peers, joinTimeoutMs: 1_000 });
-  const late = await started({ secret, peers, listen: { host: "127.0.0.1", port: port! } });
+  const early = await startTestPeer({ secret, peers, joinTimeoutMs: 1_000 });
+  const late = await startTestPeer({ secret, peers, listen: { host: "127.0.0.1", port: port! } });
   await early.ready();
   expect(early.neighbors().map(({ id }) => id)).toEqual([late.id]);
 });
 
 /** Everything that two peers say to each other: their only link leads through a program that reads along. */
 async function overheard(options: PeerOptions): Promise<string> {
-  const one = await started({ ...options, tags: { role: "captured-tag" } });
+  const one = await startTestPeer({ ...options, tags: { role: "captured-tag" } });
   const { port } = new URL(`tcp://${one.address}`);
   const pieces: Buffer[] = [];
   const between = createServer((near) => {
@@ -93,17 +82,12 @@ async function overheard(options: PeerOptions): Promise<string> {
     for (const socket of [near, far]) socket.on("data", (piece) => pieces.push(piece)).on("error", () => {});
     near.pipe(far).pipe(near);
   });
-  await once(between.listen(0, "127.0.0.1"), "listening");
-  try {
-    const peers = [`127.0.0.1:${(between.address() as AddressInfo).port}`];
-    const other = await started({ ...options, peers });
-    const news = one.subscribe("captured-topic");
-    await other.publish("captured-topic", "captured-payload");
-    expect((await news.next()).value?.text()).toBe("captured-payload");
-    await Promise.all([one.close(), other.close()]);
-  } finally {
-    between.close();
-  }
+  const peers = [`127.0.0.1:${await serve(between)}`];
+  const other = await startTestPeer({ ...options, peers });
+  const news = one.subscribe("captured-topic");
+  await other.publish("captured-topic", "captured-payload");
+  expect((await news.next()).value?.text()).toBe("captured-payload");
+  await Promise.all([one.close(), other.close()]);
   return Buffer.concat(pieces).toString("latin1");
 }
 
@@ -119,8 +103,8 @@ test("who reads the traffic sees no topic, tag or payload", async () => {
 test("whoever asks a peer learns which secrets each one accepts, and a seed answers who is ready for the next step", async () => {
   const [old, next] = [createSecret(), createSecret()];
   const marks = await Promise.all([old, next].map(async (secret) => (await authorityOf(secret)).mark.slice(0, 8)));
-  const one = await started({ secret: old });
-  const two = await started({ secret: [old, next], peers: [one.address] });
+  const one = await startTestPeer({ secret: old });
+  const two = await startTestPeer({ secret: [old, next], peers: [one.address] });
   await one.ready();
   const secretsIn = (all: readonly { readonly id?: string | undefined; readonly secrets: readonly string[] }[]) =>
     [one, two].map(({ id }) => all.find((peer) => peer.id === id)?.secrets);
@@ -133,8 +117,7 @@ test("whoever asks a peer learns which secrets each one accepts, and a seed answ
 
   const steps = [[old], [old, next], [next, old], [next]];
   for (const [index, secret] of steps.slice(0, -1).entries()) {
-    const seed = await createSeed({ secret, listen: { host: "127.0.0.1" } });
-    open.push(seed);
+    const seed = closedAtEnd(await createSeed({ secret, listen: { host: "127.0.0.1" } }));
     await ask(seed.address, steps[index]!);
     await ask(seed.address, steps[index + 1]!);
     const tooFar = steps[index + 2];
@@ -164,33 +147,29 @@ test.each([
 });
 
 test("a secret is the same in a variable that ends with a line break, and in a file of Windows with a comment", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-secret-"));
+  const folder = tempFolder();
   const file = join(folder, "secret.txt");
-  try {
-    for (const secret of [createSecret(), "a text that people have made up"]) {
-      writeFileSync(file, `\uFEFF# For the whole network\r\n\r\n${secret}\r\n`);
-      const marks = [secret, `${secret}\n`, { file }].map(
-        async (form) => (await securityOf({ secret: form }, createIdentity()))?.marks,
-      );
-      const { mark } = await authorityOf(secret);
-      expect(await Promise.all(marks)).toEqual([[mark], [mark], [mark]]);
-    }
-  } finally {
-    rmSync(folder, { recursive: true });
+  for (const secret of [createSecret(), "a text that people have made up"]) {
+    writeFileSync(file, `\uFEFF# For the whole network\r\n\r\n${secret}\r\n`);
+    const marks = [secret, `${secret}\n`, { file }].map(
+      async (form) => (await securityOf({ secret: form }, createIdentity()))?.marks,
+    );
+    const { mark } = await authorityOf(secret);
+    expect(await Promise.all(marks)).toEqual([[mark], [mark], [mark]]);
   }
 });
 
 test("a new file counts, one that can't be used or that all can read is told once, and a start that fails leaves no watch behind", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-secret-"));
+  const folder = tempFolder();
   const file = join(folder, "secret.txt");
   try {
     const [old, next] = [createSecret(), createSecret()];
     writeFileSync(file, old);
     chmodSync(file, 0o644);
-    const one = await started({ secret: { file } });
+    const one = await startTestPeer({ secret: { file } });
     const { port } = new URL(`tcp://${one.address}`);
-    await expect(started({ secret: { file }, listen: { port: Number(port) } })).rejects.toThrow(/taken/);
+    await expect(startTestPeer({ secret: { file }, listen: { port: Number(port) } })).rejects.toThrow(/taken/);
     expect(vi.getTimerCount()).toBe(1);
     const told: string[] = [];
     one.on("credentials", ({ message }) => told.push(message));
@@ -215,18 +194,17 @@ test("a new file counts, one that can't be used or that all can read is told onc
     ]);
   } finally {
     vi.useRealTimers();
-    rmSync(folder, { recursive: true });
   }
 });
 
 test("a network changes from plain to encrypted, one peer at a time", async () => {
   const secret = createSecret();
-  const one = await started({});
-  const plain = [one, await started({ peers: [one.address] })];
+  const one = await startTestPeer({});
+  const plain = [one, await startTestPeer({ peers: [one.address] })];
   const seeds = plain.map(({ address }) => address);
-  const first = await started({ peers: seeds, secret, insecure: true });
+  const first = await startTestPeer({ peers: seeds, secret, insecure: true });
   expect(first.neighbors()).not.toEqual([]);
-  const second = await started({ peers: [...seeds, first.address], secret, insecure: true });
+  const second = await startTestPeer({ peers: [...seeds, first.address], secret, insecure: true });
   const everybody = [...plain, first, second];
   const heard = everybody.map((peer) => peer.subscribe("news"));
   for (const peer of everybody) await peer.publish("news", peer.address);
@@ -241,55 +219,49 @@ test("a network changes from plain to encrypted, one peer at a time", async () =
 test.runIf(process.env.HEARSAY_LONG)(
   "a secret is replaced in three steps: nobody dies, and no message is lost",
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), "hearsay-rotation-"));
-    try {
-      const [old, next] = [createSecret(), createSecret()];
-      const files = [1, 2, 3, 4].map((number) => join(folder, `${number}.txt`));
-      for (const file of files) writeFileSync(file, old);
-      const peers: Peer[] = [];
-      const troubles: string[] = [];
-      for (const file of files) {
-        const peer = await started({ secret: { file }, peers: peers.map(({ address }) => address) });
-        for (const type of ["suspect", "dead"] as const) peer.on(type, () => troubles.push(type));
-        peers.push(peer);
-      }
-      const [publisher, ...others] = peers as [Peer, ...Peer[]];
-      const heard = others.map(() => 0);
-      for (const [index, other] of others.entries()) {
-        void (async () => {
-          for await (const _message of other.subscribe("news")) heard[index]!++;
-        })();
-      }
-      let published = 0;
-      for (const lines of [[old, next], [next, old], [next]]) {
-        for (const file of files) {
-          writeFileSync(file, lines.join("\n"));
-          await publisher.publish("news", "still there?");
-          published++;
-        }
-        // Files are looked at every five seconds.
-        const end = Date.now() + 6_000;
-        while (Date.now() < end) {
-          await publisher.publish("news", "still there?");
-          published++;
-          await new Promise((resolve) => setTimeout(resolve, 100));
-        }
-        const marks = await Promise.all(lines.map(async (line) => (await authorityOf(line)).mark.slice(0, 8)));
-        for (const peer of peers) expect(peer.peers().map(({ secrets }) => secrets)).toEqual(files.map(() => marks));
-      }
-      await until(
-        () => heard.every((count) => count === published),
-        () => `all is heard: ${heard} of ${published}`,
-      );
-      expect(troubles).toEqual([]);
-      await expect(createPeer({ peers: [publisher.address], secret: old, joinTimeoutMs: 1_500 })).rejects.toMatchObject(
-        {
-          code: "wrong-secret",
-        },
-      );
-      await started({ peers: [publisher.address], secret: next });
-    } finally {
-      rmSync(folder, { recursive: true });
+    const folder = tempFolder();
+    const [old, next] = [createSecret(), createSecret()];
+    const files = [1, 2, 3, 4].map((number) => join(folder, `${number}.txt`));
+    for (const file of files) writeFileSync(file, old);
+    const peers: Peer[] = [];
+    const troubles: string[] = [];
+    for (const file of files) {
+      const peer = await startTestPeer({ secret: { file }, peers: peers.map(({ address }) => address) });
+      for (const type of ["suspect", "dead"] as const) peer.on(type, () => troubles.push(type));
+      peers.push(peer);
     }
+    const [publisher, ...others] = peers as [Peer, ...Peer[]];
+    const heard = others.map(() => 0);
+    for (const [index, other] of others.entries()) {
+      void (async () => {
+        for await (const _message of other.subscribe("news")) heard[index]!++;
+      })();
+    }
+    let published = 0;
+    for (const lines of [[old, next], [next, old], [next]]) {
+      for (const file of files) {
+        writeFileSync(file, lines.join("\n"));
+        await publisher.publish("news", "still there?");
+        published++;
+      }
+      // Files are looked at every five seconds.
+      const end = Date.now() + 6_000;
+      while (Date.now() < end) {
+        await publisher.publish("news", "still there?");
+        published++;
+        await new Promise((resolve) => setTimeout(resolve, 100));
+      }
+      const marks = await Promise.all(lines.map(async (line) => (await authorityOf(line)).mark.slice(0, 8)));
+      for (const peer of peers) expect(peer.peers().map(({ secrets }) => secrets)).toEqual(files.map(() => marks));
+    }
+    await until(
+      () => heard.every((count) => count === published),
+      () => `all is heard: ${heard} of ${published}`,
+    );
+    expect(troubles).toEqual([]);
+    await expect(createPeer({ peers: [publisher.address], secret: old, joinTimeoutMs: 1_500 })).rejects.toMatchObject({
+      code: "wrong-secret",
+    });
+    await startTestPeer({ peers: [publisher.address], secret: next });
   },
 );

@@ -1,12 +1,13 @@
 /** A secret comes to a network at work, and another one takes its place: twenty processes, and a stream of messages that goes on. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { createSecret } from "../../../src/net/security/secret.js";
+import { tempFolder } from "../../support/cleanup.js";
+import { freePort } from "../../support/ports.js";
 import type { Sayings } from "../actor.js";
-import { Actors, freePort, type Played } from "../actors.js";
+import { Actors, type Played } from "../actors.js";
 import { lackingOf, untilAll, untilAllSay } from "../played.js";
 
 const peers = 20;
@@ -16,11 +17,7 @@ const readAgainMs = 7_000;
 
 describe.runIf(process.env.HEARSAY_LONG)(`${peers} processes`, () => {
   const actors = new Actors("as processes");
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-rollout-"));
-  afterEach(async () => {
-    await actors.clear();
-    rmSync(folder, { recursive: true, force: true });
-  });
+  const folder = tempFolder();
 
   /** Ends the stream, and waits until these have heard all of it: in order, and without a gap. */
   async function heardAll(source: Played, streaming: ReturnType<Played["stream"]>, played: readonly Played[]) {

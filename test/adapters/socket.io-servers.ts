@@ -1,11 +1,14 @@
 /** Several Socket.IO servers in one process, each with a peer of its own, and clients. */
-import { createServer, type Server as HttpServer } from "node:http";
+
+import { once } from "node:events";
+import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type DefaultEventsMap, Server, type ServerOptions, type Socket } from "socket.io";
 import { type Socket as Client, io as connect, type ManagerOptions, type SocketOptions } from "socket.io-client";
 import { createAdapter } from "../../src/adapters/socket.io.js";
 import { createPeer, type Peer } from "../../src/index.js";
-import { patienceMs } from "../patience.js";
+import { patienceMs, until as untilTrue } from "../patience.js";
+import { closedAtEnd } from "../support/cleanup.js";
 
 type AnyServer = Server<DefaultEventsMap, DefaultEventsMap, DefaultEventsMap, unknown>;
 export type AnySocket = Socket<DefaultEventsMap, DefaultEventsMap, DefaultEventsMap, unknown>;
@@ -25,10 +28,14 @@ export interface Visitor {
   readonly heard: unknown[][];
 }
 
-export class Scene {
+export class Servers {
   readonly places: Place[] = [];
   readonly #clients: Client[] = [];
-  readonly #http: HttpServer[] = [];
+
+  /** They all end together, though tests may add some. */
+  constructor() {
+    closedAtEnd(this);
+  }
 
   /** Starts one more server, and waits until all know of each other. */
   async addServer(options: Partial<ServerOptions> = {}, withPeer?: Peer): Promise<Place> {
@@ -38,10 +45,9 @@ export class Scene {
     // No request may fail only because the machine is busy.
     const adapter = createAdapter(peer, { requestsTimeout: patienceMs });
     const io: AnyServer = new Server(http, { ...options, adapter });
-    await new Promise<void>((resolve) => http.listen(0, "127.0.0.1", resolve));
+    await once(http.listen(0, "127.0.0.1"), "listening");
     const place = { io, port: (http.address() as AddressInfo).port, peer };
     this.places.push(place);
-    this.#http.push(http);
     await this.allKnown();
     return place;
   }
@@ -49,7 +55,7 @@ export class Scene {
   /** Waits until each server counts as many as there are. */
   async allKnown(count = this.places.length): Promise<void> {
     for (const { io } of this.places) {
-      while ((await io.of("/").adapter.serverCount()) !== count) await new Promise((resolve) => setTimeout(resolve, 5));
+      await untilTrue(async () => (await io.of("/").adapter.serverCount()) === count, `${count} servers are counted`);
     }
   }
 

@@ -1,5 +1,6 @@
-/** Endpoints of real peers, seeds and networks, for tests. */
+/** Endpoints of real peers, seeds and networks, for tests. They end with the test. */
 
+import { createParser } from "eventsource-parser";
 import type { PeerTuning } from "../../src/core/config.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { SeedSubject } from "../../src/http/seed-subject.js";
@@ -9,18 +10,18 @@ import { NetworkSubject } from "../../src/local-network/subject.js";
 import type { SecurityOptions } from "../../src/net/security/security-options.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
-import { patienceMs } from "../patience.js";
+import { patienceMs, until } from "../patience.js";
+import { closedAtEnd } from "../support/cleanup.js";
 
 type Options = Partial<EndpointOptions>;
 
-/** An endpoint, and what is to be closed with it. */
+/** An endpoint, and how to call it. */
 export interface Scene {
   readonly endpoint: Endpoint;
   /** Asks for a path, from `/` on. */
   get(path: string, init?: RequestInit): Promise<Response>;
   /** Sends JSON to a path. */
   post(path: string, body?: unknown, headers?: Record<string, string>): Promise<Response>;
-  close(): Promise<void>;
 }
 
 /** Two peers that are linked, and the endpoint of the first. */
@@ -35,14 +36,13 @@ export async function peerScene(
 ): Promise<PeerScene> {
   const listen = { host: "127.0.0.1" };
   const first = await startPeer({ ...common, listen, tags: { role: "worker", zone: "a" } });
+  closedAtEnd(first.peer);
   await first.join();
   const second = await startPeer({ ...common, listen, peers: [first.peer.address] });
+  closedAtEnd(second.peer);
   await second.join();
   await first.peer.ready();
-  const scene = await sceneOf(peerSubject(first, { isJoined: () => true }), options, async () => {
-    await first.peer.close();
-    await second.peer.close();
-  });
+  const scene = await sceneOf(peerSubject(first, { isJoined: () => true }), options);
   return { ...scene, first, second };
 }
 
@@ -50,13 +50,11 @@ export async function peerScene(
 export async function seedScene(options: Options = {}): Promise<Scene> {
   let subject: SeedSubject | undefined;
   const seed = await createSeed({ listen: { host: "127.0.0.1" }, onEvent: (event) => subject?.event(event) });
-  subject = new SeedSubject(seed);
+  subject = new SeedSubject(closedAtEnd(seed));
   const { peer, join } = await startPeer({ listen: { host: "127.0.0.1" }, seeds: [seed.address] });
+  closedAtEnd(peer);
   await join();
-  return sceneOf(subject, options, async () => {
-    await peer.close();
-    await seed.close();
-  });
+  return sceneOf(subject, options);
 }
 
 /** A network in this process, and its endpoint. */
@@ -70,22 +68,20 @@ export async function networkScene(
   config: PeerTuning = {},
 ): Promise<NetworkScene> {
   const network = await LocalNetwork.start({ seeds: 1, peers, dialect: "native", livenessMs: 200, config });
-  while (!network.connected) await new Promise((resolve) => setTimeout(resolve, 10));
+  closedAtEnd(network);
+  await until(() => network.connected, "the network is connected");
   const subject = new NetworkSubject(network, { dialect: "native", onAdded: () => {} });
-  const scene = await sceneOf(subject, options, () => network.close());
+  const scene = await sceneOf(subject, options);
   return { ...scene, network };
 }
 
-async function sceneOf(
-  subject: Parameters<typeof startEndpoint>[0],
-  options: Options,
-  end: () => Promise<void>,
-): Promise<Scene> {
+async function sceneOf(subject: Parameters<typeof startEndpoint>[0], options: Options): Promise<Scene> {
   const endpoint = await startEndpoint(subject, {
     port: 0,
     onError: (error) => console.error(error),
     ...options,
   });
+  closedAtEnd(endpoint);
   const get = (path: string, init: RequestInit = {}) => {
     // An idle connection is closed after 5 s. On a busy machine a request could meet that.
     const headers = { Connection: "close", ...(init.headers as Record<string, string> | undefined) };
@@ -100,10 +96,6 @@ async function sceneOf(
         headers: { "Content-Type": "application/json", ...headers },
         body: typeof body === "string" ? body : JSON.stringify(body),
       }),
-    async close() {
-      await endpoint.close();
-      await end();
-    },
   };
 }
 
@@ -119,33 +111,20 @@ export async function eventsUntil(
   isEnough: (events: readonly StreamedEvent[]) => boolean,
 ): Promise<StreamedEvent[]> {
   const events: StreamedEvent[] = [];
-  let text = "";
-  const reader = response.body!.getReader();
-  const decoder = new TextDecoder();
-  let isLate = false;
-  const limit = setTimeout(() => {
-    isLate = true;
-    void reader.cancel();
-  }, patienceMs);
-  while (!isEnough(events)) {
-    const { done, value } = await reader.read();
-    if (done) {
-      throw new Error(
-        `${isLate ? "too little" : "the stream ended"} after ${events.map(({ type }) => type).join(", ")}`,
-      );
+  const parser = createParser({
+    onEvent: ({ event, id, data }) => events.push({ type: event!, id, body: JSON.parse(data) }),
+  });
+  const texts = response.body!.pipeThrough(new TextDecoderStream(), { signal: AbortSignal.timeout(patienceMs) });
+  let cause: unknown = "the stream ended";
+  try {
+    for await (const text of texts) {
+      parser.feed(text);
+      if (isEnough(events)) return events;
     }
-    text += decoder.decode(value, { stream: true });
-    const frames = text.split("\n\n");
-    text = frames.pop()!;
-    for (const frame of frames) {
-      const line = (name: string) => new RegExp(`^${name}: (.*)$`, "m").exec(frame)?.[1];
-      const body = line("data");
-      if (body !== undefined) events.push({ type: line("event")!, id: line("id"), body: JSON.parse(body) });
-    }
+  } catch (error) {
+    cause = error;
   }
-  clearTimeout(limit);
-  await reader.cancel();
-  return events;
+  throw new Error(`too little after ${events.map(({ type }) => type).join(", ")}`, { cause });
 }
 
 /** An event as it came. */

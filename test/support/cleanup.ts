@@ -1,0 +1,62 @@
+/**
+ * Ends what a test has started, the newest first. What is started in a test or in `beforeEach` ends with that test, and
+ * all else ends with the file.
+ */
+import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished, TestRunner } from "vitest";
+
+type Ending = () => unknown;
+
+const ofTest: Ending[] = [];
+const ofFile: Ending[] = [];
+
+export function atEnd(ending: Ending): void {
+  const isInTest = TestRunner.getCurrentTest() !== undefined;
+  if (isInTest && ofTest.length === 0) onTestFinished(() => runAll(ofTest));
+  (isInTest ? ofTest : ofFile).push(ending);
+}
+
+/** For what a test starts, and later tests of its file use too. */
+export function atFileEnd(ending: Ending): void {
+  ofFile.push(ending);
+}
+
+/** The setup file calls this after each test file. */
+export function endFile(): Promise<void> {
+  return runAll(ofFile);
+}
+
+/** One that fails does not stop the others. */
+async function runAll(endings: Ending[]): Promise<void> {
+  const errors: unknown[] = [];
+  while (endings.length > 0) {
+    try {
+      await endings.pop()!();
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw new AggregateError(errors, "the clean-up failed");
+}
+
+export function closedAtEnd<Open extends { close(): unknown }>(open: Open): Open {
+  atEnd(() => open.close());
+  return open;
+}
+
+/** The end waits for the exit, so that the ports and files of the process are free. */
+export function killedAtEnd<Child extends ChildProcess>(child: Child): Child {
+  atEnd(() => child.kill("SIGKILL") && once(child, "exit"));
+  return child;
+}
+
+/** A new, empty folder. */
+export function tempFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-test-"));
+  atEnd(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
+  return folder;
+}
