@@ -5,7 +5,7 @@ import type { PeerState } from "../core/record.js";
 import type { Held } from "../core/state/entry.js";
 import { type FlushOutcome, flushTimeoutMs } from "../core/state/flushes.js";
 import type { EntryRequest } from "../core/state/replica.js";
-import type { SharedState, StateWatcher } from "../core/state/state.js";
+import type { StateWatcher } from "../core/state/state.js";
 import { keysMax, valuesMaxBytes } from "../core/state/store.js";
 import { closedError, HearsayError } from "./errors.js";
 import type { Changes } from "./maps/changes.js";
@@ -13,7 +13,7 @@ import { OpenMaps } from "./maps/open-maps.js";
 import { type SharedValue, sharedValueOf } from "./maps/values.js";
 import { Latest, type MapSource, Presence } from "./maps/views.js";
 import { PayloadCopies } from "./payload.js";
-import type { PeerRunner, SavedMap, Snapshot } from "./runner.js";
+import type { PeerRequests, PeerRunner, SavedMap, Snapshot } from "./runner.js";
 import { checkTopic, isBroad, isWantedTopic } from "./topic.js";
 import { abortable } from "./waiting.js";
 
@@ -80,7 +80,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   readonly #report: (event: StorageEvent) => void;
   #runner!: PeerRunner;
   /** For reading. Changes go through {@link PeerRunner.call}. */
-  #state!: SharedState;
+  #state!: PeerRequests["state"];
   #refusesWrites = false;
   #isEnded = false;
 
@@ -136,7 +136,7 @@ export class SharedMaps implements MapSource, StateWatcher {
     checkTopic(key);
     // A value may stay for years, so it must not keep a shared block of memory alive.
     const value = payload === undefined ? undefined : payload === "" ? noBytes : this.#copies.copy(payload).slice();
-    const limit = this.#runner.call(({ state }, now) => state.set(now, { kind, map, key, value, isDefault }));
+    const limit = this.#runner.call((core, now) => core.setEntry(now, { kind, map, key, value, isDefault }));
     if (limit !== undefined) throw new HearsayError("busy", refusals[limit]);
   }
 
@@ -278,7 +278,7 @@ export class SharedMaps implements MapSource, StateWatcher {
       },
       restore: (entries) => {
         const isOlder = !this.#kept.get(name)!.isRead;
-        if (!this.#isEnded) this.#runner.call(({ state }, now) => state.restore(now, entries, isOlder));
+        if (!this.#isEnded) this.#runner.call((core, now) => core.restoreEntries(now, entries, isOlder));
       },
       report: (message) => this.#report({ type: "storage", path, message }),
     };

@@ -5,7 +5,7 @@ import type { Message } from "./message.js";
 import type { Random } from "./random.js";
 import type { Timers } from "./timers.js";
 
-/** What a part of a peer may do. `peer-parts.ts` passes each emitted event on to the parts that need it. */
+/** What a part of a peer may do. `event-router.ts` passes each emitted event on to the parts that need it. */
 export interface PartIo<Event> {
   readonly timers: Timers;
   readonly random: Random;
@@ -13,6 +13,6 @@ export interface PartIo<Event> {
   dial(address: Address, id?: PeerId): LinkId;
   send(link: LinkId, message: Message): void;
   close(link: LinkId): void;
-  /** The peer may call other parts, and this one, before `emit` returns. So update the state first. */
+  /** Puts an event into the outbox. It is handled after this part has returned, within the same input. */
   emit(now: number, event: Event): void;
 }

@@ -3,8 +3,10 @@
  *
  * This file routes each incoming message to its part. A link leads to a neighbor, to a seed, to a peer that is
  * checked or gets direct messages, or to a stranger. Every message of a neighbor is a sign of life for keepalive. Then
- * the message goes to the part that handles it. `peer-parts.ts` connects the parts with each other.
+ * the message goes to the part that handles it. `event-router.ts` connects the parts with each other: every input
+ * ends with the handling of their events.
  */
+
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import type { PublishRequest } from "./broadcast/publisher.js";
@@ -12,17 +14,20 @@ import type { ClassicMessage, ClassicSideClass } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import type { DirectRequest } from "./direct/direct.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
+import { EventRouter } from "./event-router.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
 import type { LinkOwner, StandingLinks } from "./links/standing-links.js";
-import type { Message, NativeGossip, Repair } from "./message.js";
+import type { Entry, Message, NativeGossip, Repair } from "./message.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
 import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
 import type { PeerRecord, PeerState, Tags } from "./record.js";
 import { feedNonceMin } from "./state/feed.js";
+import type { EntryRequest } from "./state/replica.js";
 import type { SharedState } from "./state/state.js";
+import type { StoreLimit } from "./state/store.js";
 import type { StraightWay } from "./straight/straight.js";
 
 export type { Beginning, PeerCounters, PeerSelf } from "./peer-events.js";
@@ -43,6 +48,8 @@ const earlyMaxBytes = 4_194_304;
 /** A peer. It reads no clock and opens no socket: see {@link Core}. */
 export class PeerCore implements Core<Message | ClassicMessage> {
   readonly #parts: PeerParts;
+  readonly #router: EventRouter;
+  readonly #drain = (now: number): void => this.#router.drain(now);
   #hasLeft = false;
   /** Messages that wait for their publisher's record. */
   readonly #early = new Map<PeerId, { readonly neighbor: Neighbor; readonly message: NativeGossip | Repair }[]>();
@@ -51,6 +58,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** @param Classic - the class that speaks the classic dialect */
   constructor(self: PeerSelf, config: PeerConfig, Classic: ClassicSideClass, random: Random, effects: PeerEffects) {
     this.#parts = new PeerParts(self, config, Classic, random, effects);
+    this.#router = new EventRouter(this.#parts);
     this.#parts.links.owner = this.#linkOwner();
   }
 
@@ -77,11 +85,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Joins the network. Without seeds and peers, this is the first peer, and others will join it. */
   start(now: number, beginning: Beginning): void {
     this.#parts.directory.start(now);
+    this.#router.drain(now);
     this.#parts.checker.start(now);
     this.#parts.watermarks.start(now);
     this.#parts.classic.start(now, beginning.seeds);
     this.#parts.registration.start(now, beginning.seeds);
     this.#parts.overlay.start(now, beginning.peers);
+    this.#router.drain(now);
   }
 
   /** Whether some seeds must still be told after {@link leave}. */
@@ -92,17 +102,20 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Says goodbye to all neighbors and seeds. Afterwards, only links to seeds may stay open: see {@link isParting}. */
   leave(now: number): void {
     this.#hasLeft = true;
-    this.#parts.leaving();
     this.#parts.publisher.leave(now);
     this.#parts.straight.leave(now);
+    this.#router.drain(now);
     this.#linksAt(now).leave();
     this.#parts.state.leave();
     this.#parts.directory.leave(now);
+    this.#router.drain(now);
     this.#parts.checker.leave();
     this.#parts.direct.leave(now);
+    this.#router.drain(now);
     this.#parts.registration.leave(now);
     this.#parts.classic.leave();
     this.#parts.overlay.leave(now);
+    this.#router.drain(now);
   }
 
   /**
@@ -117,12 +130,14 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       const message = `a payload of ${largest} bytes; this network takes ${maxPayloadBytes} at most`;
       this.#parts.effects.notify({ type: "publish-failed", token: request.token, code: "too-large", message });
     } else this.#parts.publisher.publish(now, request);
+    this.#router.drain(now);
   }
 
   /** Sends messages to one peer. The outcome is a `sent` or `send-failed` event with the request's token. */
   send(now: number, request: DirectRequest): void {
     this.#linksAt(now);
     this.#parts.direct.send(now, request);
+    this.#router.drain(now);
   }
 
   /** The caller no longer waits for the answer to this question. */
@@ -130,14 +145,34 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.direct.forget(token);
   }
 
-  /** What this peer subscribes to, and its last batches. The methods that take the time are inputs of this core. */
+  /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
   get straight(): Pick<StraightWay, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
     return this.#parts.straight;
   }
 
-  /** The shared maps. Its methods that take the time are inputs of this core. */
-  get state(): SharedState {
+  /** The shared maps. Its methods that take the time are inputs, but emit nothing. The next three do. */
+  get state(): Omit<SharedState, "set" | "restore" | "work"> {
     return this.#parts.state;
+  }
+
+  /** See {@link SharedState.set}. */
+  setEntry(now: number, request: EntryRequest): StoreLimit | undefined {
+    const limit = this.#parts.state.set(now, request);
+    this.#router.drain(now);
+    return limit;
+  }
+
+  /** See {@link SharedState.restore}. */
+  restoreEntries(now: number, entries: Iterable<Entry>, isOlder: boolean): void {
+    this.#parts.state.restore(now, entries, isOlder);
+    this.#router.drain(now);
+  }
+
+  /** The input that `workLater` asks for. */
+  work(now: number): void {
+    this.#linksAt(now);
+    this.#parts.state.work(now);
+    this.#router.drain(now);
   }
 
   /** Whether this peer has received all messages that the network kept when it joined. */
@@ -179,11 +214,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Changes this peer's tags. The caller checks them. */
   setTags(now: number, tags: Tags): void {
     this.#parts.directory.change(now, { tags });
+    this.#router.drain(now);
   }
 
   /** Changes the secrets that this peer accepts: see {@link PeerSelf.secrets}. */
   setSecrets(now: number, secrets: readonly string[]): void {
     this.#parts.directory.change(now, { secrets });
+    this.#router.drain(now);
   }
 
   /**
@@ -202,29 +239,31 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const links = this.#linksAt(now);
     if (dialect === "classic") this.#parts.classic.linkUp(now, link, remote, dialect);
     else links.linkUp(now, link, remote);
+    this.#router.drain(now);
   }
 
   linkEnded(now: number, link: LinkId): void {
     const links = this.#linksAt(now);
     (this.#parts.classic.owns(link) ? this.#parts.classic : links).linkEnded(now, link);
-    this.#parts.checkJoined();
+    this.#router.endInput(now);
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {
     const links = this.#linksAt(now);
     (this.#parts.classic.owns(link) ? this.#parts.classic : links).linkDown(now, link, reason);
-    this.#parts.checkJoined();
+    this.#router.endInput(now);
   }
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
     const { classic } = this.#parts;
     const isNative = this.#linksAt(now).receive(now, link, message as Message);
     if (!isNative && classic.owns(link)) classic.receive(now, link, message as ClassicMessage);
-    this.#parts.checkJoined();
+    this.#router.endInput(now);
   }
 
   congested(now: number, link: LinkId, isCongested: boolean): void {
     this.#linksAt(now).congested(now, link, isCongested);
+    this.#router.drain(now);
   }
 
   /** Every input that may dial or close tells the links its time first. */
@@ -272,26 +311,30 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   renew(now: number, link: LinkId): boolean {
-    return this.#linksAt(now)
+    const isRenewed = this.#linksAt(now)
       .retire(link)
       .some((carried) => this.#parts.overlay.renew(now, carried));
+    this.#router.drain(now);
+    return isRenewed;
   }
 
   resolved(now: number, name: Address, addresses: readonly Address[]): void {
     this.#linksAt(now);
     this.#parts.overlay.resolved(now, name, addresses);
+    this.#router.drain(now);
   }
 
   wake(now: number): void {
     this.#linksAt(now);
     if (this.#hasLeft) {
       this.#parts.registration.timeout(now);
+      this.#router.drain(now);
       return;
     }
     const { timers, classic } = this.#parts;
-    timers.run(now);
+    timers.run(now, this.#drain);
     if (classic.nextWake <= now) classic.wake(now);
-    this.#parts.checkJoined();
+    this.#router.endInput(now);
   }
 
   /** The part that a link belongs to. The overlay gets all links that no part owns: another peer has just dialed. */
@@ -311,7 +354,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { batch } = message;
     if (!history.has(batch) && !classic.isText(batch)) {
       const verdict = signatures.judge(batch);
-      if (verdict === "forged") this.#parts.drop(now, neighbor, "misbehaved");
+      if (verdict === "forged") this.#router.drop(now, neighbor, "misbehaved");
       if (verdict !== "believed" || own.isImpersonated(now, batch)) return;
       if (config.directory.directory === "full" && directory.table.get(batch.origin) === undefined) {
         this.#postpone(neighbor, message);
@@ -337,6 +380,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Releases the messages of peers whose records have arrived. */
   #takeEarly(now: number, records: readonly PeerRecord[]): void {
     const { directory, overlay, broadcast } = this.#parts;
+    this.#router.drain(now);
     for (const { id } of records) {
       const early = this.#early.get(id);
       if (early === undefined || directory.table.get(id) === undefined) continue;
@@ -344,6 +388,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       for (const { neighbor, message } of early) {
         this.#earlyBytes -= weightOf(message.batch);
         if (overlay.neighbors.includes(neighbor)) broadcast.receive(now, neighbor, message);
+        // The sequencer must get each batch before the history takes the next one.
+        this.#router.drain(now);
       }
     }
   }
@@ -374,7 +420,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         break;
       case "inventory":
         if (parts.inventory.told(now, neighbor, message)) parts.catchUp.told(now, message);
-        else parts.drop(now, neighbor, "misbehaved");
+        else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":
         parts.catchUp.receive(now, neighbor, message);
@@ -386,10 +432,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       case "sums":
       case "versions":
       case "ask":
-        if (!parts.comparison.receive(now, neighbor, message)) parts.drop(now, neighbor, "misbehaved");
+        if (!parts.comparison.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "news":
-        if (!parts.directory.receive(now, neighbor, message)) parts.drop(now, neighbor, "misbehaved");
+        if (!parts.directory.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
         if (this.#early.size > 0) {
           this.#takeEarly(now, [...message.records, ...message.ended.map(({ record }) => record)]);
         }
@@ -408,7 +454,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.checker.requested(now, message.subject);
         break;
       default:
-        if (!parts.overlay.receive(now, link, message)) parts.drop(now, neighbor, "misbehaved");
+        if (!parts.overlay.receive(now, link, message)) this.#router.drop(now, neighbor, "misbehaved");
     }
   }
 }

@@ -161,14 +161,19 @@ export class Timers {
     return new Timer(this.#schedule, name);
   }
 
-  /** Runs each due timer once. One that a handler makes due runs in this call only if it is later in the order. */
-  run(now: number): void {
+  /**
+   * Runs each due timer once. One that a handler makes due runs in this call only if it is later in the order.
+   *
+   * @param afterEach - runs after each handler
+   */
+  run(now: number, afterEach?: TimerHandler): void {
     const { times } = this.#schedule;
     for (let place = 0; place < times.length; place++) {
       if (times[place]! > now) continue;
       const handler = this.#handlers[place];
       if (handler === undefined) throw new Error(`no part handles the timer ${timerNames[place]}`);
       handler(now);
+      afterEach?.(now);
     }
   }
 }

@@ -122,7 +122,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       return new PeerCore(self, config, ClassicBridge, systemRandom(options.randomSeed), {
         ...effects,
         clockMs: () => Math.floor(Date.now()),
-        workLater: () => driver.callLater((core, at) => core.state.work(at)),
+        workLater: () => driver.callLater((core, at) => core.work(at)),
         arrived:
           onArrival === undefined
             ? (batch, _round, arrivedAt) => inbox.arrived(batch, arrivedAt)

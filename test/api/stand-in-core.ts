@@ -45,6 +45,10 @@ export class CoreStandIn implements PeerRequests {
 
   forget(): void {}
 
+  setEntry(): undefined {}
+
+  restoreEntries(): void {}
+
   retained(order: "origin" | "any"): Batch[] {
     const all = order === "any" ? this.past : this.past.filter((envelope) => !this.early.includes(envelope));
     return all.map(batchOf);

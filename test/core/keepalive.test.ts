@@ -39,7 +39,7 @@ function scene(): Scene {
     else if (event.type === "doubted") doubted.push([event.neighbor.slot, now]);
     else {
       lost.push([event.neighbor.slot, event.type, now]);
-      watch.neighborDown(event.neighbor);
+      watch.neighborDown(now, event.neighbor);
     }
   });
   const send: typeof io.send = (link, message) => {

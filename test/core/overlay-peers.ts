@@ -44,7 +44,7 @@ class OverlayCore extends ToyCore<OverlayEvent> {
   }
 
   override receive(now: number, link: LinkId, message: Message): void {
-    if (!this.overlay.receive(now, link, message)) this.overlay.drop(now, this.overlay.neighborOn(link)!, false);
+    if (!this.overlay.receive(now, link, message)) this.overlay.drop(now, this.overlay.neighborOn(link)!, "misbehaved");
   }
 }
 

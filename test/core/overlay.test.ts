@@ -231,7 +231,7 @@ describe("partitions", () => {
           const isAcross =
             world.peers.findIndex((one) => one.contact.id === neighbor.contact.id) < 30 !==
             world.peers.indexOf(peer) < 30;
-          if (isAcross) peer.call((core, now) => core.overlay.drop(now, neighbor, true));
+          if (isAcross) peer.call((core, now) => core.overlay.drop(now, neighbor, "silent"));
         }
       }
       world.run(forMs);
@@ -251,7 +251,7 @@ test("a neighbor that does not answer is called again later, and one that is of 
     const world = new OverlayWorld(1).startPeers(40, 100, "random");
     world.run(60_000);
     const peer = world.peers[7]!;
-    peer.call((core, now) => core.overlay.drop(now, core.overlay.neighbors[0]!, isLost));
+    peer.call((core, now) => core.overlay.drop(now, core.overlay.neighbors[0]!, isLost ? "silent" : "slow"));
     expect(peer.core.timers.get("redial-lost-peers").isOn).toBe(isLost);
   }
 });

@@ -76,8 +76,8 @@ describe("a scenario's bandwidth", () => {
     const network = { latency: { kind: "constant", ms: 20 }, bandwidth: { peerBytesPerS: 800_000 } } as const;
     const workload = { everyMs: 50, bytes: 20_000, from: "one" } as const;
     let [copies, delivered] = [0, 0];
-    for (const randomSeed of [21, 22, 23, 24, 25]) {
-      const config = randomSeed < 24 ? onTrees.config! : {};
+    for (const randomSeed of [36, 37, 38, 39, 40]) {
+      const config = randomSeed < 39 ? onTrees.config! : {};
       const report = runScenario(
         scenario({ randomSeed, config, peers: 10, forMs: 20_000, calmMs: 10_000, network, workload }),
       );

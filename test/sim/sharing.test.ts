@@ -29,10 +29,10 @@ describe("shared maps and questions in a scenario", () => {
     };
     const entry = { map: "shared", key: "a", value: new Uint8Array(1) };
     expect(found(() => {})).toBeUndefined();
-    expect(found((one) => one.call((core, now) => core.state.set(now, { kind: "latest", ...entry })))).toBe(
+    expect(found((one) => one.call((core, now) => core.setEntry(now, { kind: "latest", ...entry })))).toBe(
       "latest is the same",
     );
-    expect(found((one) => one.call((core, now) => core.state.set(now, { kind: "presence", ...entry })))).toBe(
+    expect(found((one) => one.call((core, now) => core.setEntry(now, { kind: "presence", ...entry })))).toBe(
       "presence is true",
     );
     expect(found((one, sharing) => sharing.ask(5_000, one, one))).toBe("questions are answered");

@@ -134,7 +134,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     this.#sources = sources;
   }
 
-  /** Sends messages, or one question, as one batch. The outcome is an event, perhaps emitted before this returns. */
+  /** Sends messages, or one question, as one batch. The outcome is an event. */
   send(now: number, request: DirectRequest): void {
     const { token, to, asker, answerWithinMs } = request;
     const { members } = this.#sources;

@@ -1,8 +1,8 @@
 /** The directory as applications and strangers see it: records, with this peer's own observations. */
 import type { ClassicSide } from "../classic.js";
 import type { Checker } from "../failure/checker.js";
+import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
-import type { Overlay } from "../membership/overlay.js";
 import type { Message } from "../message.js";
 import type { PeerRecord, PeerState } from "../record.js";
 import type { Directory } from "./directory.js";
@@ -11,7 +11,7 @@ import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
 interface Sources {
   readonly directory: Directory;
   readonly classic: ClassicSide;
-  readonly overlay: Overlay;
+  readonly neighbors: readonly Neighbor[];
   readonly checker: Checker;
   readonly keepalive: Keepalive;
 }
@@ -50,7 +50,7 @@ export class PeerStates {
   }
 
   stateOf(record: PeerRecord): PeerState {
-    const neighbor = this.#sources.overlay.neighbors.find(({ contact }) => contact.id === record.id);
+    const neighbor = this.#sources.neighbors.find(({ contact }) => contact.id === record.id);
     const sighting = this.#sources.checker.sightingOf(record.id);
     if (neighbor === undefined) return this.#sources.directory.stateOf(record, sighting?.seenAt, sighting?.rttMs);
     const { rttMs = sighting?.rttMs } = this.#sources.keepalive.stateOf(neighbor);

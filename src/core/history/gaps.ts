@@ -28,8 +28,11 @@ import { type EpochView, type Gap, gapOf, type History, holeLookMs } from "./his
 export type GapsEvent =
   /** Messages were given up. */
   | { readonly type: "gap"; readonly gap: Gap }
-  /** Numbers of an epoch were given up, with or without a `gap` event. The messages after them can be delivered. */
-  | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number };
+  /**
+   * Numbers of an epoch were given up, with or without a `gap` event. The messages after them can be delivered: up to
+   * `frontier` if it is given, because the events of higher holes may still follow.
+   */
+  | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number; readonly frontier?: number };
 
 interface Hole {
   /** When `holes` was recorded. */
@@ -218,6 +221,6 @@ export class Gaps {
   tell(now: number, gap: Gap): void {
     const { origin, epoch, first, last } = gap;
     if (!this.#isNew || first !== 1) this.#emitUnsettled(now, gap, [first, last]);
-    this.#io.emit(now, { type: "skipped", origin, epoch });
+    this.#io.emit(now, { type: "skipped", origin, epoch, frontier: this.#history.frontier(origin, epoch) });
   }
 }

@@ -412,7 +412,7 @@ export class History {
     if (this.#recent === log) this.#recent = undefined;
   }
 
-  /** Called after all other changes, because the callback may publish. */
+  /** Called after all other changes, because the callback reads the history. */
   #tellLost(now: number): void {
     if (this.#gaps.length > 0) for (const gap of this.#gaps.splice(0)) this.#lost(now, gap);
   }

@@ -54,6 +54,8 @@ export class Sequencer {
   #bytes = 0;
   /** How much of a slice was released since the last pause. A whole slice is as large as the limits. */
   #sliceShare = 0;
+  /** Whether the owner is giving up a hole to make room. More may have to follow. */
+  #isMakingRoom = false;
 
   /** @param timers - for {@link timeout}. Without them there are no slices, and young holes get no more room */
   constructor(config: HistoryConfig, history: History, owner: SequencerOwner, timers?: Timers) {
@@ -83,13 +85,14 @@ export class Sequencer {
     }
   }
 
-  /** Numbers of an epoch were given up, and the gap was reported. */
-  skipped(origin: PeerId, epoch: number): void {
+  /** Numbers of an epoch were given up, and the gap was reported. Messages above `frontier` go on waiting. */
+  skipped(origin: PeerId, epoch: number, frontier = this.#history.frontier(origin, epoch)): void {
     const waiting = this.#count === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     if (waiting === undefined) return;
     // If the history has forgotten this epoch, nothing else will arrive. All waiting messages are released.
     const isLetGo = this.#history.epoch(origin, epoch) === undefined;
-    this.#release(waiting, isLetGo ? Number.POSITIVE_INFINITY : this.#history.frontier(origin, epoch));
+    this.#release(waiting, isLetGo ? Number.POSITIVE_INFINITY : frontier);
+    if (this.#isMakingRoom) this.#makeRoom(this.#now);
   }
 
   /** Whether the batch's turn has come, or a gap took its place. */
@@ -118,18 +121,23 @@ export class Sequencer {
       this.#waiting.set(epochKey({ origin, epoch }), waiting);
     }
     this.#put(waiting, held);
+    this.#makeRoom(now);
+  }
+
+  /** If too many messages wait, gives up the lowest hole of the epoch that has waited for longest. */
+  #makeRoom(now: number): void {
     const { reorderMax, reorderMaxBytes } = this.#config;
-    while (this.#count > reorderMax || this.#bytes > reorderMaxBytes) {
-      // Gives up the lowest hole of the epoch that has waited for longest.
-      const [longest] = this.#waiting.values();
-      const isYoung = this.#timer !== undefined && now - longest!.movedAt < reserveMs;
-      if (isYoung && this.#bytes + this.#count <= 2 * reorderMaxBytes) break;
-      // The next slice makes room.
-      if (this.#timer?.isOn) break;
-      const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
-      if (hole === undefined) break;
-      this.#owner.giveUp(now, longest!, hole);
-    }
+    this.#isMakingRoom = false;
+    if (this.#count <= reorderMax && this.#bytes <= reorderMaxBytes) return;
+    const [longest] = this.#waiting.values();
+    const isYoung = this.#timer !== undefined && now - longest!.movedAt < reserveMs;
+    if (isYoung && this.#bytes + this.#count <= 2 * reorderMaxBytes) return;
+    // The next slice makes room.
+    if (this.#timer?.isOn) return;
+    const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
+    if (hole === undefined) return;
+    this.#isMakingRoom = true;
+    this.#owner.giveUp(now, longest!, hole);
   }
 
   #put(waiting: Waiting, held: Held): void {

@@ -130,11 +130,10 @@ export class Keepalive {
     this.#probe(now, watched);
   }
 
-  neighborDown(neighbor: Neighbor): void {
+  neighborDown(now: number, neighbor: Neighbor): void {
     const index = this.#all.findIndex((watched) => watched.neighbor === neighbor);
     if (index >= 0) this.#all.splice(index, 1);
-    // If neighbors remain, the timer may fire too early, which does no harm.
-    if (this.#all.length === 0) this.#timer.clear();
+    this.#setTimer(now);
   }
 
   heard(now: number, neighbor: Neighbor): void {
@@ -203,9 +202,8 @@ export class Keepalive {
       for (const watched of this.#all) this.#forgive(now, watched);
       this.#io.emit(now, { type: "was-away", forMs: latenessMs });
     }
-    for (const watched of [...this.#all]) {
-      // Giving up one neighbor may have removed others.
-      const why = this.#all.includes(watched) ? this.#look(now, watched) : undefined;
+    for (const watched of this.#all) {
+      const why = this.#look(now, watched);
       if (why !== undefined) this.#io.emit(now, { type: why, neighbor: watched.neighbor });
     }
     this.#probeEarly(now);

@@ -50,11 +50,17 @@ const exchangeAfterMs = 5_000;
  */
 export type Loss = "parted" | "closed" | "lost";
 
+/** Why a neighbor is given up. One that is `silent` or `unresponsive` is dialed again later. */
+export type DropReason = "silent" | "unresponsive" | "slow" | "misbehaved";
+
+/** `left`: this peer leaves. `gone`: all other reasons. */
+type UnlinkReason = DropReason | "left" | "gone";
+
 /** Events of the overlay. */
 export type OverlayEvent =
   | { readonly type: "neighbor-up"; readonly neighbor: Neighbor }
   /** Nothing may be sent on the neighbor's link any more. */
-  | { readonly type: "neighbor-down"; readonly neighbor: Neighbor; readonly how: Loss }
+  | { readonly type: "neighbor-down"; readonly neighbor: Neighbor; readonly how: Loss; readonly reason: UnlinkReason }
   /** A dial to a peer that should be alive has failed. */
   | { readonly type: "dial-failed"; readonly contact: Contact; readonly reason: DownReason }
   /** Nobody was found at an address that was given without an id. */
@@ -65,7 +71,7 @@ export type OverlayEvent =
   | { readonly type: "alone" }
   /** This peer is part of the network, or (`alone`) its first member. Emitted once. */
   | { readonly type: "joined"; readonly alone: boolean }
-  /** A seed answered at an address where a peer was expected. */
+  /** A seed answered at an address where a peer was expected. The search waits for {@link Overlay.resumeSearch}. */
   | { readonly type: "seed-found"; readonly address: Address }
   /** The peer at this address belongs to another network. */
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
@@ -178,6 +184,11 @@ export class Overlay {
     else this.#search(now);
   }
 
+  /** Call it after `seed-found`, once that seed is asked. Before that, this peer would take itself for alone. */
+  resumeSearch(now: number): void {
+    this.#search(now);
+  }
+
   /** Reports that this peer is alone, once all contacts and seeds were asked. */
   checkAlone(now: number): void {
     const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
@@ -221,18 +232,14 @@ export class Overlay {
     else this.#lose(now, neighbor, reason === "closed" ? "closed" : "lost");
   }
 
-  /**
-   * Gives up a neighbor.
-   *
-   * @param isLost - whether it does not answer: then it is dialed again later. Otherwise it is alive, but of no use
-   */
-  drop(now: number, neighbor: Neighbor, isLost: boolean): void {
+  /** Gives up a neighbor. */
+  drop(now: number, neighbor: Neighbor, reason: DropReason): void {
     if (!this.neighbors.includes(neighbor)) return;
-    if (isLost) {
+    if (reason === "silent" || reason === "unresponsive") {
       this.#io.close(neighbor.link);
-      this.#lose(now, neighbor, "lost");
+      this.#lose(now, neighbor, "lost", reason);
     } else {
-      this.#dismiss(now, neighbor);
+      this.#dismiss(now, neighbor, reason);
       this.#searchAnew(now, neighbor.contact.id);
     }
   }
@@ -251,7 +258,7 @@ export class Overlay {
   /** Says goodbye to all neighbors, and stops. */
   leave(now: number): void {
     this.#isStarted = false;
-    for (const neighbor of [...this.neighbors]) this.#dismiss(now, neighbor);
+    for (const neighbor of [...this.neighbors]) this.#dismiss(now, neighbor, "left");
     for (const handshake of [...this.#handshakes.all]) this.#handshakes.close(handshake);
     this.#reconnect.leave();
     this.#shuffleTimer.clear();
@@ -463,20 +470,20 @@ export class Overlay {
   }
 
   /** Says goodbye and closes the link. Without a goodbye the other side would take it for broken, and dial again. */
-  #dismiss(now: number, neighbor: Neighbor): void {
+  #dismiss(now: number, neighbor: Neighbor, reason: UnlinkReason): void {
     this.#io.send(neighbor.link, disconnect);
     this.#io.close(neighbor.link);
-    this.#removeNeighbor(now, neighbor, "parted");
+    this.#removeNeighbor(now, neighbor, "parted", reason);
   }
 
-  #removeNeighbor(now: number, neighbor: Neighbor, how: Loss): void {
+  #removeNeighbor(now: number, neighbor: Neighbor, how: Loss, reason: UnlinkReason = "gone"): void {
     this.#views.removeNeighbor(neighbor);
-    this.#io.emit(now, { type: "neighbor-down", neighbor, how });
+    this.#io.emit(now, { type: "neighbor-down", neighbor, how, reason });
   }
 
   /** A neighbor is gone without a goodbye. */
-  #lose(now: number, neighbor: Neighbor, how: "closed" | "lost"): void {
-    this.#removeNeighbor(now, neighbor, how);
+  #lose(now: number, neighbor: Neighbor, how: "closed" | "lost", reason?: DropReason): void {
+    this.#removeNeighbor(now, neighbor, how, reason);
     this.stir(now);
     this.#reconnect.lost(now, neighbor);
     if (this.neighbors.length === Math.floor(this.#views.neighborsMax / 2)) {
@@ -578,7 +585,10 @@ export class Overlay {
       this.#reconnect.found({ address });
       this.#views.forgetAddress(address);
       // Only if nothing but the address was known: a seed may also have taken the port of a peer that is gone.
-      if (reason === "seed" && contact === undefined) this.#io.emit(now, { type: "seed-found", address });
+      if (reason === "seed" && contact === undefined) {
+        this.#io.emit(now, { type: "seed-found", address });
+        return;
+      }
     } else if (contact === undefined) this.#io.emit(now, { type: "address-failed", address, reason });
     else if (state !== "asked") {
       // A lost peer that is still missing is not a change.

@@ -45,7 +45,7 @@ export class Sharing {
       else present.add(key);
     }
     const bytes = value === undefined ? undefined : new TextEncoder().encode(value);
-    life.call((core, now) => core.state.set(now, { kind, map, key, value: bytes }));
+    life.call((core, now) => core.setEntry(now, { kind, map, key, value: bytes }));
     return { at, peer: life.number, event: "set", kind, key, value };
   }
 

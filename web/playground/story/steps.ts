@@ -125,7 +125,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "Neighbors pass it on",
-    scenario: quiet({ peers: 20, randomSeed: 24 }),
+    scenario: quiet({ peers: 20, randomSeed: 25 }),
     fromMs: 2_000,
     layout: "ring",
     figures: "copies",
@@ -149,7 +149,7 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "No more wasted copies",
-    scenario: quiet({ peers: 20, randomSeed: 24, steps: [says(1, 2_000)] }),
+    scenario: quiet({ peers: 20, randomSeed: 25, steps: [says(1, 2_000)] }),
     fromMs: 2_400,
     layout: "ring",
     figures: "copies",
@@ -174,21 +174,21 @@ export const steps: readonly StoryStep[] = [
   },
   {
     title: "A tree can break",
-    scenario: quiet({ peers: 20, randomSeed: 24, steps: [says(1, 2_000)] }),
+    scenario: quiet({ peers: 20, randomSeed: 25, steps: [says(1, 2_000)] }),
     fromMs: 2_400,
     layout: "last-tree",
     figures: "reached",
     acts: [
       {
         words:
-          "But a tree has a risk. The peers behind peer 15 get news only through peer 15. Peer 1 is about to send news. Click peer 15 " +
+          "But a tree has a risk. The peers behind peer 7 get news only through peer 7. Peer 1 is about to send news. Click peer 7 " +
           "to kill it while the news is on its way.",
-        marked: 15,
+        marked: 7,
         isOnly: true,
         deeds: (peer, atMs) => [says(1, atMs), at(atMs + 5, crash(these(peer)))],
         untilMs: 2_900,
         layout: "last-tree",
-        watch: "Peer 15 is dead. How will the news reach the peers behind it?",
+        watch: "Peer 7 is dead. How will the news reach the peers behind it?",
         told: ({ behind, choice }) =>
           `The neighbors of peer ${choice} noticed that it was gone, and asked other neighbors for the news. So all ${behind} peers behind it ` +
           "got the news after all, a moment later. The tree does not use the thin lines: they are for such cases.",

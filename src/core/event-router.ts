@@ -1,0 +1,398 @@
+/**
+ * How the parts of a peer work together: which parts each event matters to.
+ *
+ * Parts put their events into an outbox. The peer has it drained after each input and after each timer. So a part has
+ * returned before any of its events is handled, and handlers never run inside each other.
+ */
+import type { Batch } from "./batch.js";
+import { saysUnresponsive } from "./failure/suspicion.js";
+import type { Neighbor } from "./identity.js";
+import type { DropReason } from "./membership/overlay.js";
+import { failures } from "./membership/registration.js";
+import type { PartEvent, PeerParts } from "./peer-parts.js";
+
+type EventOf<Type extends PartEvent["type"]> = Extract<PartEvent, { type: Type }>;
+
+/** Number of peers from the directory that are dialed when no other contact is left. */
+const contactsInNeed = 8;
+
+/** Passes the events of one peer's parts on. */
+export class EventRouter {
+  readonly #parts: PeerParts;
+  #addressFailure = "";
+
+  constructor(parts: PeerParts) {
+    this.#parts = parts;
+  }
+
+  /** Handles all events in the outbox, and those that follow from them. */
+  drain(now: number): void {
+    const { outbox } = this.#parts;
+    for (let event = outbox.take(); event !== undefined; event = outbox.take()) this.#route(now, event);
+  }
+
+  /** Like {@link drain}. Then it ends the join if the directory is here: any input may end the last dial. */
+  endInput(now: number): void {
+    const parts = this.#parts;
+    this.drain(now);
+    if (!parts.firstCopy?.isWhole(parts.overlay.searchingSince)) return;
+    this.#joined(false);
+    this.drain(now);
+  }
+
+  /** Gives up a neighbor. */
+  drop(now: number, neighbor: Neighbor, reason: DropReason): void {
+    const { links, overlay } = this.#parts;
+    const connection = links.connectionOf(neighbor.link);
+    overlay.drop(now, neighbor, reason);
+    if (reason !== "slow") links.cut(connection);
+  }
+
+  #route(now: number, event: PartEvent): void {
+    const parts = this.#parts;
+    switch (event.type) {
+      // Messages. The most frequent events come first.
+      case "delivered":
+        this.#arrived(now, event.batch, event.round, event.arrivedAt);
+        break;
+      case "first-hand":
+        parts.broadcast.takeFirstHand(now, event.batch, event.ageMs);
+        if (!event.isForAll) parts.broadcast.announce(now, event.batch);
+        break;
+      case "unretained":
+        parts.counters[parts.own.has(event.batch) ? "published" : "delivered"] += event.batch.count;
+        parts.effects.unretained?.(event.batch, event.arrivedAt);
+        break;
+      case "reader-confirmed":
+        parts.publisher.confirmed(now, event.batch, event.readers);
+        break;
+      case "readers-have-room":
+        parts.publisher.roomMade(now);
+        break;
+      case "taken":
+        parts.publisher.taken(now, event.neighbor, event.mark);
+        break;
+      case "published": {
+        const { token, batch, neighbors } = event;
+        parts.effects.notify({ type: "published", token, batch, neighbors });
+        break;
+      }
+      case "publish-failed": {
+        const message = event.code === "alone" ? event.message + this.#whyAlone : event.message;
+        parts.effects.notify({ ...event, message });
+        break;
+      }
+      case "duplicate":
+        parts.counters.duplicates++;
+        break;
+      case "incomplete":
+        parts.broadcast.announce(now, event);
+        break;
+      case "classic-message":
+        if (!parts.history.has(event.batch)) parts.broadcast.publish(now, event.batch);
+        break;
+
+      // Repairs and the past
+      case "served":
+        parts.publisher.served(now, event.neighbor, event.batch);
+        break;
+      case "unconfirmed":
+        parts.keepalive.probeNow(now, event.neighbor);
+        break;
+      case "gap":
+        parts.counters.gaps += event.gap.count;
+        parts.effects.notify({ type: "gap", ...event.gap });
+        break;
+      case "skipped":
+        parts.sequencer.skipped(event.origin, event.epoch, event.frontier);
+        break;
+      case "held-collected":
+        event.end(now);
+        break;
+      case "caught-up":
+        parts.effects.notify(event);
+        break;
+
+      // Neighbors
+      case "acked":
+        this.#acked(now, event);
+        break;
+      case "doubted":
+        parts.flapDamping.silent(now, event.neighbor);
+        parts.checker.check(now, event.neighbor.contact.id);
+        break;
+      case "silent":
+      case "slow":
+      case "unresponsive":
+        this.drop(now, event.neighbor, event.type);
+        break;
+      case "was-away":
+        parts.suspicion.wasAway(now);
+        parts.straight.wasAway(now);
+        parts.directory.wasAway(now, event.forMs);
+        parts.publisher.wasAway(now, event.forMs);
+        break;
+      case "neighbor-up":
+        this.#neighborUp(now, event.neighbor);
+        break;
+      case "neighbor-down":
+        this.#neighborDown(now, event);
+        break;
+      case "turned-away": {
+        const [remote, message] = [event.address, `unexpected message: ${event.said}`];
+        parts.effects.notify({ type: "turned-away", remote, reason: "misbehaved", message });
+        break;
+      }
+
+      // The way into the network
+      case "registered": {
+        const { seed, contacts, classic } = event;
+        parts.effects.notify({ type: "registered", seed, contacts: contacts.length });
+        parts.overlay.meet(now, contacts);
+        parts.directory.met(now, contacts);
+        // A seed that was slow before may have been taken for a classic one.
+        parts.classic.becameNative(now, seed);
+        parts.classic.know(now, classic);
+        parts.overlay.checkAlone(now);
+        break;
+      }
+      case "seed-failed":
+        parts.effects.notify(event);
+        parts.overlay.checkAlone(now);
+        break;
+      case "classic-seed":
+        parts.classic.registerWith(now, event.seed);
+        break;
+      case "seed-found":
+        if (parts.registration.add(now, event.address)) parts.effects.notify(event);
+        parts.overlay.resumeSearch(now);
+        break;
+      case "peer-found":
+        // A user has named this peer as a seed, in order to join through it.
+        parts.overlay.meet(now, [event.contact]);
+        break;
+      case "may-be-native":
+        // Not needed if a seed answers, because it knows more peers.
+        if (parts.registration.answering === 0) parts.overlay.meet(now, [event.address]);
+        break;
+      case "address-failed":
+        this.#addressFailure = `; ${event.address} ${failures[event.reason]}`;
+        break;
+      case "mismatched":
+        this.#addressFailure = `; ${event.address} belongs to the network ${JSON.stringify(event.theirs)}`;
+        parts.effects.notify({ ...event, ours: parts.self.network });
+        break;
+      case "lonely":
+        parts.registration.askAll(now);
+        parts.overlay.meet(now, parts.directory.some(contactsInNeed));
+        break;
+      case "alone":
+        parts.effects.notify({ ...event, message: `there is no other peer${this.#whyAlone}` });
+        parts.publisher.alone(now);
+        parts.state.alone(now);
+        parts.catchUp.alone(now);
+        if (parts.firstCopy !== undefined) this.#joined(true);
+        break;
+      case "joined":
+        if (!parts.holdsAll) this.#joined(event.alone);
+        break;
+      case "join-ended":
+        parts.effects.notify({ type: "joined", alone: event.isAlone && !parts.classic.knowsPeers });
+        break;
+      case "separated":
+        parts.overlay.call(now, event.contact);
+        break;
+
+      // Failure detection
+      case "dial-failed":
+        parts.checker.dialFailed(now, event.contact, event.reason);
+        break;
+      case "heard-accusation":
+        parts.suspicion.weigh(now, event.accusation, event.from);
+        break;
+      case "accused": {
+        const { record, accusation, accusations, from } = event;
+        parts.directory.accused(now, record, accusation, accusations, from);
+        break;
+      }
+      case "unclear":
+        parts.checker.check(now, event.record.id);
+        break;
+      case "cleared":
+        parts.directory.cleared(now, event.record);
+        break;
+      case "died":
+        this.#died(now, event);
+        break;
+      case "returned":
+        parts.flapDamping.returned(now, event.neighbor, event.record, event.wasUnresponsive);
+        break;
+      case "believed":
+        parts.directory.believed(now, event.neighbor, event.record);
+        // From now on, what it says about others counts too.
+        parts.comparison.compare(event.neighbor);
+        break;
+
+      // The directory
+      case "renewed":
+        parts.watermarks.absence.heardOf(event.record.id, event.record.epoch);
+        parts.suspicion.renewed(now, event.record, event.hasRestarted);
+        if (event.hasRestarted) parts.straight.moved(now);
+        parts.state.moved(now, event.record.id);
+        parts.direct.resume(now, event.record);
+        break;
+      case "changed":
+        this.#stir(now);
+        parts.overlay.stir(now);
+        parts.straight.moved(now);
+        parts.state.moved(now, event.record.id);
+        if (event.change === "dead") parts.direct.ended(now, event.record, "dead");
+        else if (event.change === "leave") parts.direct.ended(now, event.record, "left");
+        if (event.record.id !== parts.self.contact.id) {
+          parts.effects.notify({ type: event.change, peer: parts.states.stateOf(event.record) });
+        }
+        break;
+      case "distrusted":
+        parts.suspicion.clear();
+        parts.straight.moved(now);
+        break;
+      case "differs":
+        if (event.set === "directory") this.#stir(now);
+        break;
+      case "compared": {
+        const { record, theirs } = event;
+        parts.directory.compared(now, record, theirs, parts.comparison.isOfNeighbor(theirs, parts.directory.changedAt));
+        break;
+      }
+
+      // Shared maps
+      case "entry":
+        parts.effects.notify(event);
+        break;
+      case "state-known":
+        // Files may have brought entries that the neighbors lack.
+        if (parts.state.size > 0)
+          for (const neighbor of parts.neighbors) parts.comparison.compare(neighbor, ["entries"]);
+        parts.effects.notify(event);
+        break;
+      case "forged-entry":
+        this.drop(now, event.neighbor, "misbehaved");
+        break;
+
+      // Direct messages
+      case "direct":
+        if (event.message.about === 0) parts.effects.notify(event);
+        else parts.straight.takeDetour(now, event.message);
+        break;
+      case "sent":
+      case "send-failed":
+        if (!parts.straight.detourEnded(now, event.token, event.type === "sent")) parts.effects.notify(event);
+        break;
+      case "answered":
+      case "unanswered":
+        parts.effects.notify(event);
+        break;
+      case "corresponds":
+        parts.direct.accept(now, event.link, event.contact, event.message);
+        break;
+      default:
+        event satisfies never;
+    }
+  }
+
+  #arrived(now: number, batch: Batch, round: number, arrivedAt: number): void {
+    const parts = this.#parts;
+    if (parts.own.has(batch)) parts.counters.published += batch.count;
+    else parts.counters.delivered += batch.count;
+    parts.classic.spread(now, batch, now - arrivedAt);
+    parts.effects.arrived(batch, round, arrivedAt);
+    parts.gaps.arrived(batch);
+    parts.sequencer.arrived(now, batch, arrivedAt);
+  }
+
+  #neighborUp(now: number, neighbor: Neighbor): void {
+    const parts = this.#parts;
+    parts.neighbors.splice(neighbor.slot, 0, neighbor);
+    this.#addressFailure = "";
+    parts.firstCopy?.neighborUp(neighbor);
+    parts.keepalive.neighborUp(now, neighbor);
+    parts.broadcast.neighborUp(neighbor);
+    parts.straight.moved(now);
+    parts.serve.neighborUp(neighbor);
+    parts.watermarks.neighborUp(now, neighbor);
+    parts.effects.notify({ type: "link", neighbor: parts.keepalive.stateOf(neighbor) });
+    parts.publisher.neighborUp(now);
+    parts.directory.neighborUp(now, neighbor);
+    parts.state.neighborUp(now, neighbor);
+    const goesFirst = parts.inventory.isNew || !parts.state.isKnown || parts.self.contact.id < neighbor.contact.id;
+    parts.comparison.neighborUp(now, neighbor, goesFirst);
+    parts.catchUp.neighborUp(now, neighbor);
+    parts.classic.becameNative(now, neighbor.contact.address);
+  }
+
+  #neighborDown(now: number, { neighbor, how, reason }: EventOf<"neighbor-down">): void {
+    const parts = this.#parts;
+    parts.neighbors.splice(parts.neighbors.indexOf(neighbor), 1);
+    const state = parts.keepalive.stateOf(neighbor);
+    const hasSpoken = how === "closed" || parts.keepalive.isUnresponsive(now, neighbor);
+    parts.firstCopy?.neighborDown(neighbor);
+    parts.keepalive.neighborDown(now, neighbor);
+    parts.broadcast.neighborDown(now, neighbor);
+    parts.straight.moved(now);
+    parts.serve.neighborDown(neighbor);
+    parts.watermarks.neighborDown(now, neighbor, reason === "silent");
+    parts.comparison.neighborDown(neighbor);
+    parts.state.neighborDown(now, neighbor);
+    parts.effects.notify({ type: "unlink", neighbor: state, reason });
+    parts.publisher.neighborDown(now, neighbor);
+    parts.flapDamping.neighborDown(neighbor);
+    const record = parts.directory.table.get(neighbor.contact.id);
+    parts.directory.neighborDown(now, neighbor, how === "parted");
+    if (reason === "unresponsive" && record !== undefined) parts.suspicion.accuse(now, record, "unresponsive");
+    else if (how !== "parted") parts.checker.check(now, neighbor.contact.id, hasSpoken);
+  }
+
+  #acked(now: number, { neighbor, rttMs, isInTime, askedAt }: EventOf<"acked">): void {
+    const parts = this.#parts;
+    parts.firstCopy?.acked(now, neighbor);
+    parts.pace.measured(rttMs);
+    // A late ack says nothing about the path.
+    if (isInTime) parts.promptPace.measured(rttMs);
+    parts.watermarks.absence.confirmed(neighbor, askedAt);
+    parts.serve.confirmed(now, neighbor, askedAt);
+    parts.flapDamping.acked(now, neighbor, isInTime);
+  }
+
+  #died(now: number, { record, accusations }: EventOf<"died">): void {
+    const parts = this.#parts;
+    const { id } = record;
+    parts.directory.died(now, record, accusations);
+    parts.flapDamping.died(now, id, accusations.some(saysUnresponsive));
+    // Only peers that noticed the death themselves report it to the seeds.
+    if (accusations.some(({ accuser }) => accuser === parts.self.contact.id)) {
+      parts.classic.reportDeath(now, record.address);
+    }
+    const neighbor = parts.neighbors.find(({ contact }) => contact.id === id);
+    if (neighbor !== undefined && parts.keepalive.isUnresponsive(now, neighbor))
+      parts.suspicion.accuse(now, record, "unresponsive");
+  }
+
+  /** The directory has changed, or differs from that of another peer. */
+  #stir(now: number): void {
+    const parts = this.#parts;
+    parts.comparison.stir(now);
+    if (parts.stillness.stir(now)) parts.checker.stirred(now);
+  }
+
+  #joined(isAlone: boolean): void {
+    const parts = this.#parts;
+    parts.firstCopy = undefined;
+    // Through the outbox: the application first learns what else has ended with the search, such as catching up.
+    parts.outbox.put({ type: "join-ended", isAlone });
+  }
+
+  /** What the last seed or given address did, to follow an error message. Empty if none failed. */
+  get #whyAlone(): string {
+    return this.#parts.registration.failure || this.#addressFailure;
+  }
+}

@@ -1,0 +1,56 @@
+import { expect, test } from "vitest";
+import { ClassicBridge } from "../../src/classic/bridge.js";
+import { joinAddress } from "../../src/core/address.js";
+import { type PeerTuning, peerConfig } from "../../src/core/config.js";
+import { EventOutbox } from "../../src/core/event-outbox.js";
+import { EventRouter } from "../../src/core/event-router.js";
+import { PeerParts } from "../../src/core/peer-parts.js";
+import { seededRandom } from "../../src/core/random.js";
+import { batch, idOf } from "../support/numbered.js";
+
+test("events come out in their order, each followed by its consequences", () => {
+  const consequences: Record<string, string[]> = { a: ["a1", "a2", "a3"], a2: ["a2x"], c: ["c1"] };
+  const outbox = new EventOutbox<string>();
+  const taken: string[] = [];
+  for (const event of ["a", "b", "c"]) outbox.put(event);
+  for (let event = outbox.take(); event !== undefined; event = outbox.take()) {
+    taken.push(event);
+    for (const next of consequences[event] ?? []) outbox.put(next);
+  }
+  expect(taken).toEqual(["a", "a1", "a2", "a2x", "a3", "b", "c", "c1"]);
+});
+
+/** The parts of one peer without links. `told`: the numbers and gaps that its application gets. */
+function scene(tuning: PeerTuning = {}) {
+  const told: (number | string)[] = [];
+  const self = { contact: { id: idOf(9), address: joinAddress("10.0.0.9", 5000)! }, epoch: 1, network: "test" };
+  const unused = () => expect.unreachable();
+  const parts = new PeerParts(self, peerConfig(tuning), ClassicBridge, seededRandom(1), {
+    ...{ dial: unused, send: unused, end: unused, close: unused, arrived() {} },
+    notify: (event) => told.push(event.type === "gap" ? `gap ${event.first}` : event.type),
+    ordered: ({ seq }) => told.push(seq),
+  });
+  const router = new EventRouter(parts);
+  const arrive = (now: number, seq: number): void => {
+    parts.broadcast.takeFirstHand(now, batch(1, 1, seq), 0);
+    router.drain(now);
+  };
+  return { parts, router, told, arrive };
+}
+
+test("holes that are given up together are each reported in their place, after the part has returned", () => {
+  const { parts, router, told, arrive } = scene();
+  for (const seq of [2, 4]) arrive(0, seq);
+  parts.gaps.giveUp(0, batch(1, 1, 1), [1, 1, 3, 3]);
+  expect(told).toEqual([]);
+  router.drain(0);
+  expect(told).toEqual(["gap 1", 2, "gap 3", 4]);
+});
+
+test("when too many messages wait, as many holes are given up as it takes, and no more", () => {
+  const { told, arrive } = scene({ history: { reorderMax: 4 } });
+  for (const seq of [2, 4, 6, 8, 10]) arrive(0, seq);
+  expect(told).toEqual([]);
+  arrive(60_000, 12);
+  expect(told).toEqual(["gap 1", 2, "gap 3", 4]);
+});
