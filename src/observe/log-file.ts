@@ -128,7 +128,8 @@ export class LogFile {
       if (this.#stream === stream) this.#bytes += fstatSync(file).size;
     });
     stream.on("error", (error) => {
-      if (this.#stream !== stream) return;
+      // `close` has let go of the stream, but still waits for its last lines.
+      if (this.#stream !== stream && !this.#isClosed) return;
       this.#stream = undefined;
       this.#dropped += this.#unwritten;
       this.#unwritten = 0;
@@ -141,8 +142,10 @@ export class LogFile {
     if (!this.#isClosed) this.#reopenAt = now() + reopenPauseMs;
     if (this.#isBroken) return;
     this.#isBroken = true;
-    const pause = `next try in ${reopenPauseMs / 1000} s`;
-    this.#onTrouble(`cannot write the log ${this.path}: ${fileTrouble(error)}; going on without it, ${pause}`);
+    const outcome = this.#isClosed
+      ? "its last lines are lost"
+      : `going on without it, next try in ${reopenPauseMs / 1000} s`;
+    this.#onTrouble(`cannot write the log ${this.path}: ${fileTrouble(error)}; ${outcome}`);
   }
 }
 

@@ -59,7 +59,9 @@ describe("a log file", () => {
     const troubles: string[] = [];
     const log = await LogFile.open("/dev/full", (message) => troubles.push(message));
     log.line("x");
-    await log.close();
+    // Longer than the test may take: only the end of the file can end the wait.
+    await log.close(3_600_000);
+    expect(troubles).toEqual(["cannot write the log /dev/full: the disk is full; its last lines are lost"]);
   });
 
   test.skipIf(!hasFullDisk)("writes on when the disk has room again, and says how many lines are missing", async () => {
