@@ -1,12 +1,12 @@
 import { createServer } from "node:http";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { EventStream, type StreamLimits, streamLimits } from "../../src/http/event-stream.js";
 import type { StreamEvent } from "../../src/http/schemas.js";
 import { atEnd, closedAtEnd } from "../support/cleanup.js";
 import { serve } from "../support/ports.js";
-import { peerScene } from "./endpoints.js";
+import { eventsUntil, peerScene } from "./endpoints.js";
 
 /** A stream that tells what the test wants, over a real server. */
 async function streaming(limits: Partial<StreamLimits>) {
@@ -97,34 +97,29 @@ describe("a listener who does not read", () => {
   });
 });
 
-test.skipIf(!process.env.HEARSAY_LONG)("200 of them do not slow gossip down (figures, not judged)", async () => {
-  const { first, second, ...rest } = await peerScene({ stream: { stuckMs: 60_000 } });
-  const topic = "t".repeat(250);
-  const measured = async () => {
-    const took: number[] = [];
-    const subscription = first.peer.subscribe(topic, { history: "none" });
-    const arrivals = (async () => {
-      for await (const message of subscription) {
-        took.push(performance.now() - Number(message.text().split(" ")[0]));
-        if (took.length === 2_000) break;
-      }
-    })();
-    for (let i = 0; i < 2_000; i++) {
-      await second.peer.publish(topic, `${performance.now()} ${"x".repeat(100)}`);
-    }
-    await arrivals;
-    took.sort((a, b) => a - b);
-    const at = (share: number) => took[Math.floor(share * (took.length - 1))]!.toFixed(2);
-    const { rss } = process.memoryUsage();
-    return `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, memory ${(rss / 1e6).toFixed(0)} MB`;
-  };
-  await measured();
-  console.log(`no listener: ${await measured()}`);
-  const listeners = Array.from({ length: 200 }, () => deaf(rest.endpoint.port));
+test("200 of them do not slow gossip down: all messages arrive, and none is written or queued for them", async () => {
+  const { first, second, endpoint, get } = await peerScene({ stream: { stuckMs: 3_600_000 } });
+  const opened = vi.spyOn(EventStream.prototype, "open");
+  atEnd(() => opened.mockRestore());
+  const listeners = Array.from({ length: 200 }, () => deaf(endpoint.port));
   await Promise.all(listeners.map(({ connected }) => connected));
-  console.log(`200 that do not read, filling up: ${await measured()}`);
-  console.log(`200 that do not read, full: ${await measured()}`);
-  expect(first.peer.counters().delivered).toBe(8_000);
+  const responses = opened.mock.calls.map(([response]) => response);
+  // As if the kernel took no more. To fill its buffers would need a gigabyte.
+  for (const { socket } of responses) socket!.cork();
+  let published = 0;
+  /** Returns when a listener that reads has the last message. The stream serves that one after all others. */
+  const gossip = async (count: number) => {
+    const reading = await get("/api/v1/events?types=message");
+    for (let i = 0; i < count; i++, published++) await second.peer.publish("t".repeat(250), "x".repeat(100));
+    await eventsUntil(reading, (events) => events.filter(({ type }) => type === "message").length === count);
+  };
+  await gossip(300);
+  expect(responses.filter(({ writableNeedDrain }) => writableNeedDrain)).toHaveLength(200);
+  const queued = responses.map(({ writableLength }) => writableLength);
+  const writes = responses.map((response) => vi.spyOn(response, "write"));
+  await gossip(300);
+  expect(first.peer.counters().delivered).toBe(published);
+  expect(writes.filter(({ mock }) => mock.calls.length > 0)).toHaveLength(0);
+  expect(responses.map(({ writableLength }) => writableLength)).toEqual(queued);
   expect(listeners.filter(({ isClosed }) => isClosed())).toEqual([]);
-  expect(process.memoryUsage().rss).toBeLessThan(1e9);
 });
