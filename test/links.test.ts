@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path/posix";
 import { expect, test } from "vitest";
 import { anchorOf } from "../build/anchors.js";
+import { pack } from "./support/pack.js";
 
 const pages = [
   ...readdirSync("docs", { recursive: true, encoding: "utf8" }).map((name) => join("docs", name)),
@@ -22,16 +23,36 @@ function anchorsOf(path: string): Set<string> {
   return anchors;
 }
 
-test("links between pages lead to a file, and to a heading where they name one", () => {
-  const dead = pages.flatMap((path) =>
+function deadLinks(paths: readonly string[], exists: (file: string) => boolean): string[] {
+  return paths.flatMap((path) =>
     [...proseOf(path).matchAll(/\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)/g)]
       .filter(([, target, anchor]) => {
         const file = target === "" ? path : join(dirname(path), target!);
-        return !existsSync(file) || (anchor !== undefined && !anchorsOf(file).has(anchor));
+        return !exists(file) || (anchor !== undefined && !anchorsOf(file).has(anchor));
       })
       .map(([link]) => `${path}: ${link}`),
   );
-  expect(dead).toEqual([]);
+}
+
+test("links between pages lead to a file, and to a heading where they name one", () => {
+  expect(deadLinks(pages, existsSync)).toEqual([]);
+});
+
+// The package has no sources and no tests. Its pages name such files by their paths, without a link.
+test("links in the package lead to files of the package", async () => {
+  const packed = (await pack("--dry-run")).files.map(({ path }) => path);
+  const isPacked = (file: string) => packed.some((path) => path === file || path.startsWith(join(file, "/")));
+  const packedPages = packed.filter((path) => path.endsWith(".md"));
+  expect(packedPages).toEqual(expect.arrayContaining(["README.md", "docs/README.md"]));
+  expect(deadLinks(packedPages, isPacked)).toEqual([]);
+});
+
+test("the sources and tests that pages name by their paths exist", () => {
+  const named = pages.flatMap((page) =>
+    [...proseOf(page).matchAll(/`((?:src|test|web)\/[\w./-]+)`/g)].map(([, path]) => ({ page, path: path! })),
+  );
+  expect(named.length).toBeGreaterThan(0);
+  expect(named.filter(({ path }) => !existsSync(path) && !existsSync(`${path}.test.ts`))).toEqual([]);
 });
 
 test("the index of the documentation, and the site's sidebar with it, has every page", () => {

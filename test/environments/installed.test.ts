@@ -10,10 +10,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
 import { tempFolder } from "../support/cleanup.js";
+import { pack } from "../support/pack.js";
 import { hasNoOthers, others, within } from "./runtimes.js";
 
 const execute = promisify(execFile);
-const bytesMax = 3_500_000;
+const bytesMax = 4_000_000;
 
 const news = `
   const listen = { host: "127.0.0.1" };
@@ -56,8 +57,7 @@ let installed: string;
 
 beforeAll(async () => {
   folder = tempFolder();
-  const packing = await execute("npm", ["pack", "--ignore-scripts", "--json", "--pack-destination", folder]);
-  const [packed] = JSON.parse(packing.stdout) as [{ readonly filename: string; readonly unpackedSize: number }];
+  const packed = await pack("--pack-destination", folder);
   tarball = join(folder, packed.filename);
   unpackedBytes = packed.unpackedSize;
   for (const [name, text] of Object.entries(programs)) await writeFile(join(folder, name), text);
@@ -72,7 +72,7 @@ async function run(program: string, ...args: readonly string[]): Promise<string>
 }
 
 describe("npm install hearsay", () => {
-  test("adds one package of less than 3.5 MB", async () => {
+  test("adds one package of less than 4 MB, with its manual", async () => {
     expect(installed).toMatch(/^added 1 package in/m);
     expect((await readdir(join(folder, "node_modules"))).filter((name) => !name.startsWith("."))).toEqual(["hearsay"]);
     expect(unpackedBytes).toBeLessThan(bytesMax);

@@ -1,0 +1,31 @@
+/** Packs what is built already. */
+import { execFile } from "node:child_process";
+import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+/** What `npm pack --json` says of a tarball. */
+export interface Packed {
+  readonly filename: string;
+  readonly unpackedSize: number;
+  readonly files: readonly { readonly path: string }[];
+}
+
+/**
+ * Runs `npm pack` with these flags, in a copy without scripts. Before version 11, npm runs `prepare` despite
+ * `--ignore-scripts`, and that build would delete the files that other tests are using.
+ */
+export async function pack(...flags: string[]): Promise<Packed> {
+  const manifest: { readonly files: readonly string[] } = JSON.parse(await readFile("package.json", "utf8"));
+  const copy = await mkdtemp(join(tmpdir(), "hearsay-pack-"));
+  try {
+    const paths = ["README.md", "LICENSE", ...manifest.files.filter((path) => !path.startsWith("!"))];
+    for (const path of paths) await cp(path, join(copy, path), { recursive: true });
+    await writeFile(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: undefined }));
+    const { stdout } = await promisify(execFile)("npm", ["pack", "--json", ...flags], { cwd: copy });
+    return JSON.parse(stdout)[0];
+  } finally {
+    await rm(copy, { recursive: true });
+  }
+}
