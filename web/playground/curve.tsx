@@ -29,14 +29,7 @@ export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly la
   return (
     <figure class="curve">
       <svg viewBox={`0 0 ${width} ${height}`} role="img" aria-label={wordsOf(last, reached)}>
-        {[0, 0.5, 1].map((share) => (
-          <g key={share}>
-            <line class="grid" x1={left} x2={width - right} y1={y(share)} y2={y(share)} />
-            <text x={left - 5} y={y(share) + 4} text-anchor="end">
-              {100 * share}%
-            </text>
-          </g>
-        ))}
+        <ShareGrid y={y} />
         <text x={left} y={height - 5}>
           0 ms
         </text>
@@ -98,14 +91,7 @@ export function Coverages({ ours, classic }: { readonly ours: NetworkFrame; read
   return (
     <figure class="curve">
       <svg viewBox={`0 0 ${width} ${height}`} role="img" aria-label={words}>
-        {[0, 0.5, 1].map((share) => (
-          <g key={share}>
-            <line class="grid" x1={left} x2={width - right} y1={y(share)} y2={y(share)} />
-            <text x={left - 5} y={y(share) + 4} text-anchor="end">
-              {100 * share}%
-            </text>
-          </g>
-        ))}
+        <ShareGrid y={y} />
         <path class="classic" d={pathOf(classic)} />
         <path class="measured" d={pathOf(ours)} />
         <text x={left} y={height - 4}>
@@ -164,5 +150,21 @@ export function Copies({ recent }: { readonly recent: readonly MessageSpread[] }
         Copies for each peer reached: {costs.at(-1)!.toFixed(2)}. One bar for each message. The least possible is 1
       </figcaption>
     </figure>
+  );
+}
+
+/** Lines at 0, 50 and 100 %. */
+function ShareGrid({ y }: { readonly y: (share: number) => number }) {
+  return (
+    <>
+      {[0, 0.5, 1].map((share) => (
+        <g key={share}>
+          <line class="grid" x1={left} x2={width - right} y1={y(share)} y2={y(share)} />
+          <text x={left - 5} y={y(share) + 4} text-anchor="end">
+            {100 * share}%
+          </text>
+        </g>
+      ))}
+    </>
   );
 }

@@ -1,6 +1,6 @@
 import type { Chronicle } from "./chronicle.js";
 import type { ClassicTwin } from "./classic-twin.js";
-import { type Answer, type Frame, type NetworkFrame, type Order, statuses } from "./frames.js";
+import type { Answer, Frame, NetworkFrame, Order } from "./frames.js";
 import { LiveStage, type Stage, TraceStage } from "./stage.js";
 
 /** Length of a slice of work, in real milliseconds. After it, the worker reads the page's orders. */
@@ -247,9 +247,4 @@ export class Player {
     told.at = now;
     return chronicle.links();
   }
-}
-
-/** The state of a peer in a frame. */
-export function statusAt(frame: Pick<Frame, "statuses">, number: number): (typeof statuses)[number] | undefined {
-  return statuses[frame.statuses[number - 1] ?? -1];
 }

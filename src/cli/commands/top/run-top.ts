@@ -1,13 +1,13 @@
 /** `hearsay top`: shows in the terminal what a running peer, seed or network does. */
+
 import { setTimeout as sleep } from "node:timers/promises";
-import { createLogUpdate } from "log-update";
 import pc from "picocolors";
 import { exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { readToken } from "../../options/http-options.js";
 import { Departure } from "../../terminal/departure.js";
-import { Output, type OutputOptions, wantsColor } from "../../terminal/output.js";
-import { Keyboard } from "../../terminal/terminal.js";
+import { Output, type OutputOptions } from "../../terminal/output.js";
+import { Screen } from "../../terminal/screen.js";
 import { streamEventLine } from "./event-line.js";
 import { Remote } from "./remote.js";
 import { type Snapshot, takeSnapshot } from "./snapshot.js";
@@ -31,7 +31,7 @@ export async function runTop(url: string, options: TopCommandOptions): Promise<n
   const first = await takeSnapshot(remote, undefined);
   const stop = new AbortController();
   const isLive = !output.json && process.stdout.isTTY && process.env.TERM !== "dumb";
-  const screen = isLive ? new Screen(url, options, departure) : undefined;
+  const screen = isLive ? new LiveTop(url, options, departure) : undefined;
   const listening = isLive ? remote.listen((event) => screen!.heard(streamEventLine(event)), stop.signal) : undefined;
   try {
     await refresh(remote, first, options, departure, (snapshot, failure) => {
@@ -77,28 +77,15 @@ function plainLines(url: string, snapshot: Snapshot): string[] {
   return lines.slice(0, lines.indexOf("") + 1);
 }
 
-/** Controls the terminal until it is closed. */
-class Screen {
-  readonly #draw = createLogUpdate(process.stdout, { showCursor: true });
-  readonly #keyboard: Keyboard;
-  readonly #colors: ReturnType<typeof pc.createColors>;
-  readonly #restore = () => this.close();
-  readonly #resized = () => this.#startOver();
+/** The latest snapshot and events, in the terminal. */
+class LiveTop {
+  readonly #screen: Screen;
   readonly #events: string[] = [];
   #state: TopState;
-  #isOpen = true;
 
   constructor(url: string, options: TopCommandOptions, departure: Departure) {
-    this.#colors = pc.createColors(wantsColor(process.stdout, options));
-    this.#keyboard = new Keyboard((key) => {
-      if (key === "q" || key === "ctrl-c") departure.request();
-    });
-    process.on("exit", this.#restore);
-    departure.onAtOnce = this.#restore;
-    process.stdout.write("\u001b[?25l");
-    process.stdout.on("resize", this.#resized);
-    const hasKeys = this.#keyboard.open();
-    this.#state = { url, snapshot: undefined, failure: undefined, events: this.#events, hasKeys };
+    this.#screen = new Screen(options, departure, (size, colors) => renderTop(this.#state, size, colors));
+    this.#state = { url, snapshot: undefined, failure: undefined, events: this.#events, hasKeys: this.#screen.hasKeys };
   }
 
   heard(text: string | undefined): void {
@@ -109,28 +96,10 @@ class Screen {
 
   show(snapshot: Snapshot, failure: string | undefined): void {
     this.#state = { ...this.#state, snapshot, failure };
-    this.#redraw();
+    this.#screen.redraw();
   }
 
   close(): void {
-    if (!this.#isOpen) return;
-    this.#isOpen = false;
-    process.off("exit", this.#restore);
-    process.stdout.off("resize", this.#resized);
-    this.#keyboard.close();
-    this.#draw.done();
-    process.stdout.write("\u001b[?25h");
-  }
-
-  #redraw(): void {
-    if (!this.#isOpen) return;
-    const { columns, rows } = process.stdout;
-    this.#draw(renderTop(this.#state, { columns: columns || 80, rows: rows || 24 }, this.#colors).join("\n"));
-  }
-
-  #startOver(): void {
-    this.#draw.clear();
-    process.stdout.write("\u001b[2J\u001b[H");
-    this.#redraw();
+    this.#screen.close();
   }
 }

@@ -1,15 +1,14 @@
 /** The live view of `hearsay up` in a terminal, with keys to add, kill and publish. */
-import { createLogUpdate } from "log-update";
+
 import ms from "ms";
-import pc from "picocolors";
 import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
 import { type LocalNetwork, peersMax } from "../../../local-network/local-network.js";
 import type { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/clock.js";
 import { systemRandom } from "../../../net/random.js";
 import type { Departure } from "../../terminal/departure.js";
-import { type Output, type OutputOptions, wantsColor } from "../../terminal/output.js";
-import { Keyboard } from "../../terminal/terminal.js";
+import type { Output, OutputOptions } from "../../terminal/output.js";
+import { type Render, Screen } from "../../terminal/screen.js";
 import type { Show } from "./show.js";
 import { renderView, type ViewEvent, type ViewState } from "./view.js";
 
@@ -30,44 +29,33 @@ export class LiveShow implements Show {
   readonly #options: LiveShowOptions;
   readonly #output: Output;
   readonly #departure: Departure;
-  readonly #colors: ReturnType<typeof pc.createColors>;
-  readonly #draw = createLogUpdate(process.stdout, { showCursor: true });
-  readonly #keyboard = new Keyboard((key) => this.#key(key));
   readonly #random: ReturnType<typeof systemRandom>;
   readonly #startedAt = now();
   readonly #events: ViewEvent[] = [];
-  readonly #restore = () => this.#giveBack();
-  readonly #resized = () => this.#startOver();
+  #screen: Screen | undefined;
   #network: LocalNetwork | undefined;
   #publisher: Publisher | undefined;
   #phase = "starting";
   #url: string | undefined;
   #endsAt: number | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #hasTerminal = false;
-  #hasKeys = false;
 
   constructor(options: LiveShowOptions, output: Output, departure: Departure) {
     this.#options = options;
     this.#output = output;
     this.#departure = departure;
-    this.#colors = pc.createColors(wantsColor(process.stdout, options));
     this.#random = systemRandom(options.randomSeed);
   }
 
   starting(): void {
-    this.#hasTerminal = true;
-    process.on("exit", this.#restore);
-    this.#departure.onAtOnce = this.#restore;
-    process.stdout.write("\u001b[?25l");
-    process.stdout.on("resize", this.#resized);
+    const render: Render = (size, colors) => renderView(this.#state(), size, colors);
+    this.#screen = new Screen(this.#options, this.#departure, render, (key) => this.#key(key));
     this.#output.divertWarnings = (line) => this.#say(line, "bad");
-    this.#hasKeys = this.#keyboard.open();
-    this.#timer = setInterval(() => this.#redraw(), redrawMs);
+    this.#timer = setInterval(() => this.#screen?.redraw(), redrawMs);
     void this.#departure.requested.then(() => {
       this.#phase = "leaving";
     });
-    this.#redraw();
+    this.#screen?.redraw();
   }
 
   event(event: NetworkEvent): void {
@@ -102,21 +90,20 @@ export class LiveShow implements Show {
   }
 
   close(): void {
-    if (!this.#hasTerminal) return;
     this.#phase = "ended";
     this.#endsAt = undefined;
-    this.#hasKeys = false;
-    this.#redraw();
-    this.#giveBack();
+    clearInterval(this.#timer);
+    this.#screen?.redraw();
+    this.#screen?.close();
+    this.#output.divertWarnings = undefined;
   }
 
   #key(key: string): void {
-    if (key === "q" || key === "ctrl-c") this.#departure.request();
-    else if (this.#phase !== "running" || this.#network === undefined) return;
-    else if (key === "a") void this.#add(this.#network);
+    if (this.#phase !== "running" || this.#network === undefined) return;
+    if (key === "a") void this.#add(this.#network);
     else if (key === "k") this.#kill(this.#network);
     else if (key === "p") this.#publish(this.#network);
-    this.#redraw();
+    this.#screen?.redraw();
   }
 
   async #add(network: LocalNetwork): Promise<void> {
@@ -151,17 +138,10 @@ export class LiveShow implements Show {
     if (this.#events.length > eventsMax) this.#events.shift();
   }
 
-  #redraw(): void {
-    if (!this.#hasTerminal) return;
-    const { columns, rows } = process.stdout;
-    const lines = renderView(this.#state(), { columns: columns || 80, rows: rows || 24 }, this.#colors);
-    this.#draw(lines.join("\n"));
-  }
-
   #state(): ViewState {
     const network = this.#network;
     const at = now();
-    const footer = this.#hasKeys ? "keys" : "no-keys";
+    const footer = this.#screen?.hasKeys ? "keys" : "no-keys";
     return {
       phase: this.#phase,
       url: this.#url,
@@ -174,26 +154,6 @@ export class LiveShow implements Show {
       events: this.#events,
       ...(this.#phase === "ended" ? {} : { footer }),
     };
-  }
-
-  /** After a resize, the terminal has wrapped the old lines again. So the whole screen is cleared. */
-  #startOver(): void {
-    if (!this.#hasTerminal) return;
-    this.#draw.clear();
-    process.stdout.write("\u001b[2J\u001b[H");
-    this.#redraw();
-  }
-
-  #giveBack(): void {
-    if (!this.#hasTerminal) return;
-    this.#hasTerminal = false;
-    clearInterval(this.#timer);
-    process.off("exit", this.#restore);
-    process.stdout.off("resize", this.#resized);
-    this.#keyboard.close();
-    this.#draw.done();
-    process.stdout.write("\u001b[?25h");
-    this.#output.divertWarnings = undefined;
   }
 }
 

@@ -1,0 +1,61 @@
+/** A live view that has the terminal to itself. */
+import { createLogUpdate } from "log-update";
+import pc from "picocolors";
+import type { Departure } from "./departure.js";
+import { type OutputOptions, wantsColor } from "./output.js";
+import { Keyboard } from "./terminal.js";
+
+/** Makes the lines of a view, for a terminal of this size. */
+export type Render = (
+  size: { readonly columns: number; readonly rows: number },
+  colors: ReturnType<typeof pc.createColors>,
+) => string[];
+
+/** Controls the terminal until it is closed, or the process ends. `q` and Ctrl-C ask the command to end. */
+export class Screen {
+  /** False if standard input is not a terminal. */
+  readonly hasKeys: boolean;
+  readonly #draw = createLogUpdate(process.stdout, { showCursor: true });
+  readonly #keyboard: Keyboard;
+  readonly #colors: ReturnType<typeof pc.createColors>;
+  readonly #render: Render;
+  readonly #restore = () => this.close();
+  readonly #resized = () => this.#startOver();
+  #isOpen = true;
+
+  /** @param onKey - gets all other keys: see {@link Keyboard} */
+  constructor(options: OutputOptions, departure: Departure, render: Render, onKey: (key: string) => void = () => {}) {
+    this.#colors = pc.createColors(wantsColor(process.stdout, options));
+    this.#render = render;
+    this.#keyboard = new Keyboard((key) => (key === "q" || key === "ctrl-c" ? departure.request() : onKey(key)));
+    process.on("exit", this.#restore);
+    departure.onAtOnce = this.#restore;
+    process.stdout.write("\u001b[?25l");
+    process.stdout.on("resize", this.#resized);
+    this.hasKeys = this.#keyboard.open();
+  }
+
+  redraw(): void {
+    if (!this.#isOpen) return;
+    const { columns, rows } = process.stdout;
+    this.#draw(this.#render({ columns: columns || 80, rows: rows || 24 }, this.#colors).join("\n"));
+  }
+
+  /** Gives the terminal back. The last view stays. */
+  close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    process.off("exit", this.#restore);
+    process.stdout.off("resize", this.#resized);
+    this.#keyboard.close();
+    this.#draw.done();
+    process.stdout.write("\u001b[?25h");
+  }
+
+  /** After a resize, the terminal has wrapped the old lines again. So the whole screen is cleared. */
+  #startOver(): void {
+    this.#draw.clear();
+    process.stdout.write("\u001b[2J\u001b[H");
+    this.redraw();
+  }
+}
