@@ -12,10 +12,10 @@
  */
 import { backoffMs } from "../backoff.js";
 import { type Content, lastOfBatch, NewBatch } from "../batch.js";
-import type { Members } from "../directory/members.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations, helloOf } from "../links/handshake.js";
+import type { Members } from "../members.js";
 import { type Direct, type DirectKind, epochKey, type Message, type Receipt } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.js";

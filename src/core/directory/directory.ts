@@ -10,6 +10,7 @@
 import type { DirectoryConfig } from "../config.js";
 import { accusersMax, isAbout, outweighs, saysUnresponsive } from "../failure/suspicion.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
+import type { Members } from "../members.js";
 import type { News } from "../message.js";
 import type { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
@@ -18,7 +19,6 @@ import type { Signatures, Statement } from "../signatures.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Version, type Versions } from "../sync/versions.js";
 import { Introductions } from "./introductions.js";
-import type { Members } from "./members.js";
 import { NewsSpreader } from "./news.js";
 import { applicationTags, isObserver } from "./observer.js";
 import { type DirectorySelf, OwnRecord } from "./own-record.js";

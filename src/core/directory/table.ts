@@ -7,11 +7,11 @@
  */
 import type { DirectoryConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
+import type { Members } from "../members.js";
 import type { Summary } from "../message.js";
 import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../record.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
 import type { Timer, Timers } from "../timers.js";
-import type { Members } from "./members.js";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";

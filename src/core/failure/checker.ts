@@ -12,12 +12,12 @@
 
 import type { Address } from "../address.js";
 import type { DirectoryConfig } from "../config.js";
-import type { Members } from "../directory/members.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { LocalHealth } from "../local-health.js";
+import type { Members } from "../members.js";
 import type { Hello, Message, Summary } from "../message.js";
 import type { Stillness } from "../pace.js";
 import { Budget, stillFactor } from "../pace.js";

@@ -9,9 +9,9 @@
  */
 
 import type { DirectoryConfig } from "../config.js";
-import type { Members } from "../directory/members.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { LocalHealth } from "../local-health.js";
+import type { Members } from "../members.js";
 import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";

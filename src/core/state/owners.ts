@@ -1,6 +1,7 @@
 /** The processes that own presence entries. An entry is shown while its owner is present, and ends with its owner. */
-import type { Members } from "../directory/members.js";
+
 import type { PeerId } from "../identity.js";
+import type { Members } from "../members.js";
 import type { Entry } from "../message.js";
 import type { PeerState } from "../record.js";
 import { costs, type Job, type Slices } from "../slices.js";

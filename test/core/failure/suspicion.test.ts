@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { directoryDefaults } from "../../../src/core/config.js";
-import type { Members } from "../../../src/core/directory/members.js";
 import {
   accusersNeeded,
   Credibility,
@@ -10,6 +9,7 @@ import {
 } from "../../../src/core/failure/suspicion.js";
 import type { PeerId } from "../../../src/core/identity.js";
 import { LocalHealth } from "../../../src/core/local-health.js";
+import type { Members } from "../../../src/core/members.js";
 import { Pace } from "../../../src/core/pace.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
 import { noSignatures } from "../../../src/core/signatures.js";

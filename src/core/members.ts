@@ -1,6 +1,6 @@
-import type { PeerId } from "../identity.js";
-import type { Summary } from "../message.js";
-import type { Accusation, PeerRecord, PeerStatus } from "../record.js";
+import type { PeerId } from "./identity.js";
+import type { Summary } from "./message.js";
+import type { Accusation, PeerRecord, PeerStatus } from "./record.js";
 
 /** What other parts read of the directory. */
 export interface Members {
