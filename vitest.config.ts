@@ -57,9 +57,7 @@ const replacesModules = (path: string) => /\bvi\.(?:mock|resetModules)\(/.test(r
 
 /** Whether a test changes its process, or expects a warning that a process gives only once. */
 const needsOwnProcess = (path: string) =>
-  /\bvi\.(?:stub|useFakeTimers|spyOn\(process)|process\.on(?:ce)?\("warning"|\/actors\.js"/.test(
-    readFileSync(path, "utf8"),
-  );
+  /\bvi\.(?:stub|useFakeTimers|spyOn\(process)|process\.on(?:ce)?\("warning"/.test(readFileSync(path, "utf8"));
 
 export default defineConfig(({ mode }) => {
   const left = new Set(filesByMode[mode] ?? all);

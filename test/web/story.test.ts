@@ -184,7 +184,9 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
     for (const { code } of steps) {
       const page = await fetch(`${folder}/code/${code.replaceAll("/", "-")}.html`);
       expect(page.headers.get("content-type")).toContain("text/html");
-      expect((await page.arrayBuffer()).byteLength).toBeGreaterThan(readFileSync(new URL(`../../${code}`, import.meta.url)).length);
+      expect((await page.arrayBuffer()).byteLength).toBeGreaterThan(
+        readFileSync(new URL(`../../${code}`, import.meta.url)).length,
+      );
     }
   });
 });
