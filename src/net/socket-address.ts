@@ -70,3 +70,11 @@ export function localAddressFor(ip: string, localIp: string | undefined): { read
   if (localIp === undefined || (isIP(ip) !== 0 && isIP(ip) !== isIP(localIp))) return {};
   return { localAddress: localIp };
 }
+
+/** The address that a program tells others, if it listens at this host and port. */
+export function ownAddress(host: string | undefined, port: number): Address {
+  const bound = host === undefined ? undefined : joinAddress(host, port);
+  if (bound !== undefined && !isWildcard(bound)) return bound;
+  // Not loopback, even if all given addresses are on this machine: those peers pass this address on to other machines.
+  return joinAddress(likelyIp(), port)!;
+}

@@ -6,7 +6,6 @@ import { PeerInbox } from "../api/inbox.js";
 import { Peer } from "../api/peer.js";
 import type { PeerRunner } from "../api/runner.js";
 import { ClassicBridge } from "../classic/bridge.js";
-import { type Address, isWildcard, joinAddress } from "../core/address.js";
 import type { PeerId } from "../core/identity.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
@@ -21,7 +20,7 @@ import { createIdentity, type Identity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import { signaturesOf } from "../net/security/signatures.js";
-import { likelyIp } from "../net/socket-address.js";
+import { ownAddress } from "../net/socket-address.js";
 import { PeerReporter, parseQuestion, reportTopic } from "../observe/peer-report.js";
 import type { PeerWatch, WatchOptions } from "../observe/peer-watch.js";
 import { reportedLinks } from "../observe/peer-watch.js";
@@ -236,13 +235,6 @@ async function identityOf(path: string | undefined): Promise<Identity> {
   if (typeof path !== "string" || path === "")
     throw new HearsayError("bad-option", "identity must be the path of a file");
   return loadIdentity(path);
-}
-
-function ownAddress(host: string | undefined, port: number): Address {
-  const bound = host === undefined ? undefined : joinAddress(host, port);
-  if (bound !== undefined && !isWildcard(bound)) return bound;
-  // Not loopback, even if all given addresses are on this machine: those peers pass this address on to other machines.
-  return joinAddress(likelyIp(), port)!;
 }
 
 function turnedEvent(turned: Turned): PeerEvent {

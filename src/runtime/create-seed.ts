@@ -5,7 +5,7 @@
 import type { SeedConfig } from "../api/defaults.js";
 import { checkNames } from "../api/option-names.js";
 import { warnOfTunables } from "../api/tunable-warnings.js";
-import { type Address, isWildcard, joinAddress } from "../core/address.js";
+import type { Address } from "../core/address.js";
 import type { Dialect, Effects } from "../core/effects.js";
 import { retiredOfSeed } from "../core/retired-tunables.js";
 import { now } from "../net/clock.js";
@@ -18,7 +18,7 @@ import { createIdentity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
-import { likelyIp } from "../net/socket-address.js";
+import { ownAddress } from "../net/socket-address.js";
 import { Journal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { seedLines, seedWarning } from "../observe/log-lines.js";
@@ -241,9 +241,4 @@ export class Seed {
     this.#driver.crash();
     void this.#journal.close();
   }
-}
-
-function ownAddress(host: string | undefined, port: number): Address {
-  const bound = host === undefined ? undefined : joinAddress(host, port);
-  return bound === undefined || isWildcard(bound) ? joinAddress(likelyIp(), port)! : bound;
 }
