@@ -86,7 +86,7 @@ export default defineConfig(({ mode }) => {
     alias: [{ find: /^(?:\.\.\/)+src\//, replacement: fileURLToPath(new URL("dist/", import.meta.url)) }],
     server: { deps: { external: [/\/dist\//] } },
   };
-  const last = { sequence: { groupOrder: 2 } };
+  const last = { maxWorkers: 3, sequence: { groupOrder: 2 } };
 
   const projects = [
     { ...common, name: "mocking", include: take(replacesModules) },
