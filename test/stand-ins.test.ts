@@ -1,32 +1,25 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
+import { Workshop } from "./cli/running.js";
+import { type Program, Programs } from "./interop/programs.js";
 import { patienceMs, until } from "./patience.js";
-import { killedAtEnd, tempFolder } from "./support/cleanup.js";
 import { freePorts } from "./support/ports.js";
 
-interface Running {
-  readonly port: number;
-  readonly child: ChildProcess;
-  /** Its log file's lines. */
-  log(): string[];
-  /** Everything it has printed. */
-  printed(): string;
-}
-
-const folder = tempFolder();
+// They gossip until they are killed: on a busy machine the first is through before the last is up, otherwise.
+const pace = { messages: 1_000, everyMs: 300, livenessMs: 300 };
 
 describe("a network of stand-ins", () => {
-  const seeds: Running[] = [];
-  const peers: Running[] = [];
+  const programs = new Programs();
+  const seeds: Program[] = [];
+  const peers: Program[] = [];
 
   beforeAll(async () => {
     const ports = await freePorts(8);
-    for (const port of ports.slice(0, 3)) seeds.push(await start("seed", port, []));
-    for (const port of ports.slice(3)) peers.push(await start("peer", port, seeds));
+    for (const port of ports.slice(0, 3)) seeds.push(await programs.seed("theirs", port));
+    for (const port of ports.slice(3)) peers.push(await programs.peer("theirs", port, seeds, pace));
   });
 
   test("every peer hears gossip of others, each line beginning with its timestamp", async () => {
@@ -46,7 +39,7 @@ describe("a network of stand-ins", () => {
     const lists = await Promise.all(seeds.map(({ port }) => ask(port, "0.0.0.0:1")));
     for (const list of lists) expect(list).toMatch(/^(?:127\.0\.0\.1:\d+,)*127\.0\.0\.1:1$/);
     const listed = new Set(lists.flatMap((list) => list.split(",").slice(0, -1)));
-    expect([...listed].sort()).toEqual(peers.map(addressOf).sort());
+    expect([...listed].sort()).toEqual(peers.map(({ address }) => address).sort());
   });
 
   test("a registration that comes twice stands in the list twice, and a glued one poisons it", async () => {
@@ -71,52 +64,25 @@ describe("a network of stand-ins", () => {
   test("a peer that is killed is reported to the seeds, which drop it", async () => {
     const victim = peers[2]!;
     victim.child.kill("SIGKILL");
-    const report = `Dead Node:${addressOf(victim)}:`;
+    const report = `Dead Node:${victim.address}:`;
     const told = () => seeds.filter((seed) => seed.log().some((line) => line.startsWith(report)));
     // Every reporter tells two seeds.
     await until(() => told().length >= 2, "the seeds hear of the death");
-    for (const seed of told()) await until(() => seed.printed().includes(report), "the seed prints it as well");
-    for (const seed of told()) expect((await ask(seed.port, "0.0.0.0:1")).split(",")).not.toContain(addressOf(victim));
+    for (const seed of told()) await until(() => seed.printed().join().includes(report), "the seed prints it as well");
+    for (const seed of told()) expect((await ask(seed.port, "0.0.0.0:1")).split(",")).not.toContain(victim.address);
   });
 });
 
 test("the port is asked for on standard input, and a blank line in the config ends the peer", async () => {
   const [port] = await freePorts(1);
-  const seed = await start("seed", port!, [], "asked");
-  expect(seed.printed()).toMatch(/^Enter port number for seed: /);
-  const own = join(folder, "strict");
-  mkdirSync(own);
-  writeFileSync(join(own, "config.txt"), `127.0.0.1:${port}\n`);
-  const child = launch("peer", own, { STANDIN_PORT: "1" });
-  const exitCode = await new Promise((resolve) => child.once("exit", resolve));
-  expect(exitCode).toBe(1);
+  const workshopOf = (kind: string) =>
+    new Workshop(undefined, fileURLToPath(new URL(`stand-ins/${kind}.mjs`, import.meta.url)));
+  const seed = await workshopOf("seed").listening([], `${port}\n`);
+  expect([seed.stdout(), seed.port]).toEqual([expect.stringMatching(/^Enter port number for seed: /), port]);
+  const strict = workshopOf("peer");
+  writeFileSync(join(strict.folder, "config.txt"), `127.0.0.1:${port}\n`);
+  expect(await strict.run([], undefined, { STANDIN_PORT: "1" }).exit()).toBe(1);
 });
-
-async function start(kind: "seed" | "peer", port: number, seeds: Running[], how?: "asked"): Promise<Running> {
-  const own = join(folder, `${kind}-${port}`);
-  mkdirSync(own);
-  if (kind === "peer") writeFileSync(join(own, "config.txt"), seeds.map(addressOf).join("\n"));
-  const child = launch(kind, own, how === "asked" ? {} : { STANDIN_PORT: String(port) });
-  let output = "";
-  child.stdout?.on("data", (chunk) => {
-    output += String(chunk);
-  });
-  child.stderr?.resume();
-  if (how === "asked") child.stdin?.write(`${port}\n`);
-  const logFile = join(own, kind === "seed" ? "seedlog.txt" : `peerlog_${port}.txt`);
-  await until(() => output.includes(`is listening on port ${port}\n`), `${kind} ${port} listens`);
-  return { port, child, log: () => linesOf(logFile), printed: () => output };
-}
-
-function launch(kind: "seed" | "peer", cwd: string, variables: Record<string, string>): ChildProcess {
-  const program = fileURLToPath(new URL(`stand-ins/${kind}.mjs`, import.meta.url));
-  // They gossip until they are killed: on a busy machine the first is through before the last is up, otherwise.
-  const pace = { STANDIN_EVERY_MS: "300", STANDIN_LIVENESS_MS: "300", STANDIN_MESSAGES: "1000" };
-  const child = killedAtEnd(
-    spawn(process.execPath, [program], { cwd, env: { ...process.env, ...pace, ...variables } }),
-  );
-  return child;
-}
 
 /** Says one text on a new connection; the first read of the answer, or nothing when the other side closes. */
 async function ask(port: number, text: string): Promise<string> {
@@ -131,12 +97,4 @@ async function ask(port: number, text: string): Promise<string> {
   } finally {
     socket.destroy();
   }
-}
-
-function linesOf(path: string): string[] {
-  return existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(0, -1) : [];
-}
-
-function addressOf({ port }: Running): string {
-  return `127.0.0.1:${port}`;
 }

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { until } from "../patience.js";
 import { freePorts } from "../support/ports.js";
 import { startClassicPeer, startSeed } from "../support/sockets.js";
@@ -7,9 +7,8 @@ import { type Pace, type Program, Programs } from "./programs.js";
 /** The originals' pace, many times faster. A process that gets no processor for two intervals is taken for dead. */
 const pace: Pace = { messages: 12, everyMs: 250, livenessMs: 2_000 };
 
-let programs = new Programs();
-afterEach(async () => {
-  await programs.end();
+let programs: Programs;
+beforeEach(() => {
   programs = new Programs();
 });
 

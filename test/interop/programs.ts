@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Address, joinAddress } from "../../src/core/address.js";
 import { patienceMs, until } from "../patience.js";
-import { tempFolder } from "../support/cleanup.js";
+import { atEnd, tempFolder } from "../support/cleanup.js";
 
 const loopback = "127.0.0.1";
 const ownProgram = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));
@@ -142,6 +142,7 @@ export class Programs {
 
   constructor() {
     process.once("exit", this.#endAll);
+    atEnd(() => this.end());
   }
 
   /** Starts a seed, and waits until it listens. */
@@ -154,7 +155,7 @@ export class Programs {
     return this.#start(make, "peer", port, { config: seeds.map(({ address }) => address).join("\n"), pace });
   }
 
-  /** Ends them all. */
+  /** Ends them all. That also happens when the test or the file that made them ends. */
   async end(): Promise<void> {
     this.#endAll();
     process.off("exit", this.#endAll);

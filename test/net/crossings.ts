@@ -3,8 +3,9 @@
  * others. The first message on a link says who dials; so a crossing knows whom to let pass while the network is parted.
  * On a cut link nothing moves and nothing breaks, as when packets are lost; what was written goes on when it is mended.
  */
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { NativeReader } from "../../src/wire/native.js";
+import { serve } from "../support/ports.js";
 
 interface Way {
   readonly from: string;
@@ -19,7 +20,6 @@ interface Way {
 /** All crossings of one test. */
 export class Crossings {
   readonly #ways = new Set<Way>();
-  readonly #servers: Server[] = [];
   #groups: readonly ReadonlySet<string>[] = [];
   #isTold = false;
 
@@ -45,15 +45,9 @@ export class Crossings {
     }
   }
 
-  /** Ends everything. */
+  /** Ends all links. */
   clear(): void {
     for (const way of this.#ways) this.#remove(way);
-    for (const server of this.#servers.splice(0)) server.close();
-  }
-
-  /** Keeps a server, to close it in the end. */
-  keep(server: Server): void {
-    this.#servers.push(server);
   }
 
   /** Somebody who says to be `from` wants to go `to`. */
@@ -112,9 +106,7 @@ export class Crossing {
   /** Opens one that leads to this port. */
   static async open(crossings: Crossings, port: number): Promise<Crossing> {
     const server = createServer({ allowHalfOpen: true, noDelay: true });
-    await new Promise<void>((resolve) => server.listen({ port: 0, host: "127.0.0.1" }, resolve));
-    crossings.keep(server);
-    const crossing = new Crossing((server.address() as { port: number }).port, port);
+    const crossing = new Crossing(await serve(server), port);
     server.on("connection", (outer) => crossing.#ask(crossings, outer));
     return crossing;
   }

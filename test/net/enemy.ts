@@ -7,6 +7,7 @@ import type { Hello, Message } from "../../src/core/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { until } from "../patience.js";
+import { serve } from "../support/ports.js";
 
 /** An id that nobody else has. */
 export function strangeId(): PeerId {
@@ -114,10 +115,8 @@ export class Enemy {
 export class Trap {
   readonly address: Address;
   readonly caught: Enemy[] = [];
-  readonly #server: Server;
 
   private constructor(server: Server) {
-    this.#server = server;
     this.address = parseAddress(`127.0.0.1:${(server.address() as { port: number }).port}`)!;
     const id = strangeId();
     server.on("connection", (socket) => {
@@ -125,10 +124,10 @@ export class Trap {
     });
   }
 
-  /** Opens one. */
+  /** Opens one, until the test ends. */
   static async open(): Promise<Trap> {
     const server = createServer({ allowHalfOpen: true, noDelay: true });
-    await new Promise<void>((resolve) => server.listen({ port: 0, host: "127.0.0.1" }, resolve));
+    await serve(server);
     return new Trap(server);
   }
 
@@ -137,11 +136,5 @@ export class Trap {
     const before = this.caught.length;
     await until(() => this.caught.length > before && this.caught[before]!.heard.length > 0, "somebody comes");
     return this.caught[before]!;
-  }
-
-  /** Closes it, and all links. */
-  close(): void {
-    this.#server.close();
-    for (const { socket } of this.caught) socket.destroy();
   }
 }

@@ -25,12 +25,10 @@ const lyingFrame = fc
 
 describe("a peer that speaks the native protocol", () => {
   let victim: PeerVictim;
-  const traps: Trap[] = [];
   beforeEach(async () => {
     victim = await PeerVictim.start();
   });
   afterEach(async () => {
-    for (const trap of traps.splice(0)) trap.close();
     await victim.close();
   });
 
@@ -121,7 +119,6 @@ describe("a peer that speaks the native protocol", () => {
     "goes on whatever it is told where it has dialed",
     async () => {
       const trap = await Trap.open();
-      traps.push(trap);
       let inviter = await Enemy.befriend(victim.peer.address);
       await fc.assert(
         fc.asyncProperty(attack, fc.boolean(), async (messages, isAccepting) => {

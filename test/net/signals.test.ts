@@ -92,21 +92,17 @@ describe("a network of processes", () => {
 
 test("a stopped seed does not hold up a peer's start: another is asked in its place", async () => {
   const programs = new Programs();
-  try {
-    const seeds: Program[] = [];
-    for (const port of await freePorts(3)) seeds.push(await programs.seed("ours", port));
-    const [stopped, ...going] = seeds as [Program, ...Program[]];
-    stopped.kill("SIGSTOP");
-    const addresses = seeds.map(({ address }) => address);
-    const stages = await Promise.all([1, 2, 3, 4].map((randomSeed) => startClassicPeer(addresses, { randomSeed })));
-    await until(() => stages.every(({ peer }) => peer.joined), "all have joined");
-    const both = ({ address }: { address: string }) => going.every((seed) => seed.listed().includes(address));
-    await until(() => stages.every(both), "all are registered with a majority");
-    expect(stages.filter(({ warnings }) => /does not answer/.test(warnings.join())).length).toBeGreaterThan(0);
-    for (const { warnings } of stages) for (const line of warnings) expect(line).toContain(stopped.address);
-  } finally {
-    await programs.end();
-  }
+  const seeds: Program[] = [];
+  for (const port of await freePorts(3)) seeds.push(await programs.seed("ours", port));
+  const [stopped, ...going] = seeds as [Program, ...Program[]];
+  stopped.kill("SIGSTOP");
+  const addresses = seeds.map(({ address }) => address);
+  const stages = await Promise.all([1, 2, 3, 4].map((randomSeed) => startClassicPeer(addresses, { randomSeed })));
+  await until(() => stages.every(({ peer }) => peer.joined), "all have joined");
+  const both = ({ address }: { address: string }) => going.every((seed) => seed.listed().includes(address));
+  await until(() => stages.every(both), "all are registered with a majority");
+  expect(stages.filter(({ warnings }) => /does not answer/.test(warnings.join())).length).toBeGreaterThan(0);
+  for (const { warnings } of stages) for (const line of warnings) expect(line).toContain(stopped.address);
 });
 
 /**

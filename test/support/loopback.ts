@@ -14,3 +14,14 @@ export async function linkedPeers(count: number, options: PeerOptions = {}): Pro
   await Promise.all(peers.map((peer) => peer.ready({ atLeast: count })));
   return peers;
 }
+
+/** Subscribes each peer. The list counts the messages of each, as they come. */
+export function countHeard(peers: readonly Peer[], topic: string): number[] {
+  const heard = peers.map(() => 0);
+  for (const [index, peer] of peers.entries()) {
+    void (async () => {
+      for await (const _message of peer.subscribe(topic)) heard[index]!++;
+    })();
+  }
+  return heard;
+}

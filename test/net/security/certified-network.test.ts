@@ -11,7 +11,7 @@ import type { TlsOptions } from "../../../src/net/security/security-options.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
 import { patienceMs, until } from "../../patience.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { startTestPeer } from "../../support/loopback.js";
+import { countHeard, startTestPeer } from "../../support/loopback.js";
 import { TestAuthority } from "./test-authority.js";
 
 const folder = tempFolder();
@@ -163,12 +163,7 @@ test("an authority is replaced in three steps: nobody dies, and no message is lo
     peers.push(peer);
   }
   const [publisher, ...others] = peers as [Peer, ...Peer[]];
-  const heard = others.map(() => 0);
-  for (const [index, other] of others.entries()) {
-    void (async () => {
-      for await (const _message of other.subscribe("news")) heard[index]!++;
-    })();
-  }
+  const heard = countHeard(others, "news");
   const [old, next] = [ours, theirs].map((authority) => {
     return markOf(new X509Certificate(readFileSync(authority.ca)).publicKey).slice(0, 8);
   }) as [string, string];

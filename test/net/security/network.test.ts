@@ -12,7 +12,7 @@ import { startPeer } from "../../../src/runtime/create-peer.js";
 import { environment } from "../../../src/runtime/environment.js";
 import { until } from "../../patience.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { startTestPeer } from "../../support/loopback.js";
+import { countHeard, startTestPeer } from "../../support/loopback.js";
 import { freePorts, serve } from "../../support/ports.js";
 
 test("who has the secret gets in, whoever lacks it is told so and learns nothing", async () => {
@@ -231,12 +231,7 @@ test.runIf(process.env.HEARSAY_LONG)(
       peers.push(peer);
     }
     const [publisher, ...others] = peers as [Peer, ...Peer[]];
-    const heard = others.map(() => 0);
-    for (const [index, other] of others.entries()) {
-      void (async () => {
-        for await (const _message of other.subscribe("news")) heard[index]!++;
-      })();
-    }
+    const heard = countHeard(others, "news");
     let published = 0;
     for (const lines of [[old, next], [next, old], [next]]) {
       for (const file of files) {

@@ -17,7 +17,6 @@ const readAgainMs = 7_000;
 
 describe.runIf(process.env.HEARSAY_LONG)(`${peers} processes`, () => {
   const actors = new Actors("as processes");
-  const folder = tempFolder();
 
   /** Ends the stream, and waits until these have heard all of it: in order, and without a gap. */
   async function heardAll(source: Played, streaming: ReturnType<Played["stream"]>, played: readonly Played[]) {
@@ -31,6 +30,7 @@ describe.runIf(process.env.HEARSAY_LONG)(`${peers} processes`, () => {
 
   test("a secret is replaced while one process is stopped: nobody else is suspected, and no message is lost", async () => {
     const [old, next] = [createSecret(), createSecret()];
+    const folder = tempFolder();
     const files = Array.from({ length: peers }, (_, index) => join(folder, `${index}.txt`));
     const write = (...lines: string[]) => {
       for (const file of files) writeFileSync(file, lines.join("\n"));
