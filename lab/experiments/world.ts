@@ -1,6 +1,5 @@
 /** A simulated network for experiments. It runs the same cores as real peers, and counts their messages. */
 
-import { ClassicBridge } from "../../src/classic/bridge.js";
 import { type Address, joinAddress } from "../../src/core/address.js";
 import type { Batch } from "../../src/core/batch.js";
 import type { ClassicMessage } from "../../src/core/classic.js";
@@ -11,6 +10,7 @@ import { PeerCore } from "../../src/core/peer-core.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../../src/seed/seed-core.js";
+import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 
@@ -136,7 +136,13 @@ export class ExperimentWorld {
         const self = { contact, epoch: this.network.now, network: networkName };
         const arrived = (batch: Batch, round: number) => this.#arrived(had, batch, round);
         // The effects are extended, not wrapped: a wrapper would need more memory for each peer.
-        return new PeerCore(self, config, ClassicBridge, random, Object.assign(effects, { arrived, ordered() {} }));
+        return new PeerCore(
+          self,
+          config,
+          virtualClassicSide,
+          random,
+          Object.assign(effects, { arrived, ordered() {} }),
+        );
       },
       told && ((event, now) => told(index, event, now)),
     );

@@ -13,11 +13,12 @@ import {
   type ClassicSide,
   classicPeerDefaults,
   classicTopic,
+  type MakeClassicSide,
 } from "../core/classic.js";
 import type { NeighborState } from "../core/peer-events.js";
 import { ClassicMember, type MemberEvent } from "./member.js";
 import type { Neighbor } from "./neighbors.js";
-import { fromClassic, gossipOf, toClassic } from "./texts.js";
+import { fromClassic, gossipOf, type Sha256, toClassic } from "./texts.js";
 
 /**
  * Pauses after refusals are longer than a classic peer's, because a Hearsay peer does not depend on classic neighbors.
@@ -32,18 +33,25 @@ const callersMax = 2;
 /** Messages published this long before this peer's start still go to classic neighbors: clocks and paths differ. */
 const slackMs = 10_000;
 
+/** Makes bridges that hash classic texts with this function. */
+export function bridgeWith(sha256: Sha256): MakeClassicSide {
+  return (address, io) => new ClassicBridge(address, io, sha256);
+}
+
 /** The part of a Hearsay peer that speaks with classic programs. */
-export class ClassicBridge extends ClassicMember implements ClassicSide {
+class ClassicBridge extends ClassicMember implements ClassicSide {
   readonly #io: ClassicIo;
+  readonly #sha256: Sha256;
   /** Classic peers, with the time when a seed last named them. The oldest is first. */
   readonly #known = new Map<Address, number>();
   /** Classic neighbors, as they were when the link began. */
   readonly #linked = new Map<Address, NeighborState>();
   #startedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(address: Address, io: ClassicIo) {
+  constructor(address: Address, io: ClassicIo, sha256: Sha256) {
     super(splitAddress(address).port, address, config, io.random, io.effects);
     this.#io = io;
+    this.#sha256 = sha256;
   }
 
   get knowsPeers(): boolean {
@@ -51,7 +59,9 @@ export class ClassicBridge extends ClassicMember implements ClassicSide {
   }
 
   isText(batch: Batch): boolean {
-    return batch.count === 1 && batch.topics[0] === classicTopic && gossipOf(batch.messages[0]!) !== undefined;
+    return (
+      batch.count === 1 && batch.topics[0] === classicTopic && gossipOf(batch.messages[0]!, this.#sha256) !== undefined
+    );
   }
 
   neighbors(): NeighborState[] {
@@ -92,7 +102,7 @@ export class ClassicBridge extends ClassicMember implements ClassicSide {
     // A new peer fetches the history, but its classic neighbors got those messages long ago.
     if (this.#isIdle || now - ageMs < this.#startedAt - slackMs) return;
     for (const message of batch.messages) {
-      const gossip = toClassic(message);
+      const gossip = toClassic(message, this.#sha256);
       if (gossip !== undefined) this.relay(now, gossip, true);
     }
   }
@@ -127,7 +137,7 @@ export class ClassicBridge extends ClassicMember implements ClassicSide {
     super.on(now, event);
     switch (event.type) {
       case "gossip": {
-        const envelope = event.own ? undefined : fromClassic(event.gossip);
+        const envelope = event.own ? undefined : fromClassic(event.gossip, this.#sha256);
         if (envelope !== undefined) {
           this.#io.emit(now, { type: "classic-message", batch: new NewBatch(envelope, [envelope]) });
         }

@@ -11,7 +11,9 @@ import { type Address, joinAddress, splitAddress } from "../core/address.js";
 import type { Envelope, MessageId } from "../core/batch.js";
 import { classicTopic, type Gossip, ipField } from "../core/classic.js";
 import { type PeerId, parsePeerId, peerIdBytes } from "../core/identity.js";
-import { sha256 } from "./sha256.js";
+
+/** The SHA-256 of some bytes: 64 lower-case hex digits. */
+export type Sha256 = (bytes: Uint8Array) => string;
 
 /** Maximum length of a text in bytes of UTF-8. The original reads that many at once, and would cut a longer text. */
 export const maxGossipBytes = 1_024;
@@ -62,15 +64,15 @@ function staysWhole(body: string): boolean {
 }
 
 /** The message as classic text. Undefined for a forged classic text, which must not spread. */
-export function toClassic(envelope: Envelope): Gossip | undefined {
-  return envelope.topic === classicTopic ? gossipOf(envelope) : classicForm(envelope);
+export function toClassic(envelope: Envelope, sha256: Sha256): Gossip | undefined {
+  return envelope.topic === classicTopic ? gossipOf(envelope, sha256) : classicForm(envelope);
 }
 
 /**
  * A classic text as native message. Undefined for the translation of a native message, which Hearsay peers get anyway.
  */
-export function fromClassic(gossip: Gossip): Envelope | undefined {
-  return nativeIdOf(gossip) === undefined ? envelopeOf(gossip) : undefined;
+export function fromClassic(gossip: Gossip, sha256: Sha256): Envelope | undefined {
+  return nativeIdOf(gossip) === undefined ? envelopeOf(gossip, sha256) : undefined;
 }
 
 /**
@@ -110,22 +112,22 @@ export function nativeIdOf({ body }: Gossip): MessageId | undefined {
  * A text of classic origin as native message, the same at every bridge. Its origin is not a peer, but the hash of the
  * text, with epoch 0 and this one message. Its time is that of the text, or 0 if that is not a valid time since 1970.
  */
-export function envelopeOf({ text, timestamp, origin: address }: Gossip): Envelope {
+export function envelopeOf({ text, timestamp, origin: address }: Gossip, sha256: Sha256): Envelope {
   const payload = encoder.encode(text);
   const [seconds, fraction = ""] = timestamp.split(".");
   const time = Number(seconds) * 1_000 + Number(fraction.slice(0, 3).padEnd(3, "0"));
   const publishedAt = Number.isSafeInteger(time) ? time : 0;
-  return { origin: hashOf(payload), epoch: 0, seq: 1, publishedAt, address, topic: classicTopic, payload };
+  return { origin: hashOf(payload, sha256), epoch: 0, seq: 1, publishedAt, address, topic: classicTopic, payload };
 }
 
 /**
  * The classic text in a message of classic origin, byte for byte. Undefined if the message is forged: its payload is no
  * classic text, or its origin is not the hash of the text.
  */
-export function gossipOf({ origin, epoch, seq, topic, payload }: Envelope): Gossip | undefined {
+export function gossipOf({ origin, epoch, seq, topic, payload }: Envelope, sha256: Sha256): Gossip | undefined {
   if (topic !== classicTopic || epoch !== 0 || seq !== 1 || payload.length > maxGossipBytes) return undefined;
   const text = decoded(payload);
-  if (text === undefined || hashOf(payload) !== origin) return undefined;
+  if (text === undefined || hashOf(payload, sha256) !== origin) return undefined;
   const gossip = parseGossip(text);
   return gossip !== undefined && nativeIdOf(gossip) === undefined ? gossip : undefined;
 }
@@ -144,6 +146,6 @@ function decoded(payload: Uint8Array): string | undefined {
   }
 }
 
-function hashOf(payload: Uint8Array): PeerId {
+function hashOf(payload: Uint8Array, sha256: Sha256): PeerId {
   return parsePeerId(sha256(payload).slice(0, 2 * peerIdBytes))!;
 }

@@ -183,5 +183,5 @@ export interface ClassicIo {
   emit(now: number, event: ClassicSideEvent): void;
 }
 
-/** The constructor of a classic side. `own`: the peer's address. */
-export type ClassicSideClass = new (own: Address, io: ClassicIo) => ClassicSide;
+/** Makes the classic side of a peer. `own`: the peer's address. */
+export type MakeClassicSide = (own: Address, io: ClassicIo) => ClassicSide;

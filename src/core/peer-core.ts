@@ -10,7 +10,7 @@
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import type { PublishRequest } from "./broadcast/publisher.js";
-import type { ClassicMessage, ClassicSideClass } from "./classic.js";
+import type { ClassicMessage, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import type { DirectRequest } from "./direct/direct.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
@@ -55,9 +55,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   readonly #early = new Map<PeerId, { readonly neighbor: Neighbor; readonly message: NativeGossip | Repair }[]>();
   #earlyBytes = 0;
 
-  /** @param Classic - the class that speaks the classic dialect */
-  constructor(self: PeerSelf, config: PeerConfig, Classic: ClassicSideClass, random: Random, effects: PeerEffects) {
-    this.#parts = new PeerParts(self, config, Classic, random, effects);
+  /** @param makeClassic - makes the part that speaks the classic dialect */
+  constructor(self: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
+    this.#parts = new PeerParts(self, config, makeClassic, random, effects);
     this.#router = new EventRouter(this.#parts);
     this.#parts.links.owner = this.#linkOwner();
   }

@@ -4,7 +4,7 @@ import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import { Broadcast, type BroadcastEvent } from "./broadcast/broadcast.js";
 import { OwnEpoch, Publisher, type PublisherEvent } from "./broadcast/publisher.js";
-import type { ClassicMessage, ClassicSide, ClassicSideClass, ClassicSideEvent } from "./classic.js";
+import type { ClassicMessage, ClassicSide, ClassicSideEvent, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import { type DirectEvent, DirectMessages } from "./direct/direct.js";
 import { Directory, type DirectoryEvent } from "./directory/directory.js";
@@ -128,7 +128,7 @@ export class PeerParts {
   readonly promptPace = new Pace();
   readonly stillness = new Stillness();
 
-  constructor(self: PeerSelf, config: PeerConfig, Classic: ClassicSideClass, random: Random, effects: PeerEffects) {
+  constructor(self: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
     this.self = self;
     this.signatures = self.signatures ?? noSignatures;
     this.config = config;
@@ -258,7 +258,7 @@ export class PeerParts {
       },
       io,
     );
-    this.classic = new Classic(self.contact.address, {
+    this.classic = makeClassic(self.contact.address, {
       effects,
       random,
       hearsayPeers: () =>

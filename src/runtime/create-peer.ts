@@ -1,11 +1,12 @@
 /** Starts a peer of the native protocol on a real port. */
 
+import { createHash } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { HearsayError } from "../api/errors.js";
 import { PeerInbox } from "../api/inbox.js";
 import { Peer } from "../api/peer.js";
 import type { PeerRunner } from "../api/runner.js";
-import { ClassicBridge } from "../classic/bridge.js";
+import { bridgeWith } from "../classic/bridge.js";
 import type { PeerId } from "../core/identity.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
@@ -30,6 +31,8 @@ import { SnapshotFile } from "../storage/snapshot-file.js";
 import { unsigned } from "../wire/native/signed.js";
 import { Joining } from "./joining.js";
 import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
+
+const classicSide = bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex"));
 
 /** Longest time that a leaving peer waits for its seeds. */
 const partingMaxMs = 500;
@@ -118,7 +121,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       const signatures = security === undefined ? unsigned : signaturesOf(identity, insecure);
       const self = { contact: { id: identity.id, address }, epoch, network, tags, secrets, signatures };
       const { onArrival } = watching;
-      return new PeerCore(self, config, ClassicBridge, systemRandom(options.randomSeed), {
+      return new PeerCore(self, config, classicSide, systemRandom(options.randomSeed), {
         ...effects,
         clockMs: () => Math.floor(Date.now()),
         workLater: () => driver.callLater((core, at) => core.work(at)),

@@ -6,7 +6,7 @@
  *
  * ```ts
  * const network = new VirtualNetwork<Message>({ randomSeed: 1 });
- * const peer = network.start(address, (effects, random) => new PeerCore(self, config, ClassicBridge, random, effects));
+ * const peer = network.start(address, (effects, random) => new PeerCore(self, config, makeClassic, random, effects));
  * peer.call((core, now) => core.start(now, seeds));
  * network.run(60_000);
  * ```

@@ -21,9 +21,12 @@
  * timers make no progress here.
  */
 
+// biome-ignore lint/style/noRestrictedImports: this file is part of `import "hearsay"`, which loads no package.
+import { createHash } from "node:crypto";
 import type { Peer } from "../api/peer.js";
 import { ownTags } from "../api/peer-choice.js";
 import { userConfig } from "../api/tunable-warnings.js";
+import { bridgeWith } from "../classic/bridge.js";
 import { type Address, joinAddress } from "../core/address.js";
 import type { PeerConfig, PeerTuning } from "../core/config.js";
 import { type PeerId, parsePeerId } from "../core/identity.js";
@@ -163,6 +166,7 @@ export class TestNetwork implements AsyncDisposable {
     const virtual = new VirtualPeer(this.#network, {
       self,
       config: this.#config,
+      makeClassic: bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex")),
       beginning: { seeds: this.#seeds, peers: this.#seeds.length > 0 ? [] : this.#entrance() },
       onActivity: () => {
         this.#activity++;

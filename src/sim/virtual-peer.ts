@@ -2,8 +2,7 @@
 import { PeerInbox } from "../api/inbox.js";
 import { Peer } from "../api/peer.js";
 import type { PeerRunner } from "../api/runner.js";
-import { ClassicBridge } from "../classic/bridge.js";
-import type { ClassicMessage } from "../core/classic.js";
+import type { ClassicMessage, MakeClassicSide } from "../core/classic.js";
 import type { PeerConfig } from "../core/config.js";
 import { isObserver } from "../core/directory/observer.js";
 import type { Effects } from "../core/effects.js";
@@ -21,6 +20,7 @@ export type AnyMessage = Message | ClassicMessage;
 export interface VirtualPeerOptions {
   readonly self: PeerSelf;
   readonly config: PeerConfig;
+  readonly makeClassic: MakeClassicSide;
   readonly beginning: Beginning;
   /** Called for each event or message for the application, and for each call from it. */
   readonly onActivity: () => void;
@@ -38,11 +38,14 @@ export class VirtualPeer {
 
   /** Starts the peer. Throws like {@link VirtualNetwork.start}. */
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualPeerOptions) {
-    const { self, config, beginning, onActivity, clockMs = () => network.now } = options;
+    const { self, config, makeClassic, beginning, onActivity, clockMs = () => network.now } = options;
     this.process = network.start<PeerCore, PeerEvent>(
       self.contact.address,
       (effects, random) =>
-        new PeerCore(self, config, ClassicBridge, random, { ...effectsOn(effects, this.#inbox, onActivity), clockMs }),
+        new PeerCore(self, config, makeClassic, random, {
+          ...effectsOn(effects, this.#inbox, onActivity),
+          clockMs,
+        }),
       (event) => {
         this.#inbox.notify(event);
         onActivity();

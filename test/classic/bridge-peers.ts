@@ -1,14 +1,14 @@
 /** A network of both kinds in virtual time: Hearsay peers with a classic side and a toy of a native one, and classic peers. */
 
-import { ClassicBridge } from "../../src/classic/bridge.js";
 import { type Address, splitAddress } from "../../src/core/address.js";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
-import type { ClassicMessage } from "../../src/core/classic.js";
+import type { ClassicMessage, ClassicSide } from "../../src/core/classic.js";
 import type { Dialect, DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import { parsePeerId } from "../../src/core/identity.js";
 import type { NativeGossip } from "../../src/core/message.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, sample } from "../../src/core/random.js";
+import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import type { Graph } from "../support/graph.js";
 import { OriginalSeedCore, type SpeakingCore, ToyCore } from "../support/toy-cores.js";
@@ -23,7 +23,7 @@ const nativeDelayMaxMs = 1_000;
 
 /** A Hearsay peer: a real classic side, and a native side that floods over links to everybody. */
 class ToyPeer extends ToyCore {
-  readonly side: ClassicBridge;
+  readonly side: ClassicSide;
   /** Every message that the application got, in order. */
   readonly delivered: Batch[] = [];
   /** How often each classic peer was asked for a link. */
@@ -62,7 +62,7 @@ class ToyPeer extends ToyCore {
       close: (link) => effects.close(link),
       notify: () => {},
     };
-    this.side = new ClassicBridge(address, {
+    this.side = virtualClassicSide(address, {
       effects: classicEffects,
       random,
       hearsayPeers,

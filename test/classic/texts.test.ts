@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import {
   classicForm,
@@ -19,6 +20,7 @@ import { ClassicReader, encodeClassic } from "../../src/wire/classic.js";
 import { encodeBatch } from "../../src/wire/native/batch.js";
 import { seededRuns } from "../seeded.js";
 
+const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -100,7 +102,7 @@ describe("a message of ours, as classic peers get it", () => {
     expect(read(gossip.text)).toEqual([gossip]);
     const { epoch, seq } = original;
     expect(nativeIdOf(gossip)).toEqual({ origin, epoch, seq });
-    expect(fromClassic(gossip)).toBeUndefined();
+    expect(fromClassic(gossip, sha256)).toBeUndefined();
   });
 
   test("is known for ours also with a line end behind it, and not with half a mark", () => {
@@ -117,7 +119,7 @@ describe("a classic text, as our peers get it", () => {
   const gossip = read(text)[0]!;
 
   test("has the hash of the text for its origin, the text for its payload, and the text's own time and address", () => {
-    expect(envelopeOf(gossip)).toEqual({
+    expect(envelopeOf(gossip, sha256)).toEqual({
       origin: "aeef4db2f24de2cb8aef3b89d5fc5afb",
       epoch: 0,
       seq: 1,
@@ -136,7 +138,9 @@ describe("a classic text, as our peers get it", () => {
     ["0", 0],
     ["99999999999999999999", 0],
   ])("has the time of a timestamp of %s", (timestamp, publishedAt) => {
-    expect(envelopeOf(composeGossip(timestamp, parseAddress("10.0.0.1:1")!, "GOSSIP1")).publishedAt).toBe(publishedAt);
+    expect(envelopeOf(composeGossip(timestamp, parseAddress("10.0.0.1:1")!, "GOSSIP1"), sha256).publishedAt).toBe(
+      publishedAt,
+    );
   });
 
   seededRuns("goes back to classic peers byte for byte", 500, (randomSeed) => {
@@ -144,19 +148,19 @@ describe("a classic text, as our peers get it", () => {
     const address = draw(random, ["10.0.0.7:1", "[2001:DB8:0::7]:65535", "Peer-7.example:5001"]);
     const written = `1731234567.${random.below(1_000)}:${address}:GOSSIP${randomText(random, random.below(10))}`;
     for (const heard of read(written)) {
-      const crossed = fromClassic(heard);
+      const crossed = fromClassic(heard, sha256);
       if (crossed === undefined) continue;
-      expect(toClassic(crossed)).toEqual(heard);
+      expect(toClassic(crossed, sha256)).toEqual(heard);
       expect(decoder.decode(crossed.payload)).toBe(heard.text);
       expect(encodeBatch(new NewBatch(crossed, [crossed])).length).toBeGreaterThan(crossed.payload.length);
     }
   });
 
   test("is not passed on when it is forged", () => {
-    const genuine = envelopeOf(gossip);
-    expect(gossipOf(genuine)).toEqual(gossip);
+    const genuine = envelopeOf(gossip, sha256);
+    expect(gossipOf(genuine, sha256)).toEqual(gossip);
     const forged = (payload: string) =>
-      envelopeOf({ type: "gossip", text: payload, timestamp: "0", origin: gossip.origin, body: "" });
+      envelopeOf({ type: "gossip", text: payload, timestamp: "0", origin: gossip.origin, body: "" }, sha256);
     for (const bad of [
       { ...genuine, origin },
       { ...genuine, epoch: 1 },
@@ -171,7 +175,7 @@ describe("a classic text, as our peers get it", () => {
       forged(`${text}${"x".repeat(1_000)}`),
       forged(classicForm(envelope("hello")).text),
     ]) {
-      expect(toClassic(bad)).toBeUndefined();
+      expect(toClassic(bad, sha256)).toBeUndefined();
     }
   });
 });

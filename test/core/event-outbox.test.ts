@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { ClassicBridge } from "../../src/classic/bridge.js";
 import { joinAddress } from "../../src/core/address.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import { EventOutbox } from "../../src/core/event-outbox.js";
 import { EventRouter } from "../../src/core/event-router.js";
 import { PeerParts } from "../../src/core/peer-parts.js";
 import { seededRandom } from "../../src/core/random.js";
+import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { batch, idOf } from "../support/numbered.js";
 
 test("events come out in their order, each followed by its consequences", () => {
@@ -25,7 +25,7 @@ function scene(tuning: PeerTuning = {}) {
   const told: (number | string)[] = [];
   const self = { contact: { id: idOf(9), address: joinAddress("10.0.0.9", 5000)! }, epoch: 1, network: "test" };
   const unused = () => expect.unreachable();
-  const parts = new PeerParts(self, peerConfig(tuning), ClassicBridge, seededRandom(1), {
+  const parts = new PeerParts(self, peerConfig(tuning), virtualClassicSide, seededRandom(1), {
     ...{ dial: unused, send: unused, end: unused, close: unused, arrived() {} },
     notify: (event) => told.push(event.type === "gap" ? `gap ${event.first}` : event.type),
     ordered: ({ seq }) => told.push(seq),

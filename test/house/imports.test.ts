@@ -55,11 +55,11 @@ test.each([
   expect(stdout.trim().split(",")).toEqual(Object.keys(source).sort());
 });
 
-test('import "hearsay/sim" loads nothing of Node.js, so no sockets and no files, and no package', () => {
+test('import "hearsay/sim" loads nothing of Node.js, so no sockets and no files, and of packages only a hash', () => {
   const { sources, packages } = loadedBy("lib/sim/index.js");
   expect(sources).toContain("src/core/peer-core.ts");
   expect(sources).toContain("src/sim/scenario/run.ts");
-  expect(packages).toEqual([]);
+  expect(packages).toEqual(["@noble/hashes"]);
 });
 
 test("the command line loads the endpoint only when there is one", () => {

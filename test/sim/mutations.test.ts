@@ -22,6 +22,7 @@ function planted({ file, from, to }: Mutation, index: number): string {
   const copy = join(folder, String(index));
   for (const part of ["core", "seed", "classic", "wire", "api", "sim"])
     cpSync(`dist/${part}`, join(copy, part), { recursive: true });
+  cpSync("node_modules/@noble/hashes", join(copy, "node_modules/@noble/hashes"), { recursive: true });
   writeFileSync(join(copy, "package.json"), '{"type":"module"}');
   const text = readFileSync(join(copy, file), "utf8");
   expect(text.split(from), `${file} has it once: ${from}`).toHaveLength(2);

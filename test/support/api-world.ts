@@ -2,10 +2,12 @@
  * Peers with the public API in virtual time. Beyond `createTestNetwork`, a test sees all frames, reaches each core, and
  * restarts a peer with its id and its files.
  */
+
 import { setImmediate as turn } from "node:timers/promises";
 import type { Peer } from "../../src/api/peer.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import { noSignatures, type Signatures } from "../../src/core/signatures.js";
+import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { messageBytes } from "../../src/sim/message-bytes.js";
 import { type Travel, VirtualNetwork } from "../../src/sim/network.js";
 import type { LatencyRange } from "../../src/sim/paths.js";
@@ -86,6 +88,7 @@ export class ApiWorld {
     const member = new VirtualPeer(network, {
       self: { contact, epoch: network.now, network: "test", signatures: this.#signatures },
       config: peerConfig(this.#tuning),
+      makeClassic: virtualClassicSide,
       beginning: { seeds: [], peers },
       clockMs: () => network.now + (this.aheadMs.get(this.peers[place]!) ?? 0),
       onActivity: () => {

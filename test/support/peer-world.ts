@@ -1,5 +1,5 @@
 /** Whole peers without the public API. They can start again as another, elsewhere, and with a wrong clock. */
-import { ClassicBridge } from "../../src/classic/bridge.js";
+
 import type { Address } from "../../src/core/address.js";
 import type { MessageId } from "../../src/core/batch.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
@@ -9,6 +9,7 @@ import type { Message } from "../../src/core/message.js";
 import { PeerCore, type PeerEffects } from "../../src/core/peer-core.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { sample } from "../../src/core/random.js";
+import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { ShiftedCore } from "../../src/sim/scenario/shifted-core.js";
 import { addressOf, randomId } from "./numbered.js";
 import { type Member, World, type WorldOptions } from "./world.js";
@@ -158,7 +159,7 @@ export class PeerWorld extends World<TestPeer> {
         ordered: ({ messages }) => ordered.push(...messages.map(keyOf)),
       };
       const self = { contact: { id, address }, epoch, network };
-      return new ShiftedCore(new PeerCore(self, peerConfig(tuning), ClassicBridge, random, effects), aheadMs);
+      return new ShiftedCore(new PeerCore(self, peerConfig(tuning), virtualClassicSide, random, effects), aheadMs);
     });
     const clock = shifted.core;
     const call: TestPeer["call"] = (input) => shifted.call(({ core }, now) => input(core, now + clock.aheadMs));

@@ -3,7 +3,6 @@
  * peer is a new life.
  */
 
-import { ClassicBridge } from "../../classic/bridge.js";
 import type { Address } from "../../core/address.js";
 import type { Batch, Envelope } from "../../core/batch.js";
 import type { PeerConfig } from "../../core/config.js";
@@ -13,6 +12,7 @@ import type { Channel, Message } from "../../core/message.js";
 import { PeerCore } from "../../core/peer-core.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, sample } from "../../core/random.js";
+import { virtualClassicSide } from "../classic-side.js";
 import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
 import type { AnyMessage } from "../virtual-peer.js";
@@ -115,7 +115,7 @@ export class Life {
       address,
       (effects, coreRandom) => {
         this.#effects = effects;
-        const core = new PeerCore(self, config, ClassicBridge, coreRandom, {
+        const core = new PeerCore(self, config, virtualClassicSide, coreRandom, {
           dial: (to, dialect) => effects.dial(to, dialect),
           send: (link, message) => {
             if (this.#isKept(message)) return;
