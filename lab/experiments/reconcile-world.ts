@@ -2,6 +2,7 @@
  * Peers that have messages, and compare and repair their histories over links of constant latency. They have no trees
  * and no directory.
  */
+
 import type { Address } from "../../src/core/address.js";
 import type { Batch } from "../../src/core/batch.js";
 import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
@@ -16,7 +17,7 @@ import {
 import type { LinkId } from "../../src/core/effects.js";
 import { Fetch } from "../../src/core/history/fetch.js";
 import { Gaps } from "../../src/core/history/gaps.js";
-import { type Gap, History } from "../../src/core/history/history.js";
+import { History } from "../../src/core/history/history.js";
 import { Inventory, type InventoryEvent } from "../../src/core/history/inventory.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
@@ -25,6 +26,7 @@ import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import { Pace } from "../../src/core/pace.js";
 import type { PartIo } from "../../src/core/part.js";
+import type { Gap } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { Comparison, type ComparisonEvent } from "../../src/core/sync/comparison.js";
 import { noVersions } from "../../src/core/sync/versions.js";

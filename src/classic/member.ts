@@ -4,10 +4,12 @@
  *
  * A classic peer is a member with messages of its own. The bridge is a member on behalf of a Hearsay peer.
  */
+
 import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.js";
 import type { Core, DownReason, Effects, LinkId } from "../core/effects.js";
 import type { Random } from "../core/random.js";
+import { setRecent } from "../core/recent.js";
 import { Exchanges } from "./exchange.js";
 import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
 import { Registrations, type RegistrationsEvent } from "./registrations.js";
@@ -178,8 +180,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
    */
   protected relay(now: number, gossip: Gossip, own: boolean): void {
     if (this.#seen.has(gossip.text)) return;
-    if (this.#seen.size >= this.#config.seenMax) this.#seen.delete(this.#seen.keys().next().value!);
-    this.#seen.set(gossip.text, { at: now, gossip });
+    setRecent(this.#seen, gossip.text, { at: now, gossip }, this.#config.seenMax);
     for (const { address } of this.links.all) this.#exchanges.tell(now, address, gossip);
     this.on(now, { type: "gossip", gossip, own, seen: ++this.#seenTotal });
   }

@@ -13,6 +13,7 @@ import type { Address } from "../core/address.js";
 import { backoffMs } from "../core/backoff.js";
 import { type ClassicPeerConfig, classicTimestamp, type DeathReport, ipField } from "../core/classic.js";
 import { nearly, type Random, sample } from "../core/random.js";
+import { setRecent } from "../core/recent.js";
 import type { Exchanges, Outcome } from "./exchange.js";
 
 /** Unanswered tests in a row after which a neighbor is dead: the original's 3. */
@@ -164,8 +165,7 @@ export class Neighbors {
     const isFull = this.#all.size >= allMax || this.#reachable() >= (isInNeed ? inNeedMax : neighborsMax);
     // Two peers that ask each other at the same time both want the link.
     if (isFull && !this.#asking.has(from)) {
-      if (this.#refused.size >= refusedMax) this.#refused.delete(this.#refused.keys().next().value!);
-      this.#refused.set(from, now + refusalMemoryMs);
+      setRecent(this.#refused, from, now + refusalMemoryMs, refusedMax);
       return false;
     }
     this.#add(now, from, false, isHearsay);

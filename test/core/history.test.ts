@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { historyDefaults } from "../../src/core/config.js";
-import { type Gap, History } from "../../src/core/history/history.js";
+import { History } from "../../src/core/history/history.js";
+import type { Gap } from "../../src/core/peer-events.js";
 import { seededRandom } from "../../src/core/random.js";
 import { Timers } from "../../src/core/timers.js";
 import { seededRuns } from "../seeded.js";

@@ -10,6 +10,7 @@
  * there, or may be taken for dead and still wait. An answer that can't be delivered is replaced by a short failure,
  * which is kept until the asker is back.
  */
+
 import { backoffMs } from "../backoff.js";
 import { type Content, lastOfBatch, NewBatch } from "../batch.js";
 import type { DownReason, LinkId } from "../effects.js";
@@ -20,6 +21,7 @@ import { type Direct, type DirectKind, epochKey, type Message, type Receipt } fr
 import type { PartIo } from "../part.js";
 import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.js";
 import { sample } from "../random.js";
+import { setRecent } from "../recent.js";
 import type { Signatures } from "../signatures.js";
 import { lateMs } from "../timers.js";
 import { bytesOf, isReply, keyOf, Outbox, type PeerProcess, type Pending, windowBytes } from "./outbox.js";
@@ -435,9 +437,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     if (origin !== from && this.#sources.signatures.judge(message) !== "believed") return;
     const key = epochKey({ origin, epoch });
     const heard = this.#heard.get(key) ?? { by: origin, epoch, seq: 0, receiptAt: now, link };
-    this.#heard.delete(key);
-    this.#heard.set(key, heard);
-    if (this.#heard.size > heardMax) this.#heard.delete(this.#heard.keys().next().value!);
+    setRecent(this.#heard, key, heard, heardMax);
     heard.seq = Math.max(heard.seq, first - 1);
     const hasRoom = kind !== "question" || (this.#outboxes.get(key)?.replies.count ?? 0) < repliesMax;
     const isNext = hasRoom && seq === heard.seq + 1;

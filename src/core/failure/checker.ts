@@ -16,6 +16,7 @@ import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
+import { isChannel } from "../links/standing-links.js";
 import type { LocalHealth } from "../local-health.js";
 import type { Members } from "../members.js";
 import type { Hello, Message, Summary } from "../message.js";
@@ -23,6 +24,7 @@ import type { Stillness } from "../pace.js";
 import { Budget, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
+import { setRecent } from "../recent.js";
 import type { Evidence, PeerRecord } from "../record.js";
 import type { Timer } from "../timers.js";
 import type { Suspicion } from "./suspicion.js";
@@ -160,8 +162,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const check = this.on(link);
     if (check === undefined) return;
     check.redialAt = never;
-    // A channel has a negative id, and comes up together with its hello.
-    if (link >= 0) check.greetedAt = now;
+    // A channel comes up together with its hello.
+    if (!isChannel(link)) check.greetedAt = now;
     this.setTimer();
   }
 
@@ -172,7 +174,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (state === "asked" || message.type !== "hello") {
       this.close(check);
       if (state === "asked" && message.type === "summary") {
-        if (link < 0) this.#relax(now, message);
+        if (isChannel(link)) this.#relax(now, message);
         this.io.emit(now, { type: "compared", record, theirs: message });
       }
     } else if (message.self.id !== record.id || message.network !== this.#hello.network) {
@@ -218,7 +220,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { id, address } = record;
     const dialed = this.#dials.get(address) ?? { id, changes: new Budget(0.1, 2) };
     if (dialed.id !== id && !dialed.changes.take(now, 1)) return undefined;
-    remember(this.#dials, address, { id, changes: dialed.changes });
+    setRecent(this.#dials, address, { id, changes: dialed.changes }, sightingsMax);
     const timeoutMs = this.#config.checkTimeoutMs * this.#sources.health.patience;
     const check: Check = {
       record,
@@ -241,7 +243,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { health, suspicion } = this.#sources;
     health.heard(now);
     if (now - begunAt <= this.#config.checkTimeoutMs / 3) health.answered();
-    remember(this.#sightings, record.id, { seenAt: now, rttMs: now - greetedAt });
+    setRecent(this.#sightings, record.id, { seenAt: now, rttMs: now - greetedAt }, sightingsMax);
     // A restarted peer announces itself with a new record.
     if (epoch === record.epoch) suspicion.found(now, record);
   }
@@ -313,11 +315,4 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const factor = now - this.#missedAt < troubleMs ? hurryShare : this.#sources.stillness.factor(now);
     return nearly(this.io.random, this.#config.sweepIntervalMs * factor);
   }
-}
-
-/** Moves an entry to the end of a map. Drops the first entry if there are too many. */
-function remember<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
-  map.delete(key);
-  map.set(key, value);
-  if (map.size > sightingsMax) map.delete(map.keys().next().value!);
 }

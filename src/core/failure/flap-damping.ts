@@ -15,6 +15,7 @@ import type { DirectoryConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { PartIo } from "../part.js";
+import { setRecent } from "../recent.js";
 import type { PeerRecord } from "../record.js";
 
 /** A neighbor that was declared dead counts as alive again. */
@@ -77,12 +78,10 @@ export class FlapDamping {
 
   died(now: number, id: PeerId, wasUnresponsive: boolean): void {
     const before = this.#deaths.get(id);
-    this.#deaths.delete(id);
     const isAgain = before !== undefined && now - before.at <= againMs;
     const count = isAgain ? before.count + 1 : 1;
     const isFlapping = wasUnresponsive || (isAgain && before.wasUnresponsive);
-    this.#deaths.set(id, { count, at: now, wasUnresponsive: isFlapping });
-    if (this.#deaths.size > deathsMax) this.#deaths.delete(this.#deaths.keys().next().value!);
+    setRecent(this.#deaths, id, { count, at: now, wasUnresponsive: isFlapping }, deathsMax);
   }
 
   /**

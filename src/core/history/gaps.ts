@@ -19,10 +19,11 @@ import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
+import type { Gap } from "../peer-events.js";
 import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../ranges.js";
 import type { Timer } from "../timers.js";
 import type { Fetch } from "./fetch.js";
-import { type EpochView, type Gap, gapOf, type History, holeLookMs } from "./history.js";
+import { type EpochView, gapOf, type History, holeLookMs } from "./history.js";
 
 /** Events about messages that will never arrive. */
 export type GapsEvent =

@@ -14,6 +14,7 @@ import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
+import type { Gap } from "../peer-events.js";
 import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../ranges.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
 import { type Timer, Timers } from "../timers.js";
@@ -29,15 +30,6 @@ export interface Retained {
   readonly from: number;
   /** When it entered the network, as far as this peer knows, in milliseconds since 1970. */
   readonly arrivedAt: number;
-}
-
-/** Messages that will never arrive: numbers `first` to `last` of one epoch. */
-export interface Gap {
-  readonly origin: PeerId;
-  readonly epoch: number;
-  readonly first: number;
-  readonly last: number;
-  readonly count: number;
 }
 
 /** What is remembered of one epoch of an origin: one run of its process. */

@@ -85,6 +85,11 @@ const sparesMax = 3;
 /** After a change of secrets, older connections get no new channels for this long: they may be the next to go. */
 const renewalMs = 10_000;
 
+/** Whether a part's link was opened as a channel of a standing link, and not as a connection of its own. */
+export function isChannel(link: LinkId): boolean {
+  return link < 0;
+}
+
 /** All native links of one peer. */
 export class StandingLinks {
   /** Set by the core, before the first input. */
