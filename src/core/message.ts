@@ -9,7 +9,7 @@ import type { Address } from "./address.js";
 import type { Batch, MessageId } from "./batch.js";
 import type { Dialect } from "./effects.js";
 import type { Contact, LinkedContact, PeerId } from "./identity.js";
-import type { Accusation, PeerRecord, PeerStatus, Tags } from "./record.js";
+import type { Accusation, PeerProfile, PeerRecord, PeerStatus } from "./record.js";
 
 /** The first message on a link, from each side. */
 export interface Hello {
@@ -461,7 +461,7 @@ export interface DirectoryRequest {
 }
 
 /** A peer, as another peer or a seed sees it. */
-export interface DirectoryEntry {
+export interface DirectoryEntry extends PeerProfile {
   /** Undefined for peers of the classic dialect. */
   readonly id: PeerId | undefined;
   readonly address: Address;
@@ -474,9 +474,6 @@ export interface DirectoryEntry {
   /** How long ago it last showed a sign of life. Undefined if unknown. */
   readonly seenAgoMs: number | undefined;
   readonly rttMs: number | undefined;
-  readonly tags: Tags;
-  /** See {@link PeerRecord.secrets}. */
-  readonly secrets: readonly string[];
 }
 
 /** The key by which entries are sorted: first those with an id, then the others by address. */

@@ -4,7 +4,7 @@ import type { Batch } from "./batch.js";
 import type { Dialect } from "./effects.js";
 import type { Contact, PeerId } from "./identity.js";
 import type { Direct, Entry } from "./message.js";
-import type { PeerState, Tags } from "./record.js";
+import type { PeerProfile, PeerState } from "./record.js";
 import type { Signatures } from "./signatures.js";
 
 /** The current state of a neighbor. A snapshot. */
@@ -138,17 +138,13 @@ export const listenedEvents = {
 } as const satisfies { readonly [Type in PeerEvent["type"]]?: true };
 
 /** The identity of a peer, and what it says about itself. */
-export interface PeerSelf {
+export interface PeerSelf extends Partial<PeerProfile> {
   /** Its id, and the address at which others reach it. */
   readonly contact: Contact;
   /** When this process started, in milliseconds since 1970. Differs after a restart. */
   readonly epoch: number;
   /** The network's name: at most 255 bytes of UTF-8. */
   readonly network: string;
-  /** The tags that its application has set. Default: none. */
-  readonly tags?: Tags;
-  /** The secrets that it accepts, as its record names them. Default: none. */
-  readonly secrets?: readonly string[];
   /** How it signs its statements. Default: it does not sign, and believes all others. */
   readonly signatures?: Signatures;
 }

@@ -36,7 +36,7 @@ import { Pace, Stillness } from "./pace.js";
 import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
-import type { PeerState } from "./record.js";
+import { type PeerState, profileOf } from "./record.js";
 import { noSignatures, type Signatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
 import { type StraightEvent, StraightWay } from "./straight/straight.js";
@@ -185,11 +185,11 @@ export class PeerParts {
       io,
     );
     this.watermarks = new Watermarks(self, config, past, io);
-    const { contact, epoch, network, tags = {}, secrets = [] } = self;
+    const { contact, epoch, network } = self;
     const { signatures } = this;
     const stillness = this.stillness;
     this.directory = new Directory(
-      { contact, epoch, tags, secrets, signatures, retainedMaxAgeMs: config.history.retainedMaxAgeMs },
+      { contact, epoch, profile: profileOf(self), signatures, retainedMaxAgeMs: config.history.retainedMaxAgeMs },
       config.directory,
       stillness,
       neighbors,

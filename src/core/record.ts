@@ -13,20 +13,38 @@ import type { Contact, PeerId } from "./identity.js";
 /** What an application says about its peer: short texts by name. See {@link tagsFault} for the limits. */
 export type Tags = Readonly<Record<string, string>>;
 
+/**
+ * The fields of a record that a peer chooses, and that others pass on and show as they are.
+ *
+ * A new field goes here, into {@link emptyProfile}, {@link profileOf} and {@link recordBytes}, and into `profileFields`
+ * of `wire/native/directory-fields.ts`. That changes the wire: released peers can neither read nor verify such a
+ * record. A reserved tag needs no such change: see `directory/observer.ts`.
+ */
+export interface PeerProfile {
+  readonly tags: Tags;
+  /** The accepted secrets, its own first, at most 4: the first 8 digits of their marks. Empty without a secret. */
+  readonly secrets: readonly string[];
+}
+
+/** The profile of a peer that has set nothing, or has no record. */
+export const emptyProfile: PeerProfile = { tags: Object.freeze({}), secrets: Object.freeze([]) };
+
+/** Only the fields of the profile. Missing ones are empty. */
+export function profileOf({
+  tags = emptyProfile.tags,
+  secrets = emptyProfile.secrets,
+}: Partial<PeerProfile>): PeerProfile {
+  return { tags, secrets };
+}
+
 /** What a peer says about itself. */
-export interface PeerRecord extends Contact {
+export interface PeerRecord extends Contact, PeerProfile {
   /** When its process started, in milliseconds since 1970. Differs after a restart. */
   readonly epoch: number;
   /** The record with the highest incarnation is the newest. */
   readonly incarnation: number;
   /** Whether the peer has left. */
   readonly hasLeft: boolean;
-  readonly tags: Tags;
-  /**
-   * The secrets that the peer accepts, its own first, at most {@link secretsMax}. Each is named by the first
-   * {@link secretDigits} digits of its mark, a hash. Empty without a secret.
-   */
-  readonly secrets: readonly string[];
   /** The peer's signature, if the network has a secret: see `signatures.ts`. */
   readonly proof?: Uint8Array | undefined;
 }
@@ -55,7 +73,7 @@ export interface Accusation {
 export type PeerStatus = "alive" | "suspect" | "dead" | "left";
 
 /** A peer, as this one knows it. A snapshot. */
-export interface PeerState {
+export interface PeerState extends PeerProfile {
   /** Undefined for a peer of the classic dialect, which has no id. */
   readonly id: PeerId | undefined;
   readonly address: Address;
@@ -65,9 +83,6 @@ export interface PeerState {
   readonly epoch: number;
   /** Grows whenever the peer renews its record. The state with the higher incarnation is the newer one. */
   readonly incarnation: number;
-  readonly tags: Tags;
-  /** The accepted secrets, its own first, at most 4: the first 8 digits of their marks. Empty without a secret. */
-  readonly secrets: readonly string[];
   /** Since when the peer is in this state, in milliseconds since 1970. For an alive peer: the start of its process. */
   readonly since: number;
   /** When this peer itself last heard from it. Undefined if it only heard of the peer from others. */
@@ -137,7 +152,7 @@ export function tagsFault(tags: unknown): string | undefined {
 export const proofBytes = 96;
 
 /** The approximate size of a record on the wire. */
-export function recordBytes(record: Pick<PeerRecord, "address" | "tags" | "secrets" | "proof">): number {
+export function recordBytes(record: PeerProfile & Pick<PeerRecord, "address" | "proof">): number {
   const { address, tags, secrets, proof } = record;
   let bytes = 38 + address.length + 4 * secrets.length + (proof?.length ?? 0);
   for (const name in tags) bytes += 2 + 3 * (name.length + tags[name]!.length);

@@ -6,6 +6,7 @@
  * - **Native peers** say hello, and register by their id. They get a random sample of the others instead of a list.
  *   They are on the classic list as well, because they answer both dialects on their port.
  */
+
 import { type Address, isWildcard, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
 import { PageBudget, pageAfter } from "../core/directory/page.js";
@@ -15,6 +16,7 @@ import { type HelloSelf, helloOf } from "../core/links/handshake.js";
 import { type Hello, type Message, seedCapability } from "../core/message.js";
 import type { CredentialsEvent } from "../core/peer-events.js";
 import type { Random } from "../core/random.js";
+import { emptyProfile } from "../core/record.js";
 import { Checks, type Evidence, type Finding } from "./checks.js";
 import { type Outcome, type RegisteredView, Registry } from "./registry.js";
 
@@ -297,8 +299,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
       forMs: Math.max(0, now - since),
       seenAgoMs: Math.max(0, now - renewedAt),
       rttMs: undefined,
-      tags: {},
-      secrets: [],
+      ...emptyProfile,
     }));
     this.#effects.send(visitor.link, page);
   }

@@ -14,7 +14,15 @@ import type { Members } from "../members.js";
 import type { News } from "../message.js";
 import type { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { type Accusation, canBeOutdone, isNewer, type PeerRecord, type PeerState } from "../record.js";
+import {
+  type Accusation,
+  canBeOutdone,
+  isNewer,
+  type PeerProfile,
+  type PeerRecord,
+  type PeerState,
+  profileOf,
+} from "../record.js";
 import type { Signatures, Statement } from "../signatures.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Version, type Versions } from "../sync/versions.js";
@@ -129,14 +137,14 @@ export class Directory implements ComparedSet {
   }
 
   /** Changes this peer's own record. The caller checks the values. */
-  change(now: number, changes: Partial<Pick<PeerRecord, "tags" | "secrets">>): void {
+  change(now: number, changes: Partial<PeerProfile>): void {
     const record = this.#own.change(changes);
     if (!this.#isOver) this.#say(now, record);
   }
 
   /** A peer's state for the application. `seenAt` and `rttMs` are this peer's own observations. */
   stateOf(record: PeerRecord, seenAt: number | undefined, rttMs: number | undefined): PeerState {
-    const { id, address, epoch, incarnation, secrets } = record;
+    const { id, address, epoch, incarnation } = record;
     const status = this.#table.statusOf(id) ?? "dead";
     const since = this.#table.sinceOf(record);
     const isSelf = id === this.own.id;
@@ -147,8 +155,8 @@ export class Directory implements ComparedSet {
       status,
       epoch,
       incarnation,
+      ...profileOf(record),
       tags: applicationTags(record),
-      secrets,
       since,
       seenAt,
       rttMs,

@@ -3,7 +3,7 @@
  * incarnation than any that was claimed for it.
  */
 import type { Contact } from "../identity.js";
-import type { PeerRecord, Tags } from "../record.js";
+import type { PeerProfile, PeerRecord } from "../record.js";
 import type { Signatures } from "../signatures.js";
 import type { Timer, TimerHandler, Timers } from "../timers.js";
 
@@ -12,10 +12,8 @@ export interface DirectorySelf {
   readonly contact: Contact;
   /** When this process started, in milliseconds since 1970. */
   readonly epoch: number;
-  /** The caller has checked them: see `tagsFault`. */
-  readonly tags: Tags;
-  /** See {@link PeerRecord.secrets}. */
-  readonly secrets: readonly string[];
+  /** The caller has checked it: see `tagsFault`. */
+  readonly profile: PeerProfile;
   readonly signatures: Signatures;
   /** How long this peer keeps messages. */
   readonly retainedMaxAgeMs?: number;
@@ -38,11 +36,11 @@ export class OwnRecord {
 
   /** The first incarnation is the epoch. `refute` calls {@link refute}, and spreads the result. */
   constructor(self: DirectorySelf, timers: Timers, refute: TimerHandler) {
-    const { contact, epoch, tags, secrets, signatures } = self;
+    const { contact, epoch, profile, signatures } = self;
     const { id, address } = contact;
     this.#signatures = signatures;
     this.#refuteTimer = timers.add("refute-claims", refute);
-    this.#record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, tags, secrets });
+    this.#record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, ...profile });
   }
 
   get record(): PeerRecord {
@@ -71,7 +69,7 @@ export class OwnRecord {
     return this.change({});
   }
 
-  change(changes: Partial<Pick<PeerRecord, "hasLeft" | "tags" | "secrets">>): PeerRecord {
+  change(changes: Partial<PeerProfile & Pick<PeerRecord, "hasLeft">>): PeerRecord {
     this.#refuteTimer.clear();
     const incarnation = Math.max(this.#record.incarnation, this.#above) + 1;
     this.#record = this.#signatures.sign({ ...this.#record, ...changes, incarnation });

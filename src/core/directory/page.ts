@@ -9,7 +9,7 @@ import type { PeerId } from "../identity.js";
 import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../message.js";
 import { Budget } from "../pace.js";
 import type { NeighborState } from "../peer-events.js";
-import { type PeerState, recordBytes, type Tags } from "../record.js";
+import { emptyProfile, type PeerState, profileOf, recordBytes } from "../record.js";
 import { withObserverTag } from "./observer.js";
 
 /** Entries read per second on average. This takes a few percent of one processor. */
@@ -84,8 +84,7 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
     status: "alive",
     epoch: 0,
     incarnation: 0,
-    tags: noTags,
-    secrets: noSecrets,
+    ...emptyProfile,
     since,
     seenAt: undefined,
     rttMs,
@@ -94,12 +93,9 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
   };
 }
 
-const noTags: Tags = Object.freeze({});
-const noSecrets: readonly string[] = Object.freeze([]);
-
 /** A peer's state, as strangers are told of it. */
 export function entryOf(now: number, state: PeerState): DirectoryEntry {
-  const { id, address, dialect, status, epoch, incarnation, tags, secrets, since, seenAt, rttMs } = state;
+  const { id, address, dialect, status, epoch, incarnation, tags, since, seenAt, rttMs } = state;
   const ago = (at: number) => Math.max(0, Math.floor(now - at));
   return {
     id,
@@ -111,7 +107,7 @@ export function entryOf(now: number, state: PeerState): DirectoryEntry {
     forMs: ago(since),
     seenAgoMs: seenAt === undefined ? undefined : ago(seenAt),
     rttMs: rttMs === undefined ? undefined : Math.round(rttMs),
+    ...profileOf(state),
     tags: state.isObserver ? withObserverTag(tags) : tags,
-    secrets,
   };
 }

@@ -3,11 +3,12 @@
  * a mark instead, and the check of a signature looks for that mark. A run then shows whether the core checks every
  * statement before it believes it.
  */
+
 import { NewBatch, unretainedSeqMin } from "../../core/batch.js";
 import type { Contact } from "../../core/identity.js";
 import type { Message } from "../../core/message.js";
 import type { Random } from "../../core/random.js";
-import { proofBytes } from "../../core/record.js";
+import { emptyProfile, proofBytes } from "../../core/record.js";
 import type { Signatures } from "../../core/signatures.js";
 
 /** The topic of a forged message, and the name of a tag in a forged record. */
@@ -65,8 +66,8 @@ export function forgedRecord({ id, epoch }: Victim, { address }: Contact, random
     epoch,
     incarnation: epoch + 10_000_000,
     hasLeft,
+    ...emptyProfile,
     tags: { [forgeryMark]: "" },
-    secrets: [],
   };
   const hasEnded = hasLeft && random.below(2) === 0;
   return {

@@ -57,7 +57,17 @@ const incarnation: Field<number> = {
   read: (from) => from.varint(incarnationMax),
 };
 
-const recordFields = { id: peerId, address, epoch: varint, incarnation, hasLeft: choice(false, true), tags, secrets };
+/** The fields of a `PeerProfile`, in records and in directory entries. */
+const profileFields = { tags, secrets };
+
+const recordFields = {
+  id: peerId,
+  address,
+  epoch: varint,
+  incarnation,
+  hasLeft: choice(false, true),
+  ...profileFields,
+};
 
 /** The signed part of a record. */
 export const unsignedRecord: Field<Omit<PeerRecord, "proof">> = record<Omit<PeerRecord, "proof">>(recordFields);
@@ -95,6 +105,5 @@ export const directoryEntry: Field<DirectoryEntry> = record<DirectoryEntry>({
   forMs: varint,
   seenAgoMs: optional(varint),
   rttMs: optional(varint),
-  tags,
-  secrets,
+  ...profileFields,
 });
