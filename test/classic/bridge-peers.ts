@@ -96,7 +96,7 @@ class ToyPeer extends ToyCore {
   }
 
   override linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect): void {
-    if (dialect === "classic") this.side.linkUp(now, link, remote);
+    if (dialect === "classic") this.side.linkUp(now, link, remote, dialect);
     else this.#links.add(link);
   }
 
