@@ -1,0 +1,24 @@
+/** CONTRIBUTING.md is the map of the repository, so it must follow each move. */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+
+const page = readFileSync("CONTRIBUTING.md", "utf8");
+
+test("every path that it names exists", () => {
+  const spans = [...page.replace(/^```[\s\S]*?^```$/gm, "").matchAll(/`([^`]+)`/g)].map(([, text]) => text!);
+  const paths = spans.filter((text) => /^[\w./-]+$/.test(text) && /\/|\.(?:ts|md|jsonc?|yml)$/.test(text));
+  expect(paths).toEqual(expect.arrayContaining(["src/core/", ".ci/run", "package.json"]));
+  expect(paths.filter((path) => !existsSync(path))).toEqual([]);
+});
+
+test.each(["src", "src/core"])("its layout has every folder of %s", (parent) => {
+  const folders = readdirSync(parent, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+  expect(folders.map(({ name }) => `| \`${parent}/${name}/\` |`).filter((row) => !page.includes(row))).toEqual([]);
+});
+
+test("every script that it names is in package.json", () => {
+  const { scripts } = JSON.parse(readFileSync("package.json", "utf8")) as { scripts: object };
+  const named = [...page.matchAll(/npm run (?:-s )?([\w:]+)/g)].map(([, name]) => name!);
+  expect(named).toContain("test:fast");
+  expect(named.filter((name) => !(name in scripts))).toEqual([]);
+});
