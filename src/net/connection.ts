@@ -33,7 +33,8 @@ export interface ConnectionOwner {
 
 /** One socket, and the link that it carries. */
 export abstract class Connection {
-  readonly link: LinkId;
+  /** Changes only before the link is up, if another dial takes the connection over: see handshakes.ts. */
+  link: LinkId;
   readonly remote: Address;
   /** Whether the other side has dialed. */
   readonly isInbound: boolean;

@@ -21,6 +21,7 @@ import { now } from "./clock.js";
 import type { AnyMessage, Connection } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
+import { Handshakes } from "./handshakes.js";
 import { endWith } from "./last-words.js";
 import { listen } from "./listen.js";
 import { lookupOthers } from "./lookup-others.js";
@@ -72,6 +73,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #changed: NativeConnection[] = [];
   /** Answers TLS handshakes; undefined without a secret or certificate. */
   readonly #tlsAcceptor: TlsAcceptor | undefined;
+  readonly #handshakes = new Handshakes();
   #core!: C;
   #nextLink = 1;
   #timer: NodeJS.Timeout | undefined;
@@ -177,7 +179,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#changed.length > 0) this.#tellCongestion();
     // Applications often publish in a loop. All messages of a loop are written together, after it.
     if (this.#writes.hasNew) this.#settleSoon();
-    else this.#schedule();
+    else this.#scheduleCore();
     return result;
   }
 
@@ -208,7 +210,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     });
     this.#detection?.clear();
     for (const connection of this.#connections.values()) {
-      if (!connection.isKnown) continue;
+      if (!connection.isKnown && !this.#handshakes.has(connection)) continue;
       connection.isKnown = false;
       connection.unblock();
       connection.close();
@@ -287,10 +289,11 @@ export class Driver<C extends Core<AnyMessage>, Event>
       send: (link, message) => this.#connections.get(link)?.send(message),
       end: (link) => this.#known(link)?.end(),
       close: (link) => {
+        this.#handshakes.cancel(link);
         const connection = this.#known(link);
         if (connection === undefined) return;
         connection.isKnown = false;
-        connection.close();
+        if (!this.#handshakes.has(connection)) connection.close();
       },
       notify: (event) => this.#owner.event(event),
     };
@@ -304,11 +307,11 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #dial(address: Address, dialect: Dialect): LinkId {
     const link = this.#nextLink++;
     isolated(() => this.#connect(link, address, dialect, dialect === "native" ? this.#options.security : undefined));
-    this.#schedule();
     return link;
   }
 
   #connect(link: LinkId, address: Address, dialect: Dialect, security: Security | undefined): void {
+    if (security !== undefined && this.#handshakes.queue(address, link)) return;
     const { ip, port } = splitAddress(address);
     const lookup = lookupOthers(
       this.#random,
@@ -334,10 +337,13 @@ export class Driver<C extends Core<AnyMessage>, Event>
     // Not earlier: before it dials, a socket has no handle, and `unref` would only work after the connection is made.
     if (this.#isUnref) socket.unref();
     this.#lives.start(connection, now());
+    this.#schedule();
     if (security === undefined) socket.once("connect", () => this.#connected(connection, socket));
     else {
       const { marks } = security;
+      socket.once("connect", () => this.#handshakes.begin(connection));
       socket.once("secureConnect", () => {
+        if (!connection.isKnown) this.#handOver(connection);
         connection.proof = this.#proofOf(socket as TLSSocket, marks, address);
         if (connection.proof !== undefined) this.#connected(connection, socket);
         else {
@@ -345,6 +351,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
           this.down(connection, "untrusted");
           endWith(socket, distrustNotice());
         }
+        this.#dialQueued(connection);
       });
       socket.once("error", (error) => {
         if (downReasonOf(error) !== "untrusted") return;
@@ -355,6 +362,26 @@ export class Driver<C extends Core<AnyMessage>, Event>
           this.#connect(link, address, dialect, undefined);
         }
       });
+    }
+  }
+
+  /** The core has given up on a handshake that is complete now. The next dial to that address gets the connection. */
+  #handOver(connection: Connection): void {
+    const link = this.#isClosed ? undefined : this.#handshakes.takeNext(connection);
+    if (link === undefined) return;
+    this.#connections.delete(connection.link);
+    this.#connections.set(link, connection);
+    connection.link = link;
+    connection.isKnown = true;
+  }
+
+  /** A handshake has ended. The dials that still wait for it make connections of their own. */
+  #dialQueued(connection: Connection): void {
+    if (this.#held !== undefined) this.#held.push(() => this.#dialQueued(connection));
+    else if (!this.#isClosed) {
+      for (const link of this.#handshakes.end(connection)) {
+        this.#connect(link, connection.remote, "native", this.#options.security);
+      }
     }
   }
 
@@ -383,6 +410,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
     if (this.#held !== undefined) this.#held.push(() => this.#connected(connection, socket));
     else if (connection.isKnown) this.#up(connection);
+    else connection.close();
   }
 
   #accept(socket: Socket): void {
@@ -440,6 +468,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     connection.proof = proof;
     if (dialect === "classic") this.#lives.start(connection, now());
     this.#up(connection);
+    this.#schedule();
     return connection;
   }
 
@@ -472,7 +501,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const at = this.#inputTime();
     for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
     // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
-    if (messages.at(-1)?.type === "straight" && this.#writes.hasNew) this.#settleSoon();
+    if (this.#writes.hasNew && messages.at(-1)?.type === "straight") this.#settleSoon();
     else this.#settle();
   }
 
@@ -497,6 +526,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#lives.stop(connection);
     this.#lingering.stop(connection);
     if (connection instanceof ClassicConnection) this.settled(connection);
+    if (this.#handshakes.has(connection)) this.#dialQueued(connection);
     if (this.#connections.size === 0) this.#onEmpty?.();
   }
 
@@ -544,19 +574,23 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#isClosed || this.#held !== undefined) return;
     while (this.#writes.hasNew || this.#changed.length > 0) {
       this.#writes.flush();
-      this.#tellCongestion();
+      if (this.#changed.length > 0) this.#tellCongestion();
     }
-    this.#schedule();
+    this.#scheduleCore();
   }
 
   #tellCongestion(): void {
     const changed = this.#changed;
-    if (changed.length === 0) return;
     this.#changed = [];
     for (const connection of changed) {
       if (connection.takeCongestion())
         this.#core.congested?.(this.#inputTime(), connection.link, connection.isCongested);
     }
+  }
+
+  /** Cheaper than {@link #schedule}, for inputs that have started no deadline of a connection. */
+  #scheduleCore(): void {
+    if (this.#core.nextWake < this.#timerAt) this.#schedule();
   }
 
   #schedule(): void {
@@ -602,5 +636,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
     for (const connection of this.#lingering.takeDue(at)) connection.expire();
     this.#settle();
+    this.#schedule();
   }
 }

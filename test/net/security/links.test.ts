@@ -1,7 +1,9 @@
 /** Links between programs that have a secret, another one, or none, on real sockets. */
-import { connect, type Socket } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test } from "vitest";
+import type { Address } from "../../../src/core/address.js";
 import type { DialectOptions } from "../../../src/net/driver.js";
 import { createIdentity } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
@@ -158,4 +160,77 @@ test("very many handshakes that are not finished keep nobody out: the oldest go"
     await Promise.all(Array.from({ length: 100 }, () => beginHandshake(to.port)));
   }
   await linked(await trusted(), to);
+});
+
+/** A port before a program. It accepts connections, and passes them on only after `open`. */
+async function gateBefore(to: ToyOnStage) {
+  const accepted: Socket[] = [];
+  let isOpen = false;
+  const pass = (socket: Socket) => socket.pipe(connect(to.port, "127.0.0.1").on("error", () => {})).pipe(socket);
+  const server = createServer((socket) => {
+    accepted.push(socket.on("error", () => {}));
+    if (isOpen) pass(socket);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  atEnd(() => {
+    for (const socket of accepted) socket.destroy();
+    server.close();
+  });
+  return {
+    address: `127.0.0.1:${(server.address() as AddressInfo).port}` as Address,
+    accepted,
+    open() {
+      isOpen = true;
+      for (const socket of accepted) pass(socket);
+    },
+  };
+}
+
+/** A dialer with a first dial whose handshake gets no answer. */
+async function slowHandshake() {
+  const [from, to] = [await trusted(), await trusted()];
+  const gate = await gateBefore(to);
+  const dial = () => from.driver.call((core) => core.effects.dial(gate.address));
+  const close = (link: number) => from.driver.call((core) => core.effects.close(link));
+  const first = dial();
+  await until(() => gate.accepted.some(({ readableLength }) => readableLength > 0), "the handshake has begun");
+  return { from, to, gate, dial, close, first };
+}
+
+test("dials to a slow program share one handshake, though the first is given up", async () => {
+  const { from, to, gate, dial, close, first } = await slowHandshake();
+  const [second, third] = [dial(), dial()];
+  close(first);
+  close(second);
+  gate.open();
+  await until(() => from.core.told.length > 0, "a link is up");
+  from.send(third, hello(from.id));
+  await until(() => to.core.messages.length > 0, "it is heard");
+  expect([from.core.told, gate.accepted.length]).toEqual([[`up ${third} native`], 1]);
+});
+
+test("a dial that has waited for a handshake gets a connection of its own if the first stays", async () => {
+  const { from, gate, dial, first } = await slowHandshake();
+  const second = dial();
+  gate.open();
+  await until(() => from.core.told.length === 2, "both are up");
+  expect(from.core.told).toEqual([`up ${first} native`, `up ${second} native`]);
+});
+
+test("a dial that has waited for a handshake goes on when that breaks", async () => {
+  const { from, gate, dial, close, first } = await slowHandshake();
+  const second = dial();
+  close(first);
+  gate.accepted.shift()!.destroy();
+  gate.open();
+  await until(() => from.core.told.length > 0, "it is up");
+  expect(from.core.told).toEqual([`up ${second} native`]);
+});
+
+test("a handshake that nobody wants any more ends its connection", async () => {
+  const { from, to, gate, close, first } = await slowHandshake();
+  close(first);
+  gate.open();
+  await until(() => to.core.told.includes("ended 1") && from.driver.connections === 0, "it has ended");
+  expect(from.core.told).toEqual([]);
 });
