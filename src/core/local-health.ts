@@ -7,6 +7,8 @@
  * no peer of silence for a while.
  */
 
+import type { Timers } from "./timers.js";
+
 /** A timer that is later than this is a sign of a slow process. */
 const slowTimerMs = 150;
 /** The highest score. Timeouts for others are multiplied by 1 + score. */
@@ -35,9 +37,15 @@ export class LocalHealth {
   #heardAt = Number.NEGATIVE_INFINITY;
   #hearingSince = Number.POSITIVE_INFINITY;
 
+  readonly #timers: Pick<Timers, "slowdown">;
+
+  constructor(timers: Pick<Timers, "slowdown"> = { slowdown: 1 }) {
+    this.#timers = timers;
+  }
+
   /** Factor for the timeouts of other peers: 1 if this peer is healthy, up to 8. */
   get patience(): number {
-    return 1 + this.#score;
+    return Math.max(1 + this.#score, this.#timers.slowdown);
   }
 
   /** Whether this peer may not accuse others of silence at the moment. */

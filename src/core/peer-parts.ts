@@ -152,7 +152,7 @@ export class PeerParts {
       this.timers,
     );
     const emit = (_now: number, event: PartEvent): void => this.outbox.put(event);
-    const health = new LocalHealth();
+    const health = new LocalHealth(this.timers);
     const io: PartIo<PartEvent> = {
       timers: this.timers,
       random,

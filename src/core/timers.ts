@@ -82,6 +82,12 @@ export type TimerHandler = (now: number) => void;
  */
 export const lateMs = 500;
 
+/** One long stop is no overload, so a timer counts as this late at most. */
+const lagMaxMs = 180;
+/** A process is overloaded while its timers are this late on average. It then waits this many times as long. */
+const overloadedMs = 50;
+const overloadFactor = 4;
+
 const never = Number.POSITIVE_INFINITY;
 
 /** The times of all timers, by their place in {@link timerNames}. */
@@ -137,6 +143,21 @@ export class Timers {
   readonly #schedule = new Schedule();
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
+  #lagMs = 0;
+
+  /** How late the last few timers were on average. */
+  get lagMs(): number {
+    return this.#lagMs;
+  }
+
+  /**
+   * Factor for waits that end in more work, such as a check or a repair: 1, or 4 while this process is overloaded.
+   * Others are then mostly overloaded too, and that work would keep them so.
+   */
+  get slowdown(): number {
+    return this.#lagMs < overloadedMs ? 1 : overloadFactor;
+  }
+
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
   get next(): number {
     const schedule = this.#schedule;
@@ -167,6 +188,7 @@ export class Timers {
    * @param afterEach - runs after each handler
    */
   run(now: number, afterEach?: TimerHandler): void {
+    if (this.next <= now) this.#lagMs = Math.floor((3 * this.#lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
     const { times } = this.#schedule;
     for (let place = 0; place < times.length; place++) {
       if (times[place]! > now) continue;

@@ -48,3 +48,9 @@ describe("a peer's opinion of itself", () => {
     expect(health.isDoubtful(now + 2_000)).toBe(false);
   });
 });
+
+test("an overloaded peer stays patient, though some answers come in time", () => {
+  const health = new LocalHealth({ slowdown: 4 });
+  health.answered();
+  expect(health.patience).toBe(4);
+});

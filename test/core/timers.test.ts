@@ -44,3 +44,18 @@ test("an idle peer runs only the timers that the list marks as idle", () => {
   expect(ran).toContain("probe-neighbors");
   expect([...ran].filter((name) => !marked.includes(name))).toEqual([]);
 });
+
+test.each([
+  [[5_000], 1],
+  [[0, 100, 0, 0, 100, 0, 0, 100], 1],
+  [[100, 100, 100], 4],
+  [[100, 100, 100, 0, 0], 1],
+])("timers that were %j ms late slow a peer down %i times", (lateness, slowdown) => {
+  const timers = new Timers();
+  const timer = timers.add("send-news", () => timer.clear());
+  for (const [step, lateMs] of lateness.entries()) {
+    timer.set(10_000 * step);
+    timers.run(10_000 * step + lateMs);
+  }
+  expect(timers.slowdown).toBe(slowdown);
+});

@@ -75,6 +75,8 @@ const indirectProbesMax = 3;
 const troubleMs = 10_000;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
+/** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
+const routineFactor = 4;
 /** Directory entries that one step of the sweep may skip. */
 const stepsMax = 64;
 
@@ -206,30 +208,35 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #sweep(now: number): void {
     this.#sweepTimer.set(now + this.#sweepPauseMs(now));
     const record = this.#nextInSweep();
-    const check = record === undefined ? undefined : this.#begin(now, record, true);
+    const factor = now - this.#missedAt < troubleMs ? 1 : routineFactor;
+    const check = record === undefined ? undefined : this.#begin(now, record, factor);
     if (check !== undefined) check.isUrgent = check.isComparing = true;
   }
 
   // Steps of a check
 
   /** @returns the running check of this peer; undefined if a limit forbids a new one */
-  #begin(now: number, record: PeerRecord, isRoutine = false): Check | undefined {
+  #begin(now: number, record: PeerRecord, timeoutFactor = 1): Check | undefined {
+    const timeoutMs = this.#config.checkTimeoutMs * Math.max(timeoutFactor, this.#sources.health.patience);
     const known = this.all.find((check) => check.record.id === record.id);
-    if (known !== undefined) return known;
+    if (known !== undefined) {
+      known.deadline = Math.min(known.deadline, now + timeoutMs);
+      this.setTimer();
+      return known;
+    }
     if (!this.#isRunning || this.all.length >= checksMax) return undefined;
     const { id, address } = record;
     const dialed = this.#dials.get(address) ?? { id, changes: new Budget(0.1, 2) };
     if (dialed.id !== id && !dialed.changes.take(now, 1)) return undefined;
     setRecent(this.#dials, address, { id, changes: dialed.changes }, sightingsMax);
-    const timeoutMs = this.#config.checkTimeoutMs * this.#sources.health.patience;
     const check: Check = {
       record,
       begunAt: now,
       isUrgent: false,
       hasSpoken: false,
       isComparing: false,
-      // Only a new connection can be refused, which is the quickest proof of a death.
-      links: [this.io.dial(address, isRoutine ? id : undefined)],
+      // A standing link answers without a handshake. That of a killed peer has ended, so its dial is refused at once.
+      links: [this.io.dial(address, id)],
       state: "dialing",
       redialAt: now + Math.ceil(timeoutMs / dialsMax),
       greetedAt: now,
@@ -260,7 +267,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { id, address, epoch } = record;
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
-    if (members.isPresent(id)) {
+    // More checks would add to the overload that makes this peer doubt itself.
+    if (members.isPresent(id) && !(evidence === "silent" && health.isDoubtful(now))) {
       this.#missedAt = now;
       this.stirred(now);
     }
@@ -313,6 +321,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   #sweepPauseMs(now: number): number {
     const factor = now - this.#missedAt < troubleMs ? hurryShare : this.#sources.stillness.factor(now);
-    return nearly(this.io.random, this.#config.sweepIntervalMs * factor);
+    return nearly(this.io.random, this.#config.sweepIntervalMs * factor * this.io.timers.slowdown);
   }
 }

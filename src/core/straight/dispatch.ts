@@ -14,11 +14,16 @@ import { Uplink } from "./uplink.js";
 
 /** How long a batch is held for a peer that does not read it. */
 export const holdMs = 250;
-/** First one reader is asked for a receipt. After this time all are. */
+/** First one reader is asked for a receipt. After this time others are. */
 const askAllAfterMs = 250;
 /** The publisher waits for a reader with this much in its queue, while that reader confirms every so often. */
 const backlogBytes = 8_388_608;
 const readingMs = 500;
+/**
+ * Trees take over for a reader that never had a link after this many dials. Until then it fetches what the others
+ * announce: it may only be too busy to accept, and trees would double the work of all peers.
+ */
+const firstDialsMax = 5;
 /** A batch whose copies are larger than this takes a tree, on which the publisher sends fewer. */
 const copiesMaxBytes = 4_194_304;
 
@@ -66,6 +71,7 @@ export class Dispatch {
 
   /** False while a healthy reader is far behind. One that stops reading is not waited for again. */
   hasRoom(now: number): boolean {
+    if (this.#behind.size === 0) return true;
     for (const [partner, since] of this.#behind) {
       const deadline = Math.max(since, partner.waitingSince) + readingMs;
       const isBehind = partner.queue.bytes >= backlogBytes;
@@ -84,10 +90,11 @@ export class Dispatch {
     const readers = this.#partners.present(now);
     if (readers.length === 0 || !this.#uplink.takes(now, payloadBytes, readers.length)) return false;
     if (readers.length > this.#sources.neighborsMax && payloadBytes * readers.length > copiesMaxBytes) return false;
-    for (const reader of readers) {
+    for (let i = 0; i < readers.length; i++) {
+      const reader = readers[i]!;
       // A tree would lead through a frozen peer, and delay those behind it.
-      if (reader.reach === "legacy" || (reader.reach === "unreachable" && !this.#sources.isSuspect(reader)))
-        return false;
+      const isCutOff = reader.reach === "unreachable" && (reader.isCapable || reader.dials > firstDialsMax);
+      if (reader.reach === "legacy" || (isCutOff && !this.#sources.isSuspect(reader))) return false;
     }
     return true;
   }
@@ -97,12 +104,16 @@ export class Dispatch {
     const { topics } = batch;
     const present = this.#partners.present(now);
     const readers = isRetained ? present : present.filter((one) => one.reads(topics));
+    let isSpread = false;
     let audience = this.#partners.ownMark;
-    for (const reader of readers) {
+    for (let i = 0; i < readers.length; i++) {
+      const reader = readers[i]!;
       if (reader.link === undefined) this.#partners.connect(now, reader);
       if (reader.reach === "fine") audience = (audience + reader.mark) | 0;
+      else isSpread = true;
     }
     const isAwaited = wantsReceipt || (isRetained && this.#uplink.needsReceipt(batch.payloadBytes * readers.length));
+    const asked = isAwaited ? this.#whomToAsk(readers, batch, isRetained) : undefined;
     const parcel: Parcel = {
       number: ++this.#lastNumber,
       batch,
@@ -111,29 +122,34 @@ export class Dispatch {
       bytes: parcelBytesOf(batch),
       audience: audience >>> 0,
       isAwaited,
-      asked: isAwaited ? this.#whomToAsk(readers, batch, isRetained) : undefined,
+      asked,
       readers: readers.length,
       isConfirmed: false,
+      isSpread,
       uplinkPlace: 0,
       underWayBytes: 0,
     };
     if (isRetained) this.#uplink.sent(now, parcel);
-    for (const reader of readers) {
-      if (reader.reach === "legacy" || reader.reach === "unreachable") {
-        if (!isRetained) this.detour(now, reader, parcel);
-        continue;
-      }
-      const isDue = reader === parcel.asked || !isRetained || reader.reads(topics);
-      if (reader.add(now, parcel, isDue)) this.#holdTimer.setBy(now + holdMs);
-      if (reader.queue.bytes >= backlogBytes && !this.#behind.has(reader)) this.#behind.set(reader, now);
-      if (reader.link === undefined) this.#partners.connect(now, reader);
-    }
+    if (asked !== undefined) this.#give(now, asked, parcel);
+    for (let i = 0; i < readers.length; i++) if (readers[i] !== asked) this.#give(now, readers[i]!, parcel);
     if (!isRetained) for (const absent of this.#partners.absent) if (absent.reads(topics)) absent.lose(parcel);
     if (parcel.isAwaited && readers.length > 0) {
       this.#awaited.add(parcel);
       this.#askTimer.setBy(now + askAllAfterMs);
     }
     return readers.length;
+  }
+
+  #give(now: number, reader: Partner, parcel: Parcel): void {
+    const { isRetained, asked, batch } = parcel;
+    if (reader.reach === "legacy" || reader.reach === "unreachable") {
+      if (!isRetained) this.detour(now, reader, parcel);
+      return;
+    }
+    const isDue = reader === asked || !isRetained || reader.reads(batch.topics);
+    if (reader.add(now, parcel, isDue)) this.#holdTimer.setBy(now + holdMs);
+    if (reader.queue.bytes >= backlogBytes && !this.#behind.has(reader)) this.#behind.set(reader, now);
+    if (reader.link === undefined) this.#partners.connect(now, reader);
   }
 
   /** Sends an unretained parcel to a reader that can't get it straight. */
@@ -164,7 +180,10 @@ export class Dispatch {
     }
   }
 
-  /** Asks all readers for a receipt, if the chosen one has taken too long or `isUrgent`. */
+  /**
+   * Asks all readers for a receipt if `isUrgent`, or some if the chosen one has taken too long. Under overload every
+   * receipt is late, and a question to each reader would triple the frames.
+   */
   askAll(now: number, isUrgent = false): void {
     const [oldest] = this.#awaited;
     const dueAt = (oldest?.publishedAt ?? Number.POSITIVE_INFINITY) + askAllAfterMs;
@@ -173,7 +192,10 @@ export class Dispatch {
     for (const parcel of this.#awaited) parcel.asked = undefined;
     this.#awaited.clear();
     this.writeHeld(now);
-    for (const partner of this.#partners.known()) partner.askForReceipt();
+    let left = isUrgent ? Number.POSITIVE_INFINITY : this.#sources.neighborsMax;
+    for (const partner of this.#partners.known()) {
+      if (left > 0 && partner.askForReceipt() && partner.reach === "fine") left--;
+    }
   }
 
   #settle(parcel: Parcel): void {

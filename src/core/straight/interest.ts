@@ -21,8 +21,10 @@ export class Interest {
   }
 
   hasAny(topics: readonly string[]): boolean {
-    for (const topic of topics) {
+    for (let i = 0; i < topics.length; i++) {
+      const topic = topics[i]!;
       if (this.#topics.has(topic)) return true;
+      if (this.#prefixLengths.length === 0) continue;
       for (const length of this.#prefixLengths) if (this.#topics.has(`${topic.slice(0, length)}*`)) return true;
     }
     return false;

@@ -151,12 +151,13 @@ export class Partner {
     this.wait(now);
   }
 
-  /** Asks for the receipt of all written parcels, once. */
-  askForReceipt(): void {
+  /** Asks for the receipt of all written parcels, once. @returns whether it has asked */
+  askForReceipt(): boolean {
     const upTo = (this.queue.next?.number ?? this.#lastNumber + 1) - 1;
-    if (this.queue.writtenBytes === 0 || upTo <= this.#askedUpTo) return;
+    if (this.queue.writtenBytes === 0 || upTo <= this.#askedUpTo) return false;
     this.#askedUpTo = upTo;
     this.sendReceipt("receipt");
+    return true;
   }
 
   /** Adds a parcel. Unless `isDue`, it is held. @returns whether it is held */
@@ -234,6 +235,7 @@ export class Partner {
   confirm(now: number, heard: number, version = 0): void {
     const { queue } = this;
     const before = queue.size;
+    if (before === 0 && version === 0 && this.#dropped === undefined) return;
     const knowsDrop = this.#dropped !== undefined && this.#dropped.number <= heard;
     const isNewer = version > this.confirmedVersion;
     if (knowsDrop) this.#dropped = undefined;

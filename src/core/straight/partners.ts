@@ -25,6 +25,12 @@ interface Dial extends Conversation {
 
 const dialTimeoutMs = 3_000;
 const dialsMax = 32;
+/**
+ * The pause between dials to different partners. A handshake takes milliseconds of processor time on both sides. If all
+ * began at once, they would delay probes, and each other. So the pause grows while this process runs its timers late.
+ */
+const dialPauseMs = 4;
+const lagFactor = 4;
 /** The pause before the second dial to a partner. It doubles until the partner confirms something. */
 const redialMinMs = 100;
 const redialMaxMs = 30_000;
@@ -48,6 +54,7 @@ export class Partners extends Conversations<Dial> {
   #absent: Partner[] = [];
   #validUntil = Number.POSITIVE_INFINITY;
   #audience = 0;
+  #nextDialAt = 0;
   readonly ownMark: number;
 
   constructor(self: HelloSelf, sources: PartnersSources, io: PartIo<never>) {
@@ -122,10 +129,11 @@ export class Partners extends Conversations<Dial> {
     const standing = this.#sources.links.to(id, epoch);
     if (standing !== undefined) partner.attach(now, standing);
     else if (!partner.isPresent || !partner.isAwaited || this.all.some((dial) => dial.partner === partner)) return;
-    else if (now < partner.dialAt || this.all.length >= dialsMax) {
+    else if (now < this.#dialAtOf(partner) || this.all.length >= dialsMax) {
       this.#undialed.add(partner);
-      if (this.all.length < dialsMax) this.timer.setBy(partner.dialAt);
+      if (this.all.length < dialsMax) this.timer.setBy(this.#dialAtOf(partner));
     } else {
+      this.#nextDialAt = now + dialPauseMs + lagFactor * this.io.timers.lagMs;
       // The wait for a free dial was not its fault.
       if (partner.dials === 0 && partner.reach === "fine") partner.waitingSince = now;
       partner.dialAt = now + backoffMs(partner.dials++, redialMinMs, redialMaxMs);
@@ -163,8 +171,12 @@ export class Partners extends Conversations<Dial> {
   protected override get nextAt(): number {
     let next = super.nextAt;
     if (this.all.length >= dialsMax) return next;
-    for (const { dialAt } of this.#undialed) next = Math.min(next, Math.max(dialAt, this.#sources.links.now));
-    return next;
+    for (const partner of this.#undialed) next = Math.min(next, this.#dialAtOf(partner));
+    return Math.max(next, this.#sources.links.now);
+  }
+
+  #dialAtOf({ dialAt }: Partner): number {
+    return Math.max(dialAt, this.#nextDialAt);
   }
 
   protected failed(now: number, { partner }: Dial, _reason: DownReason): void {
@@ -218,7 +230,9 @@ export class Partners extends Conversations<Dial> {
     if (this.#absent.length > absentMax) this.#absent.sort((a, b) => a.presentAt - b.presentAt);
     for (const { process } of this.#absent.splice(0, this.#absent.length - absentMax))
       this.#byProcess.delete(keyOf(process));
-    this.#present = [...present];
+    // Each peer has an order of its own. Otherwise all would dial the same peer first, and ask it for their receipts.
+    const distanceOf = ({ mark }: Partner): number => (mark - this.ownMark) >>> 0;
+    this.#present = [...present].sort((a, b) => distanceOf(a) - distanceOf(b));
     this.#audience = this.#present.reduce((sum, { mark }) => (sum + mark) | 0, this.ownMark);
     for (const partner of changed) {
       if (!partner.isPresent || partner.reach === "legacy") this.#sources.lost(now, partner);

@@ -18,6 +18,8 @@ export interface Parcel {
   /** Number of peers that it goes to, or may go to. */
   readers: number;
   isConfirmed: boolean;
+  /** Whether its readers announce it: they were asked to, or its audience lacks a peer. */
+  isSpread: boolean;
   /** The bytes of all copies up to its own, and those of them that had no receipt then: see `uplink.ts`. */
   uplinkPlace: number;
   underWayBytes: number;

@@ -20,7 +20,7 @@ import { Dispatch, holdMs } from "./dispatch.js";
 import { OwnInterest } from "./interest.js";
 import type { Partner } from "./partner.js";
 import { Partners, type PartnersSources } from "./partners.js";
-import { parcelBytesOf } from "./send-queue.js";
+import { type Parcel, parcelBytesOf } from "./send-queue.js";
 
 /** Events of the straight way. */
 export type StraightEvent =
@@ -74,8 +74,6 @@ export class StraightWay {
   readonly #dispatch: Dispatch;
   readonly #detours: Detours;
   readonly #interest = new OwnInterest();
-  /** A partner that confirms nothing for this long is stalled. After twice the time it is unreachable. */
-  readonly #stalledMs: number;
   #rounds: Round[] = [];
   /** Callers of {@link tellAll} whose round has not begun. */
   readonly #untold: (() => void)[] = [];
@@ -88,7 +86,6 @@ export class StraightWay {
     this.#config = config;
     this.#sources = sources;
     this.#io = io;
-    this.#stalledMs = receiptDelayMs + gridMs + config.links.probeTimeoutMs;
     this.partners = new Partners(
       self,
       {
@@ -120,6 +117,11 @@ export class StraightWay {
   get isSmall(): boolean {
     const { directory, broadcast } = this.#config;
     return directory.directory === "full" && this.#sources.members.present <= broadcast.straightPeersMax;
+  }
+
+  /** A partner that confirms nothing for this long is stalled. After twice the time it is unreachable. */
+  get #stalledMs(): number {
+    return (receiptDelayMs + gridMs + this.#config.links.probeTimeoutMs) * this.#io.timers.slowdown;
   }
 
   /** Whether a connection to a process should stay while no part uses it. */
@@ -212,7 +214,7 @@ export class StraightWay {
     const partner = this.partners.find({ id: origin, epoch });
     if (partner?.link === undefined || !partner.isPresent || partner.retainedSeq === 0) return false;
     const since = seq === partner.retainedSeq + 1 ? Math.max(partner.retainedAt, knownSince) : partner.retainedAt;
-    return seq > partner.retainedSeq && now < since + 3 * holdMs;
+    return seq > partner.retainedSeq && now < since + 3 * holdMs * this.#io.timers.slowdown;
   }
 
   receive(now: number, standing: StandingLink, message: StraightMessage): void {
@@ -457,12 +459,17 @@ export class StraightWay {
     this.#checkTimer.setBy(now);
   }
 
-  /** Asks all others to announce the retained batches that a partner has not confirmed. */
+  /**
+   * Asks all others to announce the retained batches that a partner has not confirmed. Announcements reach every peer,
+   * so once is enough: under overload all partners stall, and a request for each would add to the load.
+   */
   #spread(now: number, { queue }: Partner): void {
-    const batches = queue.all().flatMap(({ isRetained, batch }) => (isRetained ? [batch] : []));
-    if (batches.length === 0) return;
-    const { origin, epoch, seq } = batches[0]!;
-    const count = lastOfBatch(batches.at(-1)!) - seq + 1;
+    const isNew = ({ isRetained, isSpread }: Parcel): boolean => isRetained && !isSpread;
+    const parcels = queue.all().filter(isNew);
+    if (parcels.length === 0) return;
+    for (const parcel of parcels) parcel.isSpread = true;
+    const { origin, epoch, seq } = parcels[0]!.batch;
+    const count = lastOfBatch(parcels.at(-1)!.batch) - seq + 1;
     for (const other of this.partners.known()) {
       if (other.link === undefined || other.reach !== "fine") continue;
       other.release(now);

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { joinAddress } from "../../../src/core/address.js";
 import { directoryDefaults } from "../../../src/core/config.js";
 import { DirectoryTable } from "../../../src/core/directory/table.js";
@@ -53,7 +53,7 @@ function scene() {
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);
-  return { checker, table, neighbors, accused, found, ...part, run };
+  return { checker, health: sources.health, table, neighbors, accused, found, ...part, run };
 }
 
 /** The first link that is dialed. */
@@ -77,6 +77,42 @@ describe("a check", () => {
     expect([dialed.length, accused]).toEqual([3, []]);
     run(1_000 + directoryDefaults.checkTimeoutMs);
     expect(accused).toEqual(["silent"]);
+  });
+
+  test("begins on a standing link if there is one, and then makes connections of its own", () => {
+    const { checker, io, run } = scene();
+    const dial = vi.spyOn(io, "dial");
+    checker.check(1_000, record.id);
+    run(10_000);
+    expect(dial.mock.calls.map(([, id]) => id)).toEqual([record.id, undefined, undefined]);
+  });
+
+  test.each([
+    ["four times as long", false, 4],
+    ["as long as others once a neighbor asks for it", true, 1],
+  ])("of the sweep waits %s", (_name, isAsked, factor) => {
+    const { checker, io, accused, run } = scene();
+    io.timers.get("check-next-peer").set(1_000);
+    run(1_000);
+    io.timers.get("check-next-peer").clear();
+    if (isAsked) checker.requested(1_000, record.id);
+    run(1_000 + factor * directoryDefaults.checkTimeoutMs - 1);
+    expect(accused).toEqual([]);
+    run(1_000 + factor * directoryDefaults.checkTimeoutMs);
+    expect(accused).toEqual(["silent"]);
+  });
+
+  test.each([
+    ["hurries the sweep", false],
+    ["leaves the sweep alone if this peer doubts itself", true],
+  ])("that gets no answer %s", (_name, isDoubtful) => {
+    const { checker, health, io, run } = scene();
+    const sweep = io.timers.get("check-next-peer");
+    sweep.set(100_000);
+    checker.check(1_000, record.id);
+    if (isDoubtful) health.hearsNobody(1_000);
+    run(1_000 + directoryDefaults.checkTimeoutMs);
+    expect(sweep.at === 100_000).toBe(isDoubtful);
   });
 
   test("that is refused, or answered by another peer, accuses at once", () => {

@@ -1,0 +1,86 @@
+/** An overloaded network must not answer its delays with more work. */
+import { expect, test } from "vitest";
+import type { Peer } from "../../../src/api/peer.js";
+import { type StraightWorld, settled, upTo } from "./streams.js";
+
+/** Lets a peer run for a millisecond in every 200, like one of many processes on a full machine. */
+async function starve(world: StraightWorld, peer: Peer, forMs: number, atEach = () => {}) {
+  const { process } = world.of(peer);
+  for (let leftMs = forMs; leftMs > 0; leftMs -= 200) {
+    atEach();
+    await world.run(1);
+    process.freeze();
+    await world.run(199);
+    process.thaw();
+  }
+}
+
+test("a publisher dials its readers one after the other", async () => {
+  const { world } = await settled(24);
+  await world.run(20_000);
+  const newcomer = world.add();
+  await world.run(500);
+  const { got } = world.read(world.strangerTo(newcomer));
+  void world.publish(newcomer, "news");
+  const dials: number[] = [];
+  for (let step = 0; step < 100; step++) {
+    const before = world.network.counters.dials;
+    await world.run(3);
+    dials.push(world.network.counters.dials - before);
+  }
+  expect(dials.filter((count) => count > 0).length).toBeGreaterThan(8);
+  expect(Math.max(...dials)).toBeLessThanOrEqual(2);
+  expect(got).toEqual([1]);
+});
+
+test("a late receipt is asked of five more readers, not of all", async () => {
+  const { world, publisher } = await settled(16);
+  const others = world.peers.filter((peer) => peer !== publisher);
+  for (const peer of others) world.of(peer).process.freeze();
+  void world.publish(publisher, "news").catch(() => {});
+  await world.run(400);
+  expect(world.count(["straight-receipt"])).toBe(5);
+});
+
+test("readers that stall together cause one request for announcements", async () => {
+  const { world, publisher } = await settled(16);
+  const neighbors = publisher.neighbors().map(({ id }) => id);
+  const strangers = world.peers.filter((peer) => peer !== publisher && !neighbors.includes(peer.id)).slice(0, 6);
+  const readers = strangers.map((peer) => world.read(peer));
+  await world.run(20);
+  for (const peer of strangers) world.separate(publisher, peer);
+  await world.stream(publisher, 1, 4_000);
+  for (const { got } of readers) expect(got).toEqual([1]);
+  expect(
+    world.count(
+      ["spread"],
+      world.peers.find(({ id }) => id === neighbors[0]),
+    ),
+  ).toBe(1);
+});
+
+test("a starved publisher waits longer for its readers before it starts repairs", async () => {
+  const { world, publisher } = await settled(12);
+  const stranger = world.strangerTo(publisher);
+  const { got } = world.read(stranger);
+  const publish = () => void world.publish(publisher, "news");
+  await starve(world, publisher, 2_000, publish);
+  world.frames = [];
+  world.network.cut(stranger.address, publisher.address);
+  await starve(world, publisher, 5_000, publish);
+  expect(world.count(["spread", "gossip"])).toBe(0);
+  expect(got).toEqual(upTo(35));
+});
+
+test("a reader that never had a link fetches its messages at first, and trees take over only later", async () => {
+  const { world, publisher } = await settled(9);
+  const newcomer = world.add();
+  world.separate(publisher, newcomer);
+  const { got } = world.read(newcomer);
+  await world.run(2_000);
+  await world.stream(publisher, 20, 500);
+  expect([got, world.count(["gossip"])]).toEqual([upTo(20), 0]);
+  await world.stream(publisher, 30, 500);
+  expect(got).toEqual(upTo(50));
+  expect(world.count(["gossip"])).toBeGreaterThan(0);
+});
