@@ -109,6 +109,7 @@ export class Exchanges {
   /** When the next deadline passes, or the next retry is due. */
   get nextWake(): number {
     let next = Number.POSITIVE_INFINITY;
+    if (this.#underWay.size + this.#queues.size === 0) return next;
     for (const { deadline } of this.#underWay.values()) next = Math.min(next, deadline);
     for (const queue of this.#queues.values()) if (hasRoom(queue)) next = Math.min(next, queue.retryAt);
     return next;

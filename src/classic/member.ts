@@ -105,8 +105,9 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
 
   get nextWake(): number {
     if (this.hasLeft) return Number.POSITIVE_INFINITY;
-    const answerAt = this.#requests.values().next().value?.answerAt ?? Number.POSITIVE_INFINITY;
-    return Math.min(answerAt, this.#exchanges.nextWake, this.links.nextWake, this.registrations.nextWake);
+    // Read after each input of every Hearsay peer, and most never meet a classic program: so empty maps get no iterator.
+    const next = Math.min(this.#exchanges.nextWake, this.links.nextWake, this.registrations.nextWake);
+    return this.#requests.size === 0 ? next : Math.min(next, this.#requests.values().next().value!.answerAt);
   }
 
   wake(now: number): void {

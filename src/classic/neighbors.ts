@@ -137,6 +137,7 @@ export class Neighbors {
 
   get nextWake(): number {
     let next = this.#retryAt;
+    if (this.#all.size === 0) return next;
     for (const { testAt } of this.#all.values()) next = Math.min(next, testAt);
     return next;
   }

@@ -77,6 +77,7 @@ export class Registrations {
 
   get nextWake(): number {
     let next = Number.POSITIVE_INFINITY;
+    if (this.#seeds.size === 0) return next;
     for (const { askAt } of this.#seeds.values()) next = Math.min(next, askAt);
     return next;
   }

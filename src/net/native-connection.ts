@@ -15,8 +15,9 @@ import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
 
-/** Messages that are not delayed, because somebody probably waits for them. */
-const awaitedTypes: ReadonlySet<string> = new Set<Message["type"]>(["direct", "straight", "straight-receipt"]);
+/** A link carries a stream after this many writes in a row, each within this time, and no batch in the other direction. */
+const streamWritesMin = 8;
+const streamPauseMaxMs = 2;
 
 /** Limits of one native link. */
 export interface NativeLimits {
@@ -54,7 +55,8 @@ export class NativeConnection extends Connection {
   #isFlushDue = false;
   #isCongested = false;
   #isCongestionTold = false;
-  /** Whether a message of {@link awaitedTypes} waits to be written. */
+  #streamWrites = 0;
+  /** Whether a message waits to be written that must not be delayed. */
   isAwaited = false;
   /** Time of the last write, by `performance.now()`. */
   writtenAt = Number.NEGATIVE_INFINITY;
@@ -112,6 +114,7 @@ export class NativeConnection extends Connection {
         return;
       }
     }
+    if (reading.messages[0]?.type === "straight") this.#streamWrites = 0;
     if (reading.messages.length > 0) this.#owner.received(this, reading.messages);
     if (reading.refusal === undefined || !this.isOpen) return;
     this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
@@ -143,11 +146,23 @@ export class NativeConnection extends Connection {
       message.batch.hold?.();
       this.#held.push(message.batch);
     }
-    const isAwaited = !this.isAwaited && awaitedTypes.has(message.type);
+    // The publisher waits for this reader. So it goes before the other copies, and before the publisher's own work.
+    if (message.type === "straight" && message.wantsReceipt) {
+      this.#write();
+      return;
+    }
+    const isAwaited = !this.isAwaited && this.#isUrgent(message);
     if (isAwaited) this.isAwaited = true;
     // Such a message does not wait, even if the connection waits for its next write.
     if (isAwaited || !this.#isFlushDue) this.#flushLater();
     if (writer.bytes >= flushAtBytes) this.#write();
+  }
+
+  /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
+  #isUrgent({ type }: AnyMessage): boolean {
+    return type === "straight"
+      ? this.#streamWrites < streamWritesMin
+      : type === "direct" || type === "straight-receipt";
   }
 
   end(): void {
@@ -169,6 +184,7 @@ export class NativeConnection extends Connection {
   flush(at: number): void {
     this.#isFlushDue = false;
     this.isAwaited = false;
+    this.#streamWrites = at - this.writtenAt < streamPauseMaxMs ? this.#streamWrites + 1 : 0;
     this.writtenAt = at;
     this.#write();
   }

@@ -36,7 +36,8 @@ export class WriteCoalescing {
     if (unflushed.length === 0) return;
     this.#unflushed = [];
     const at = performance.now();
-    for (const connection of unflushed) {
+    for (let i = 0; i < unflushed.length; i++) {
+      const connection = unflushed[i]!;
       const mayWait = connection.isOpen && !connection.isAwaited && connection.collectedBytes < worthwhileBytes;
       if (mayWait && at - connection.writtenAt < pauseMs) this.#waiting.push(connection);
       else connection.flush(at);

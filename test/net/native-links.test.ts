@@ -1,6 +1,7 @@
 import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
+import type { Straight } from "../../src/core/message.js";
 import { until } from "../patience.js";
 import { atEnd } from "../support/cleanup.js";
 import { bytesInUse } from "../support/memory.js";
@@ -299,4 +300,36 @@ test("a core whose timer is late is woken before it is told what has waited", as
   for (const [index, wire] of wires.entries()) wire.say(spoken(probe(index)).subarray(4));
   await until(() => inputs.length === 3, "all has come");
   expect(inputs).toEqual(["probe 0", "wake", "probe 1"]);
+});
+
+function straight(number: number, wantsReceipt = false): Straight {
+  const { batch } = gossip(number, 10);
+  return { type: "straight", number, heard: 0, ageMs: 0, audience: 0, isRetained: true, wantsReceipt, batch };
+}
+
+test("a batch whose receipt is awaited is written within the input, before the other copies", async () => {
+  const [from, to] = [await startToy(), await startToy()];
+  const link = await linked(from, to);
+  const writes = countWrites();
+  from.send(link, straight(1));
+  expect(writes.count).toBe(0);
+  from.send(link, straight(2, true));
+  expect(writes.count).toBe(1);
+});
+
+test.each([
+  [10, 20],
+  [0.1, 9],
+])("of twenty batches %f ms apart, %i have a write of their own", async (apartMs, expected) => {
+  const [from, to] = [await startToy(), await startToy()];
+  const link = await linked(from, to);
+  let at = performance.now() + 10;
+  vi.spyOn(performance, "now").mockImplementation(() => at);
+  const writes = countWrites();
+  for (let number = 1; number <= 20; number++, at += apartMs) {
+    from.send(link, straight(number));
+    await Promise.resolve();
+  }
+  expect(writes.count).toBe(expected);
+  await until(() => to.core.messages.length === 20, "all have arrived");
 });

@@ -427,7 +427,8 @@ export class History {
     }
     const { batches, spared } = log;
     if (spared !== undefined && spared.batch.seq < batch.seq) this.#drop(now, spared);
-    batches.splice(placeOf(batches, batch.seq), 0, kept);
+    if (log.kept.last < batch.seq) batches.push(kept);
+    else batches.splice(placeOf(batches, batch.seq), 0, kept);
     log.kept.add(batch.seq, lastOfBatch(batch));
     log.count += batch.count;
     this.#size += batch.count;

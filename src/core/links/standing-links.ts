@@ -239,7 +239,7 @@ export class StandingLinks {
     const connection = this.#connections.get(link);
     if (connection === undefined) return false;
     connection.isDoubted = false;
-    for (const user of connection.channels.values()) this.owner.heard(now, user);
+    if (connection.channels.size > 0) for (const user of connection.channels.values()) this.owner.heard(now, user);
     if (connection.isStanding && straightTypes.has(message.type)) {
       this.owner.receiveStraight(now, connection as StandingLink, message as StraightMessage);
     } else if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
@@ -423,8 +423,8 @@ export class StandingLinks {
     this.#write(connection, { type: "channel", action, number });
   }
 
-  #write(connection: Pick<StandingLink, "link">, message: Message): void {
-    if (this.isOpen(connection)) this.#effects.send(connection.link, message);
+  #write({ link }: Pick<StandingLink, "link">, message: Message): void {
+    if (this.#connections.has(link)) this.#effects.send(link, message);
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
 import type { PeerId } from "../../core/identity.js";
+import { proofBytes } from "../../core/record.js";
 import type { Signatures, Verdict } from "../../core/signatures.js";
 import { signedPartOf, withProof } from "../../wire/native/signed.js";
 import { type Identity, idOfKey } from "./keys.js";
@@ -16,7 +17,10 @@ const keys = new Map<string, { readonly id: PeerId; readonly key: KeyObject }>()
 
 /** The public key, followed by the signature on these bytes. */
 export function proofOf({ publicKey, privateKey }: Identity, bytes: Uint8Array): Uint8Array {
-  return Buffer.concat([publicKey, sign(null, bytes, privateKey)]);
+  const proof = Buffer.allocUnsafe(proofBytes);
+  proof.set(publicKey);
+  proof.set(sign(null, bytes, privateKey), keyBytes);
+  return proof;
 }
 
 /**

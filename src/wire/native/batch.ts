@@ -37,7 +37,7 @@ export function encodeBatch(batch: Batch): Uint8Array {
   if (batch instanceof ReceivedBatch) return batch.bytes;
   const known = written.get(batch);
   if (known !== undefined) return known;
-  const bytes = encoded(batch);
+  const bytes = encoded(batch, contentBytes(batch));
   written.set(batch, bytes);
   return bytes;
 }
@@ -49,16 +49,17 @@ export function encodeBatch(batch: Batch): Uint8Array {
  */
 export function sealedBatch(batch: Batch, proofOf?: (bytes: Uint8Array) => Uint8Array): Batch {
   const isSigned = proofOf !== undefined;
-  const bytes = encoded(batch, isSigned ? proofBytes : 0);
+  const messageBytes = contentBytes(batch);
+  const bytes = encoded(batch, messageBytes, isSigned ? proofBytes : 0);
   const end = bytes.length - (isSigned ? proofBytes : 0);
   if (isSigned) bytes.set(proofOf(bytes.subarray(0, end)), end);
-  return new ReceivedBatch(batch, bytes, end - contentBytes(batch), isSigned);
+  return new ReceivedBatch(batch, bytes, end - messageBytes, isSigned);
 }
 
 const heads = new ByteWriter();
 
 /** @param spareBytes - room after the messages */
-function encoded(batch: Batch, spareBytes = 0): Uint8Array {
+function encoded(batch: Batch, messageBytes: number, spareBytes = 0): Uint8Array {
   const { topics, messages } = batch;
   if (messages.length > batchMax || topics.length > batchTopicsMax) {
     throw new RangeError(`a batch of ${messages.length} messages on ${topics.length} topics`);
@@ -70,13 +71,14 @@ function encoded(batch: Batch, spareBytes = 0): Uint8Array {
     to.varint(batch.publishedAt);
     addressField.write(to, batch.address);
     to.u8(topics.length);
-    for (const topic of topics) to.text(topic);
+    for (let i = 0; i < topics.length; i++) to.text(topics[i]!);
     seqField.write(to, messages.length);
   });
-  const bytes = keptMemory(head.length + contentBytes(batch) + spareBytes);
+  const bytes = keptMemory(head.length + messageBytes + spareBytes);
   bytes.set(head);
   let at = head.length;
-  for (const { topic, payload } of messages) {
+  for (let i = 0; i < messages.length; i++) {
+    const { topic, payload } = messages[i]!;
     if (topics.length > 1) bytes[at++] = topics.indexOf(topic);
     at = putVarint(bytes, at, payload.length);
     bytes.set(payload, at);
@@ -86,9 +88,11 @@ function encoded(batch: Batch, spareBytes = 0): Uint8Array {
 }
 
 function contentBytes({ topics, messages }: Batch): number {
-  let bytes = 0;
-  for (const { payload } of messages)
-    bytes += (topics.length > 1 ? 1 : 0) + varintBytes(payload.length) + payload.length;
+  let bytes = topics.length > 1 ? messages.length : 0;
+  for (let i = 0; i < messages.length; i++) {
+    const { length } = messages[i]!.payload;
+    bytes += varintBytes(length) + length;
+  }
   return bytes;
 }
 

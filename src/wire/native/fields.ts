@@ -141,14 +141,16 @@ export function exactly<Value>(field: Field<Value>, count: number): Field<readon
 export function record<Value extends object>(
   fields: { readonly [Key in keyof Value]-?: Field<Value[Key]> },
 ): Field<Value> {
-  const row = Object.entries(fields) as [keyof Value, Field<Value[keyof Value]>][];
+  const names = Object.keys(fields) as (keyof Value)[];
+  const row = Object.values(fields) as Field<Value[keyof Value]>[];
+  // Indexes, because iterators are slow in code that runs too seldom to be optimized.
   return {
     write(to, value) {
-      for (const [name, field] of row) field.write(to, value[name]);
+      for (let i = 0; i < row.length; i++) row[i]!.write(to, value[names[i]!]);
     },
     read(from) {
       const value: Partial<Value> = {};
-      for (const [name, field] of row) value[name] = field.read(from);
+      for (let i = 0; i < row.length; i++) value[names[i]!] = row[i]!.read(from);
       return value as Value;
     },
   };
