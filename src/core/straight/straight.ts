@@ -371,8 +371,9 @@ export class StraightWay {
     if (hasMoreRoom) this.#io.emit(now, { type: "readers-have-room" });
     if (this.#rounds.length === 0) return;
     for (const round of this.#rounds.splice(0)) {
-      round.partners = round.partners.filter((one) => !isTold(one, round.version) && this.#seemsAlive(one));
-      if (round.partners.length === 0 || now >= round.deadline) round.end(now);
+      // A suspect stays in the round: it may be cleared while others are still awaited.
+      round.partners = round.partners.filter((one) => one.isPresent && !isTold(one, round.version));
+      if (!round.partners.some((one) => this.#seemsAlive(one)) || now >= round.deadline) round.end(now);
       else {
         this.#rounds.push(round);
         this.#checkBy(round.deadline);
@@ -381,10 +382,8 @@ export class StraightWay {
   }
 
   /** A peer without neighbors buries nobody, so its suspects may stay forever. */
-  #seemsAlive(partner: Partner): boolean {
-    const { isPresent, reach } = partner;
-    if (!isPresent || reach === "fine") return isPresent;
-    return this.#sources.neighbors().length > 0 || !this.#sources.isSuspect(partner.process.id);
+  #seemsAlive({ reach, process: { id } }: Partner): boolean {
+    return reach === "fine" || this.#sources.neighbors().length > 0 || !this.#sources.isSuspect(id);
   }
 
   #checkBy(at: number): void {
