@@ -100,9 +100,5 @@ function checkSite({ method, headers }: Asking): void {
 }
 
 function isSame(origin: string, host: string | undefined): boolean {
-  try {
-    return new URL(origin).host === host?.toLowerCase();
-  } catch {
-    return false;
-  }
+  return URL.canParse(origin) && new URL(origin).host === host?.toLowerCase();
 }

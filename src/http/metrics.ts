@@ -3,8 +3,10 @@
  * when Prometheus asks; only round trips are recorded in between. A network in one process shows sums of its living
  * native peers, and the directory of the first one.
  */
+
 import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
+import type { PeerCounters } from "../core/peer-events.js";
 import { countsOf } from "./peer-pages.js";
 import { linkSecurities } from "./schemas.js";
 import type { PeerPages, Subject } from "./subject.js";
@@ -89,20 +91,12 @@ export class Metrics {
         () => (subject.self().certificateExpiresAt ?? 0) / 1_000,
       );
     }
-    const delay = this.#delay;
-    new Gauge({
-      name: "hearsay_event_loop_delay_seconds",
-      help: "Delay of the event loop since the last scrape.",
-      labelNames: ["quantile"],
-      registers: [this.#registry],
-      collect() {
-        for (const quantile of quantiles) {
-          const late = delay.count === 0 ? 0 : delay.percentile(quantile * 100) / nsPerS - resolutionMs / 1_000;
-          this.set({ quantile: String(quantile) }, Math.max(0, late));
-        }
-        delay.reset();
-      },
-    });
+    this.#gaugeBy(
+      "quantile",
+      "hearsay_event_loop_delay_seconds",
+      "Delay of the event loop since the last scrape.",
+      () => takeDelays(this.#delay),
+    );
     this.#gauge("hearsay_stream_listeners", "Listeners of the event stream.", listeners);
     this.#counter("hearsay_stream_events_dropped_total", "Events that slow listeners lost.", droppedEvents);
   }
@@ -124,74 +118,38 @@ export class Metrics {
 
   #addPeers(): void {
     const subject = this.#subject;
-    const sum = (of: (peer: PeerPages) => number) => () => subject.peers().reduce((total, peer) => total + of(peer), 0);
-    const counted = (of: "delivered" | "published" | "duplicates" | "gaps") => grown(subject, of);
+    const counted = (of: keyof PeerCounters) => grown(subject, of);
     this.#counter("hearsay_messages_delivered_total", "Messages received from other peers.", counted("delivered"));
     this.#counter("hearsay_messages_published_total", "Published messages.", counted("published"));
     this.#counter("hearsay_messages_duplicate_total", "Payloads that arrived again.", counted("duplicates"));
     this.#counter("hearsay_messages_lost_total", "Lost messages.", counted("gaps"));
-    this.#gauge(
-      "hearsay_neighbors",
-      "Neighbors: peers with a direct link.",
-      sum((peer) => peer.neighbors().length),
-    );
-    this.#gauge(
+    const sum = (name: string, help: string, of: (peer: PeerPages) => number) =>
+      this.#gauge(name, help, () => subject.peers().reduce((total, peer) => total + of(peer), 0));
+    sum("hearsay_neighbors", "Neighbors: peers with a direct link.", (peer) => peer.neighbors().length);
+    sum(
       "hearsay_neighbors_congested",
       "Neighbors that read too slowly.",
-      sum((peer) => peer.neighbors().filter(({ isCongested }) => isCongested).length),
+      (peer) => peer.neighbors().filter(({ isCongested }) => isCongested).length,
     );
-    this.#gauge(
-      "hearsay_link_queued_bytes",
-      "Bytes that wait for neighbors.",
-      sum((peer) => peer.neighbors().reduce((bytes, { queuedBytes }) => bytes + (queuedBytes ?? 0), 0)),
+    sum("hearsay_link_queued_bytes", "Bytes that wait for neighbors.", (peer) =>
+      peer.neighbors().reduce((bytes, { queuedBytes }) => bytes + (queuedBytes ?? 0), 0),
     );
-    this.#gauge(
-      "hearsay_connections",
-      "Open connections, with those that are not links.",
-      sum(({ connections }) => connections),
-    );
-    this.#gauge(
-      "hearsay_history_messages",
-      "Messages in the history.",
-      sum((peer) => peer.kept().messages),
-    );
-    this.#gauge(
-      "hearsay_history_bytes",
-      "Size of the history.",
-      sum((peer) => peer.kept().bytes),
-    );
-    this.#gauge(
-      "hearsay_map_entries",
-      "Entries of shared maps, with deleted ones.",
-      sum(({ maps }) => maps.entriesHeld),
-    );
-    this.#gauge(
+    sum("hearsay_connections", "Open connections, with those that are not links.", ({ connections }) => connections);
+    sum("hearsay_history_messages", "Messages in the history.", (peer) => peer.kept().messages);
+    sum("hearsay_history_bytes", "Size of the history.", (peer) => peer.kept().bytes);
+    sum("hearsay_map_entries", "Entries of shared maps, with deleted ones.", ({ maps }) => maps.entriesHeld);
+    sum(
       "hearsay_trees_in_use",
       "Broadcast trees that carried a message in the last minute.",
-      sum((peer) => peer.trees().filter(({ isInUse }) => isInUse).length),
+      (peer) => peer.trees().filter(({ isInUse }) => isInUse).length,
     );
-    new Gauge({
-      name: "hearsay_links",
-      help: "Links to neighbors, by how they are secured.",
-      labelNames: ["security"],
-      registers: [this.#registry],
-      collect() {
-        const links = subject.peers().flatMap((peer) => peer.neighbors());
-        for (const security of linkSecurities) {
-          this.set({ security }, links.filter((link) => link.security === security).length);
-        }
-      },
+    this.#gaugeBy("security", "hearsay_links", "Links to neighbors, by how they are secured.", () => {
+      const links = subject.peers().flatMap((peer) => peer.neighbors());
+      return linkSecurities.map((security) => [security, links.filter((link) => link.security === security).length]);
     });
-    new Gauge({
-      name: "hearsay_directory_peers",
-      help: "Peers in the directory, by status.",
-      labelNames: ["status"],
-      registers: [this.#registry],
-      collect() {
-        const counts = countsOf(subject.peers()[0]?.directory() ?? []);
-        for (const [status, count] of Object.entries(counts)) this.set({ status }, count);
-      },
-    });
+    this.#gaugeBy("status", "hearsay_directory_peers", "Peers in the directory, by status.", () =>
+      Object.entries(countsOf(subject.peers()[0]?.directory() ?? [])),
+    );
   }
 
   #addSeeds(): void {
@@ -214,6 +172,19 @@ export class Metrics {
       registers: [this.#registry],
       collect() {
         this.set(read());
+      },
+    });
+  }
+
+  /** A gauge with one value for each text of a label. */
+  #gaugeBy(label: string, name: string, help: string, read: () => [text: string, value: number][]): void {
+    new Gauge({
+      name,
+      help,
+      labelNames: [label],
+      registers: [this.#registry],
+      collect() {
+        for (const [text, value] of read()) this.set({ [label]: text }, value);
       },
     });
   }
@@ -255,10 +226,21 @@ function refusalsOf(subject: Subject): () => [reason: string, count: number][] {
 }
 
 /** A sum over all peers. It keeps the counts of peers that have ended, because a counter must not decrease. */
-function grown(subject: Subject, of: "delivered" | "published" | "duplicates" | "gaps"): () => number {
+function grown(subject: Subject, of: keyof PeerCounters): () => number {
   const latest = new Map<PeerPages["who"]["address"], number>();
   return () => {
     for (const peer of subject.peers()) latest.set(`${peer.who.address} ${peer.who.id}`, peer.counters()[of]);
     return [...latest.values()].reduce((total, count) => total + count, 0);
   };
+}
+
+/** The delays in seconds since the last call, by quantile. */
+function takeDelays(delay: IntervalHistogram): [quantile: string, seconds: number][] {
+  const lateS = (quantile: number) => delay.percentile(quantile * 100) / nsPerS - resolutionMs / 1_000;
+  const delays = quantiles.map((one): [string, number] => [
+    String(one),
+    delay.count === 0 ? 0 : Math.max(0, lateS(one)),
+  ]);
+  delay.reset();
+  return delays;
 }

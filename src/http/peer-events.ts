@@ -6,36 +6,30 @@ import { now } from "../net/clock.js";
 import { type ToldEvent, textsOf, watchEvents } from "../observe/events.js";
 import { isOfVisit } from "../observe/visits.js";
 import { previewOf } from "./message-preview.js";
-import { entryOf, type NameOf, someone } from "./peer-pages.js";
+import { entryOf, someone } from "./peer-pages.js";
 import type { Someone, StreamEvent } from "./schemas.js";
-
-/** The observed peer, and the names of others. */
-export interface PeerStreamOptions {
-  readonly who: Someone;
-  readonly nameOf: NameOf;
-}
 
 /** Limit of waiting messages. It is only reached if this process has no time for them. */
 const messagesMax = 1_000;
 
 /** Passes on a peer's events, without messages. The returned function ends this. */
-export function peerEvents(peer: Peer, options: PeerStreamOptions, tell: (event: StreamEvent) => void): () => void {
+export function peerEvents(peer: Peer, who: Someone, tell: (event: StreamEvent) => void): () => void {
   return watchEvents(peer, (event) => {
-    const streamed = isOfVisit(event, peer) ? undefined : streamedOf(event, options);
+    const streamed = isOfVisit(event, peer) ? undefined : streamedOf(event, who);
     if (streamed !== undefined) tell(streamed);
   });
 }
 
 /** Passes on the messages that arrive at a peer. The returned function ends this. */
-export function peerMessages(peer: Peer, options: PeerStreamOptions, tell: (event: StreamEvent) => void): () => void {
+export function peerMessages(peer: Peer, who: Someone, tell: (event: StreamEvent) => void): () => void {
   const stop = new AbortController();
-  void tellMessages(peer, options, tell, stop.signal);
+  void tellMessages(peer, who, tell, stop.signal);
   return () => stop.abort();
 }
 
 async function tellMessages(
   peer: Peer,
-  { who, nameOf }: PeerStreamOptions,
+  who: Someone,
   tell: (event: StreamEvent) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -47,7 +41,7 @@ async function tellMessages(
         at: now(),
         observer: who,
         id: message.id,
-        origin: someone({ id: message.origin, address: message.address }, nameOf),
+        origin: someone({ id: message.origin, address: message.address }),
         topic: message.topic,
         publishedAt: message.publishedAt,
         bytes: message.payload.length,
@@ -63,7 +57,7 @@ async function tellMessages(
 }
 
 /** One event in the form of the stream; undefined for events that are not shown. */
-function streamedOf(event: ToldEvent, { who, nameOf }: PeerStreamOptions): StreamEvent | undefined {
+function streamedOf(event: ToldEvent, who: Someone): StreamEvent | undefined {
   const observed = { at: now(), observer: who };
   switch (event.type) {
     case "join":
@@ -75,18 +69,18 @@ function streamedOf(event: ToldEvent, { who, nameOf }: PeerStreamOptions): Strea
       return {
         type: event.type === "dead" && event.peer.isObserver ? "leave" : event.type,
         ...observed,
-        peer: entryOf(event.peer, nameOf),
+        peer: entryOf(event.peer),
       };
     case "link": {
       const { dialect } = event.neighbor;
-      return { type: "link", ...observed, neighbor: someone(event.neighbor, nameOf), dialect };
+      return { type: "link", ...observed, neighbor: someone(event.neighbor), dialect };
     }
     case "unlink": {
       const { neighbor, reason } = event;
-      return { type: "unlink", ...observed, neighbor: someone(neighbor, nameOf), dialect: neighbor.dialect, reason };
+      return { type: "unlink", ...observed, neighbor: someone(neighbor), dialect: neighbor.dialect, reason };
     }
     case "slow":
-      return { type: "slow", ...observed, neighbor: someone(event.neighbor, nameOf), isSlow: event.isSlow };
+      return { type: "slow", ...observed, neighbor: someone(event.neighbor), isSlow: event.isSlow };
     case "gap": {
       const { origin: id, count } = event;
       return { type: "gap", ...observed, origin: { id, name: null, address: "" }, count };

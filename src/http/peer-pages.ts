@@ -8,6 +8,7 @@ import type { NeighborState } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
 import { now } from "../net/clock.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
+import { linkSecurityOf } from "../observe/peer-watch.js";
 import { shownStatusOf } from "../observe/visits.js";
 import { mapPagesOf } from "./map-pages.js";
 import type { DirectoryEntryAnswer, MarkAnswer, NeighborAnswer, Someone, StatusCounts, TreeAnswer } from "./schemas.js";
@@ -16,8 +17,11 @@ import type { PeerPages } from "./subject.js";
 /** The name for an address; null if peers have no names. */
 export type NameOf = (address: Address) => string | null;
 
+/** Only peers of a network in one process have names. */
+export const nameless: NameOf = () => null;
+
 /** Reads a running peer. */
-export function pagesOf(peer: Peer, watch: PeerWatch, nameOf: NameOf): PeerPages {
+export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPages {
   const who = someone({ id: peer.id, address: peer.address }, nameOf);
   /** Finds a peer by its id. Trees and the history contain only ids, and the directory has the addresses. */
   const finder = () => {
@@ -75,21 +79,19 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf: NameOf): PeerPages
 }
 
 /** A peer with its id, name and address. */
-export function someone(one: Pick<PeerState | NeighborState | Contact, "id" | "address">, nameOf: NameOf): Someone {
+export function someone(one: Pick<PeerState | NeighborState | Contact, "id" | "address">, nameOf = nameless): Someone {
   return { id: one.id ?? null, name: nameOf(one.address), address: one.address };
 }
 
 function securityOf({ id, dialect }: NeighborState, watch: PeerWatch): Pick<NeighborAnswer, "security" | "secret"> {
   if (id === undefined || dialect === "classic") return { security: "classic", secret: null };
   const proof = watch.proofOf(id);
-  if (proof === undefined) return { security: "plain", secret: null };
-  // A secret never expires.
-  const isSecret = proof.expiresAt === Number.POSITIVE_INFINITY;
-  return isSecret ? { security: "secret", secret: proof.marks[0]! } : { security: "certificate", secret: null };
+  const security = linkSecurityOf(proof);
+  return { security, secret: security === "secret" ? proof!.marks[0]! : null };
 }
 
 /** One entry of a directory. */
-export function entryOf(state: PeerState, nameOf: NameOf): DirectoryEntryAnswer {
+export function entryOf(state: PeerState, nameOf = nameless): DirectoryEntryAnswer {
   const { dialect, epoch, incarnation, tags, since, seenAt, rttMs, isSelf, isObserver } = state;
   const status = shownStatusOf(state);
   const known = { seenAt: seenAt ?? null, rttMs: rttMs ?? null };

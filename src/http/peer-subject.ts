@@ -8,7 +8,7 @@ import { type ReportQuestion, reportTopic } from "../observe/peer-report.js";
 import { shownStatusOf } from "../observe/visits.js";
 import type { StartedPeer } from "../runtime/create-peer.js";
 import { fieldsOf } from "./map-pages.js";
-import { type PeerStreamOptions, peerEvents, peerMessages } from "./peer-events.js";
+import { peerEvents, peerMessages } from "./peer-events.js";
 import { countsOf, type NameOf, pagesOf, someone } from "./peer-pages.js";
 import { RequestFailure } from "./request-failure.js";
 import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.js";
@@ -25,10 +25,9 @@ const readyMaxMs = 5_000;
 /** Longest wait for a report. Busy machines answer late, and their reports are interesting. */
 const reportMaxMs = 15_000;
 
-/** Shows a peer. It has no name: only peers of a network in one process have names. */
+/** Shows a peer. */
 export function peerSubject({ peer, watch }: StartedPeer, { isJoined }: PeerSubjectOptions): Subject {
-  const pages = pagesOf(peer, watch, () => null);
-  const streaming: PeerStreamOptions = { who: pages.who, nameOf: () => null };
+  const pages = pagesOf(peer, watch);
   return {
     kind: "peer",
     self: () => ({
@@ -66,12 +65,12 @@ export function peerSubject({ peer, watch }: StartedPeer, { isJoined }: PeerSubj
     seeds: () => [],
     publish: (request) => publish(peer, null, request),
     write: (request) => write(peer, request),
-    ask: (request) => ask(peer, request, () => null),
+    ask: (request) => ask(peer, request),
     async askReport(id, question) {
       return id === peer.id ? JSON.stringify(watch.report(question)) : askReport(peer, id, question);
     },
-    listen: (tell) => peerEvents(peer, streaming, tell),
-    listenToMessages: (tell) => peerMessages(peer, streaming, tell),
+    listen: (tell) => peerEvents(peer, pages.who, tell),
+    listenToMessages: (tell) => peerMessages(peer, pages.who, tell),
   };
 }
 
@@ -112,7 +111,7 @@ export async function write(peer: Peer, { map, key, payload }: WriteRequest): Pr
  *
  * @throws RequestFailure (as a rejection) if it could not ask
  */
-export async function ask(peer: Peer, request: AskRequest, nameOf: NameOf): Promise<AnswersAnswer> {
+export async function ask(peer: Peer, request: AskRequest, nameOf?: NameOf): Promise<AnswersAnswer> {
   const { topic, text, timeoutMs } = request;
   return orFailure(async () => {
     const { answers, missing } = await peer.ask(topic, text, { timeoutMs });

@@ -1,9 +1,11 @@
 /** One path and method of the endpoint: how it is validated, described and answered. */
+
 import type { z } from "zod";
 import type { EventStream } from "./event-stream.js";
 import type { Metrics } from "./metrics.js";
 import type { Overview } from "./overview.js";
 import type { SelfAnswer } from "./schemas.js";
+import { noQuerySchema } from "./schemas.js";
 import type { Subject } from "./subject.js";
 
 /** What the routes of an endpoint need. */
@@ -47,22 +49,27 @@ export interface Route {
   readonly answer: z.ZodType | "text/event-stream" | "text/plain" | "application/json";
   /** Other statuses than 200 whose answers have the same schema. */
   readonly statuses: readonly 503[];
-  run(asked: Asked<unknown, unknown>): object | Promise<object>;
+  /** Missing if the server makes the answer. */
+  run?(asked: Asked<unknown, unknown>): object | Promise<object>;
 }
 
-/** A route that still knows the types of its query and body. */
-export interface TypedRoute<Query extends z.ZodType, Body extends z.ZodType>
-  extends Pick<Route, "method" | "path" | "kinds" | "summary" | "answer"> {
-  readonly query: Query;
-  readonly body?: Body;
+/** A route that still knows the types of its query and body. `run` gets values that these schemas have validated. */
+interface TypedRoute<Query, Body> extends Pick<Route, "kinds" | "summary" | "answer"> {
+  /** Default: no parameters. */
+  readonly query?: z.ZodType<Query>;
+  readonly body?: z.ZodType<Body>;
   readonly statuses?: readonly 503[];
-  readonly run: (asked: Asked<z.infer<Query>, z.infer<Body>>) => object | Promise<object>;
+  run?(asked: Asked<Query, Body>): object | Promise<object>;
 }
 
-/** Makes a route. `run` gets values that the route's own schemas have validated. */
-export function route<Query extends z.ZodType, Body extends z.ZodType>(typed: TypedRoute<Query, Body>): Route {
-  const { run, body, statuses = [], ...rest } = typed;
-  return { ...rest, body, statuses, run: (asked) => run(asked as Asked<z.infer<Query>, z.infer<Body>>) };
+/** Makes a route that reads. */
+export function get<Query, Body>(path: string, typed: TypedRoute<Query, Body>): Route {
+  return { method: "GET", path, query: noQuerySchema, body: undefined, statuses: [], ...typed };
+}
+
+/** Makes a route that acts. */
+export function post<Query, Body>(path: string, typed: TypedRoute<Query, Body>): Route {
+  return { ...get(path, typed), method: "POST" };
 }
 
 /** One page of a list that is sorted by its keys. */

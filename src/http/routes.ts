@@ -1,10 +1,11 @@
 /** All routes of the endpoint. Both the server and the OpenAPI description are made from this table. */
+
 import { z } from "zod";
 import { now } from "../net/clock.js";
 import { mapKeyOf } from "./map-pages.js";
 import { countsOf, keyOf } from "./peer-pages.js";
 import { nobodyCalled, RequestFailure } from "./request-failure.js";
-import { type Asked, type Backing, pageOf, type Route, route } from "./route.js";
+import { type Backing, get, pageOf, post, type Route } from "./route.js";
 import * as schemas from "./schemas.js";
 import type { PeerPages, SeedPages, Subject, WriteRequest } from "./subject.js";
 
@@ -12,8 +13,6 @@ const everybody = ["peer", "seed", "network"] as const;
 const peers = ["peer", "network"] as const;
 const seeds = ["seed", "network"] as const;
 const network = ["network"] as const;
-
-const { noQuerySchema, peerQuerySchema } = schemas;
 
 const actionSummaries = {
   kill: "Ends a peer, like SIGKILL. Other peers are not told.",
@@ -23,21 +22,15 @@ const actionSummaries = {
 } as const;
 
 const health: readonly Route[] = [
-  route({
-    method: "GET",
-    path: "/healthz",
+  get("/healthz", {
     kinds: everybody,
     summary: "Whether the process runs. Needs no token.",
-    query: noQuerySchema,
     answer: schemas.healthSchema,
     run: ({ backing }) => ({ status: "ok", upMs: now() - backing.startedAt }),
   }),
-  route({
-    method: "GET",
-    path: "/readyz",
+  get("/readyz", {
     kinds: everybody,
     summary: "Whether it is ready: 200, or 503 with the reasons. Needs no token.",
-    query: noQuerySchema,
     answer: schemas.readinessSchema,
     statuses: [503],
     run({ backing }) {
@@ -46,24 +39,17 @@ const health: readonly Route[] = [
       return { status: isReady ? 200 : 503, body: { isReady, reasons } };
     },
   }),
-  route({
-    method: "GET",
-    path: "/metrics",
+  get("/metrics", {
     kinds: everybody,
     summary: "Metrics for Prometheus.",
-    query: noQuerySchema,
     answer: "text/plain",
-    run: notHere,
   }),
 ];
 
 const readings: readonly Route[] = [
-  route({
-    method: "GET",
-    path: "/api/v1/self",
+  get("/api/v1/self", {
     kinds: everybody,
     summary: "The peer, seed or network of this endpoint, and its state.",
-    query: noQuerySchema,
     answer: schemas.selfSchema,
     run({ backing: { subject, version } }) {
       const notReady = subject.notReady();
@@ -71,9 +57,7 @@ const readings: readonly Route[] = [
       return { kind: subject.kind, version, ...subject.self(), now: now(), isReady, notReady };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/directory",
+  get("/api/v1/directory", {
     kinds: peers,
     summary: "The peers that one peer knows; in pages.",
     query: schemas.directoryQuerySchema,
@@ -89,33 +73,27 @@ const readings: readonly Route[] = [
       return { observer: who, counts: countsOf(all), matching: matching.length, peers: page, next };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/neighbors",
+  get("/api/v1/neighbors", {
     kinds: peers,
     summary: "The neighbors of one peer, and its links to them.",
-    query: peerQuerySchema,
+    query: schemas.peerQuerySchema,
     answer: schemas.neighborsSchema,
     run({ backing, query }) {
       const { who, sendsStraight, neighbors } = peerOf(backing.subject, query.peer);
       return { observer: who, sendsStraight: sendsStraight(), neighbors: neighbors() };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/trees",
+  get("/api/v1/trees", {
     kinds: peers,
     summary: "The broadcast trees of one peer, the last used first.",
-    query: peerQuerySchema,
+    query: schemas.peerQuerySchema,
     answer: schemas.treesSchema,
     run({ backing, query }) {
       const { who, sendsStraight, trees } = peerOf(backing.subject, query.peer);
       return { observer: who, sendsStraight: sendsStraight(), trees: trees() };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/history",
+  get("/api/v1/history", {
     kinds: peers,
     summary: "The message history of one peer, by publisher; in pages.",
     query: schemas.historyQuerySchema,
@@ -129,9 +107,7 @@ const readings: readonly Route[] = [
       return { observer: who, ...kept(), total: all.length, marks: page, next };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/maps",
+  get("/api/v1/maps", {
     kinds: peers,
     summary: "The shared maps of one peer; in pages.",
     query: schemas.mapsQuerySchema,
@@ -143,9 +119,7 @@ const readings: readonly Route[] = [
       return { observer: who, total: all.length, maps: page, next };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/entries",
+  get("/api/v1/entries", {
     kinds: peers,
     summary: "The current entries of shared maps: values, and who is present where; in pages.",
     query: schemas.entriesQuerySchema,
@@ -155,18 +129,13 @@ const readings: readonly Route[] = [
       return { observer: who, ...maps.entries(query) };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/counters",
+  get("/api/v1/counters", {
     kinds: everybody,
     summary: "Counts since the start.",
-    query: noQuerySchema,
     answer: schemas.countersSchema,
     run: ({ backing }) => backing.subject.counters(),
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/config",
+  get("/api/v1/config", {
     kinds: everybody,
     summary: "The current tunables.",
     query: schemas.configQuerySchema,
@@ -177,9 +146,7 @@ const readings: readonly Route[] = [
       return { kind: isSeed ? "seed" : "peer", of: who, config: config() };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/registrations",
+  get("/api/v1/registrations", {
     kinds: seeds,
     summary: "The peers that are registered with a seed; in pages.",
     query: schemas.registrationsQuerySchema,
@@ -191,136 +158,97 @@ const readings: readonly Route[] = [
       return { seed: who, total: all.length, registrations: page, next };
     },
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/network",
+  get("/api/v1/network", {
     kinds: network,
     summary: "All peers and seeds of this process, the links between them, and the paths of the latest messages.",
     query: schemas.networkQuerySchema,
     answer: schemas.networkSchema,
     run: ({ backing, query }) => backing.subject.network?.(query.messages) ?? notHere(),
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/overview",
+  get("/api/v1/overview", {
     kinds: peers,
     summary:
       "The whole network: what all peers report about themselves and each other. Peers are asked at most every few seconds.",
-    query: noQuerySchema,
     answer: schemas.overviewSchema,
     run: ({ backing }) => backing.overview.read(peerOf(backing.subject, undefined)),
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/events",
+  get("/api/v1/events", {
     kinds: everybody,
     summary: "The event stream, as server-sent events. With Last-Event-ID, it continues an earlier connection.",
     query: schemas.eventsQuerySchema,
     answer: "text/event-stream",
-    run: notHere,
   }),
-  route({
-    method: "GET",
-    path: "/api/v1/openapi.json",
+  get("/api/v1/openapi.json", {
     kinds: everybody,
     summary: "This description of the API.",
-    query: noQuerySchema,
     answer: "application/json",
-    run: notHere,
   }),
 ];
 
 const actions: readonly Route[] = [
-  route({
-    method: "POST",
-    path: "/api/v1/publish",
+  post("/api/v1/publish", {
     kinds: peers,
     summary: "Publishes a message to all peers. Answers when another peer has it.",
-    query: noQuerySchema,
     body: schemas.publishRequestSchema,
     answer: schemas.publishedSchema,
     run: ({ backing, body }) => backing.subject.publish?.(body) ?? notHere(),
   }),
-  route({
-    method: "POST",
-    path: "/api/v1/set",
+  post("/api/v1/set", {
     kinds: peers,
     summary: "Sets a key of a latest map, for all peers.",
-    query: noQuerySchema,
     body: schemas.setRequestSchema,
     answer: schemas.doneSchema,
     run({ backing, body: { text, base64, ...place } }) {
       return written(backing, { ...place, payload: text ?? Buffer.from(base64 ?? "", "base64") });
     },
   }),
-  route({
-    method: "POST",
-    path: "/api/v1/delete",
+  post("/api/v1/delete", {
     kinds: peers,
     summary: "Deletes a key of a latest map, for all peers.",
-    query: noQuerySchema,
     body: schemas.deleteRequestSchema,
     answer: schemas.doneSchema,
     run: ({ backing, body }) => written(backing, { ...body, payload: undefined }),
   }),
-  route({
-    method: "POST",
-    path: "/api/v1/ask",
+  post("/api/v1/ask", {
     kinds: peers,
     summary: "Asks all other peers. Answers when each of them has answered, died or left, or after timeoutMs.",
-    query: noQuerySchema,
     body: schemas.askRequestSchema,
     answer: schemas.answersSchema,
     run: ({ backing, body }) => backing.subject.ask?.(body) ?? notHere(),
   }),
-  route({
-    method: "POST",
-    path: "/api/v1/peers",
+  post("/api/v1/peers", {
     kinds: network,
     summary: "Starts more peers.",
-    query: noQuerySchema,
     body: schemas.addPeersRequestSchema,
     answer: schemas.addedPeersSchema,
     run: async ({ backing, body }) => ({ peers: await actionsOf(backing).addPeers(body) }),
   }),
   ...(["kill", "freeze", "thaw", "leave"] as const).map((action) =>
-    route({
-      method: "POST",
-      path: `/api/v1/peers/{name}/${action}`,
+    post(`/api/v1/peers/{name}/${action}`, {
       kinds: network,
       summary: actionSummaries[action],
-      query: noQuerySchema,
       body: schemas.emptyRequestSchema,
       answer: schemas.doneSchema,
       run: async ({ backing, params }) => ({ done: await actionsOf(backing)[action](params.name!) }),
     }),
   ),
-  route({
-    method: "POST",
-    path: "/api/v1/links/cut",
+  post("/api/v1/links/cut", {
     kinds: network,
     summary: "Cuts the path between two peers or seeds. Nothing gets through, and neither side is told.",
-    query: noQuerySchema,
     body: schemas.cutRequestSchema,
     answer: schemas.doneSchema,
     run: ({ backing, body }) => ({ done: actionsOf(backing).cut(body) }),
   }),
-  route({
-    method: "POST",
-    path: "/api/v1/partition",
+  post("/api/v1/partition", {
     kinds: network,
     summary: "Cuts all paths between groups of peers and seeds. Replaces an earlier partition.",
-    query: noQuerySchema,
     body: schemas.partitionRequestSchema,
     answer: schemas.doneSchema,
     run: ({ backing, body }) => ({ done: actionsOf(backing).partition(body) }),
   }),
-  route({
-    method: "POST",
-    path: "/api/v1/heal",
+  post("/api/v1/heal", {
     kinds: network,
     summary: "Repairs all paths.",
-    query: noQuerySchema,
     body: schemas.emptyRequestSchema,
     answer: schemas.doneSchema,
     run: ({ backing }) => ({ done: actionsOf(backing).heal() }),
@@ -371,7 +299,7 @@ async function written({ subject }: Backing, request: WriteRequest): Promise<sch
   return { done: await (subject.write?.(request) ?? notHere()) };
 }
 
-/** Never reached: the server answers some routes itself, and an endpoint has only the routes of its kind. */
-function notHere(_asked?: Asked<unknown, unknown>): never {
+/** Never reached: an endpoint has only the routes of its kind. */
+function notHere(): never {
   throw new RequestFailure(404, "not-here", "there is no such thing here");
 }

@@ -1,30 +1,22 @@
 /** A seed behind an admin endpoint. */
+
 import type { Address } from "../core/address.js";
 import { now } from "../net/clock.js";
 import type { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
-import type { NameOf } from "./peer-pages.js";
-import type { RegistrationAnswer, Someone, StreamEvent } from "./schemas.js";
+import { nameless, someone } from "./peer-pages.js";
+import type { Someone, StreamEvent } from "./schemas.js";
 import { certificateFaults, type SeedPages, type Subject } from "./subject.js";
 
 /** Reads a running seed. */
-export function seedPagesOf(seed: Seed, name: string | null, nameOf: NameOf): SeedPages {
+export function seedPagesOf(seed: Seed, nameOf = nameless): SeedPages {
   return {
-    who: { id: null, name, address: seed.address },
+    who: someone({ id: undefined, address: seed.address }, nameOf),
     refusals: () => seed.refusals,
     registrations: () =>
       seed
         .registrations()
-        .map(
-          ({ id, address, epoch, since, renewedAt }): RegistrationAnswer => ({
-            id: id ?? null,
-            name: nameOf(address),
-            address,
-            epoch,
-            since,
-            renewedAt,
-          }),
-        )
+        .map(({ epoch, since, renewedAt, ...one }) => ({ ...someone(one, nameOf), epoch, since, renewedAt }))
         .sort((a, b) => (a.address < b.address ? -1 : 1)),
     config: () => ({ ...seed.config }),
   };
@@ -42,14 +34,14 @@ export class SeedSubject implements Subject {
 
   constructor(seed: Seed) {
     this.#seed = seed;
-    this.#pages = seedPagesOf(seed, null, () => null);
+    this.#pages = seedPagesOf(seed);
   }
 
   event(event: SeedEvent): void {
     if (event.type === "registered") this.#registrations++;
     if (event.type === "removed" || event.type === "unregistered") this.#removals++;
     if (this.#listeners.size === 0) return;
-    const streamed = registrationEvent(event, this.#pages.who, () => null);
+    const streamed = registrationEvent(event, this.#pages.who);
     if (streamed === undefined) return;
     for (const tell of this.#listeners) tell(streamed);
   }
@@ -86,12 +78,12 @@ export class SeedSubject implements Subject {
 }
 
 /** An event of a seed, in the form of the stream; undefined for events that happen all the time. */
-export function registrationEvent(event: SeedEvent, seed: Someone, nameOf: NameOf): StreamEvent | undefined {
+function registrationEvent(event: SeedEvent, seed: Someone): StreamEvent | undefined {
   const about = (address: Address) => ({
     type: "registration" as const,
     at: now(),
     seed,
-    peer: { id: null, name: nameOf(address), address },
+    peer: { id: null, name: null, address },
   });
   switch (event.type) {
     case "registered":

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createAdaptorServer, type HttpBindings } from "@hono/node-server";
@@ -81,11 +82,6 @@ const safety: Readonly<Record<string, string>> = {
   "Cross-Origin-Opener-Policy": "same-origin",
 };
 
-/** Whether only this machine can reach the endpoint. Then it needs no token. */
-export function isLocalOnly(host: string | undefined): boolean {
-  return host === undefined || isLoopback(host);
-}
-
 /**
  * Starts an endpoint.
  *
@@ -93,7 +89,7 @@ export function isLocalOnly(host: string | undefined): boolean {
  */
 export async function startEndpoint(subject: Subject, options: EndpointOptions): Promise<Endpoint> {
   const { host = loopback, port, token } = options;
-  if (token === undefined && !isLocalOnly(host)) throw new RangeError(`an endpoint on ${host} needs a token`);
+  if (token === undefined && !isLoopback(host)) throw new RangeError(`an endpoint on ${host} needs a token`);
   const stream = new EventStream(
     subject,
     { ...safety, "Cache-Control": "no-store", "X-Accel-Buffering": "no" },
@@ -142,8 +138,7 @@ export async function startEndpoint(subject: Subject, options: EndpointOptions):
   server.on("error", () => {
     // Accepting failed for lack of sockets. The kernel keeps the connection waiting, and Node.js tries again.
   });
-  const bound = server.address();
-  const ownPort = typeof bound === "object" && bound !== null ? bound.port : port;
+  const ownPort = (server.address() as AddressInfo).port;
   return { url: urlOf(host, ownPort), port: ownPort, close };
 }
 
@@ -178,7 +173,7 @@ function makeApplication(
     refuseMethod(routes, context.req.path);
     const answer = await files.answer(context, pagePolicy);
     if (answer !== undefined) return answer;
-    if (context.req.path !== "/" || files.hasIndex) throw unknownPath(context.req.path);
+    if (context.req.path !== "/") throw unknownPath(context.req.path);
     context.header("Content-Security-Policy", pagePolicy);
     return context.html(firstPage(backing.subject.kind, routes));
   });
@@ -211,7 +206,7 @@ async function answerOf(
   }
   if (route.answer === "text/event-stream") return streamAnswer(backing.stream, query, context);
   const body = route.body === undefined ? undefined : validated(route.body, await bodyOf(context));
-  const answer = await route.run({ backing, query, body, params: context.req.param() });
+  const answer = await route.run!({ backing, query, body, params: context.req.param() });
   const { status, body: answered } = isAnswered(answer) ? answer : { status: 200 as const, body: answer };
   return context.json(answered, status);
 }
@@ -265,8 +260,8 @@ function textOf(incoming: IncomingMessage): Promise<string> {
     };
     incoming.on("data", took);
     incoming.once("end", () => resolve(Buffer.concat(pieces).toString("utf8")));
-    incoming.once("error", () => reject(new RequestFailure(400, "bad-request", "the body did not arrive completely")));
-    incoming.once("close", () => reject(new RequestFailure(400, "bad-request", "the body did not arrive completely")));
+    const broke = () => reject(new RequestFailure(400, "bad-request", "the body did not arrive completely"));
+    incoming.once("error", broke).once("close", broke);
   });
 }
 

@@ -2,7 +2,9 @@
  * What an endpoint shows: one peer, one seed, or a whole network in one process. The endpoint knows them only through
  * these interfaces.
  */
+
 import type { PeerId } from "../core/identity.js";
+import type { PeerCounters } from "../core/peer-events.js";
 import { isOver } from "../net/security/security.js";
 import type { ReportQuestion } from "../observe/peer-report.js";
 import type { MapPages } from "./map-pages.js";
@@ -42,12 +44,7 @@ export interface PeerPages {
   marks(): MarkAnswer[];
   readonly maps: MapPages;
   /** Counts since the start. */
-  counters(): {
-    readonly delivered: number;
-    readonly published: number;
-    readonly duplicates: number;
-    readonly gaps: number;
-  };
+  counters(): PeerCounters;
   /** Number of refused connections since the start, by reason. */
   refusals(): ReadonlyMap<string, number>;
   config(): Record<string, unknown>;

@@ -41,11 +41,6 @@ export class WebFiles {
     }
   }
 
-  /** Whether the folder has a start page. */
-  get hasIndex(): boolean {
-    return this.#files.has("/index.html");
-  }
-
   /** Whether there is a file at this path of a URL. */
   has(path: string): boolean {
     const name = nameOf(path);
@@ -74,12 +69,8 @@ export class WebFiles {
     const name = nameOf(path);
     const file = name === undefined ? undefined : this.#files.get(name);
     if (name === undefined || file === undefined) return undefined;
-    let reading = this.#read.get(name);
-    if (reading === undefined) {
-      reading = readWebFile(file, name);
-      this.#read.set(name, reading);
-    }
-    return reading;
+    if (!this.#read.has(name)) this.#read.set(name, readWebFile(file, name));
+    return this.#read.get(name);
   }
 }
 

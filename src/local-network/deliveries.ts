@@ -4,6 +4,8 @@
  * The counts cover the whole run. Single messages are forgotten after a while, so that memory stays constant over
  * weeks.
  */
+import { previewText } from "../http/message-preview.js";
+import type { Hop, MessagePath } from "../http/schemas.js";
 
 /** The counts of the final summary. */
 export interface Counts {
@@ -25,17 +27,6 @@ export interface PeerCounts {
   readonly delivered: number;
 }
 
-/** The arrival of a message at one peer. */
-export interface Hop {
-  readonly peer: string;
-  /** The peer that sent it. Null at the origin, and where the dialect does not tell. */
-  readonly from: string | null;
-  /** Hops from the origin. Null where the dialect does not tell. */
-  readonly round: number | null;
-  /** In milliseconds since 1970. */
-  readonly at: number;
-}
-
 /** A published message. */
 export interface PublishedMessage {
   readonly id: string;
@@ -44,13 +35,6 @@ export interface PublishedMessage {
   readonly body: string;
   /** In milliseconds since 1970. */
   readonly publishedAt: number;
-}
-
-/** A message, and how it spread. */
-export interface MessageTrail extends PublishedMessage {
-  readonly expected: number;
-  delivered: number;
-  readonly hops: Hop[];
 }
 
 interface Receivers {
@@ -67,7 +51,7 @@ const hopsMax = 1_000;
 /** Counts deliveries, and remembers how the last 100 messages spread. */
 export class Deliveries {
   readonly #receivers = new Map<string, Receivers>();
-  readonly #trails = new Map<string, MessageTrail>();
+  readonly #trails = new Map<string, MessagePath>();
   readonly #peers = new Map<string, { expected: number; delivered: number }>();
   #published = 0;
   #expected = 0;
@@ -76,13 +60,14 @@ export class Deliveries {
 
   /** Adds a message. `audience` names the other peers that have joined. */
   published(message: PublishedMessage, audience: readonly string[], round: number | null = null): void {
-    const { id, origin, publishedAt } = message;
+    const { id, origin, topic, body, publishedAt } = message;
     this.#receivers.set(id, { pending: new Set(audience), delivered: new Set([origin]) });
     this.#published++;
     this.#expected += audience.length;
     for (const peer of audience) this.#peer(peer).expected++;
     const hops = [{ peer: origin, from: null, round, at: publishedAt }];
-    this.#trails.set(id, { ...message, expected: audience.length, delivered: 0, hops });
+    const preview = previewText(body);
+    this.#trails.set(id, { id, origin, topic, preview, publishedAt, expected: audience.length, delivered: 0, hops });
     forgetOldest(this.#receivers, messagesMax);
     forgetOldest(this.#trails, trailsMax);
   }
@@ -138,17 +123,13 @@ export class Deliveries {
   }
 
   /** The latest messages, newest first: `count` of them at most. */
-  latest(count: number): MessageTrail[] {
+  latest(count: number): MessagePath[] {
     return [...this.#trails.values()].reverse().slice(0, count);
   }
 
   #peer(name: string): { expected: number; delivered: number } {
-    let counts = this.#peers.get(name);
-    if (counts === undefined) {
-      counts = { expected: 0, delivered: 0 };
-      this.#peers.set(name, counts);
-    }
-    return counts;
+    if (!this.#peers.has(name)) this.#peers.set(name, { expected: 0, delivered: 0 });
+    return this.#peers.get(name)!;
   }
 }
 

@@ -88,6 +88,7 @@ export class Faults {
   }
 }
 
-function keyOf(a: string, b: string): string {
+/** The key of a path, which is the same from both ends. */
+export function keyOf(a: string, b: string): string {
   return a < b ? `${a} ${b}` : `${b} ${a}`;
 }

@@ -6,13 +6,14 @@
 import { type Address, joinAddress, splitAddress } from "../core/address.js";
 import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
-import type { PeerId } from "../core/identity.js";
+import type { LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
 import { now } from "../net/clock.js";
 import { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
-import { type Counts, Deliveries, type MessageTrail, type PeerCounts } from "./deliveries.js";
+import { type Counts, Deliveries } from "./deliveries.js";
 import type { NetworkEvent } from "./events.js";
 import { Faults } from "./faults.js";
+import type { NeighborEvent } from "./local-peer.js";
 import {
   type LocalPeer,
   type LocalPeerEvent,
@@ -46,40 +47,10 @@ export interface LocalNetworkOptions {
   readonly onEvent?: (event: NetworkEvent) => void;
 }
 
-/** Whether a peer is alive: by the latest probe, or by the directories of the other peers. */
-export type LivenessState =
-  | { readonly type: "untested" }
-  | { readonly type: "ok"; readonly roundTripMs: number }
-  | { readonly type: "silent"; readonly silences: number }
-  | { readonly type: "suspect" }
-  /** For native peers: `by` of `of` other peers consider it dead. */
-  | { readonly type: "dead"; readonly by?: number; readonly of?: number };
-
-/** The state of a peer. */
-export interface PeerState extends PeerCounts {
-  /** `p1`, `p2`, … in order of starting. */
-  readonly name: string;
-  /** Undefined for classic peers. */
-  readonly id: PeerId | undefined;
-  readonly address: Address;
-  readonly status: "joining" | "joined" | "frozen" | "killed" | "left";
-  readonly dialect: Dialect;
-  readonly startedAt: number;
-  /** When it was killed or left. Undefined before that. */
-  readonly endedAt: number | undefined;
-  /** Names, in order of starting. */
-  readonly neighbors: readonly string[];
+/** The state of a peer. Its neighbors are in order of starting. */
+export interface PeerState extends NetworkPeer {
+  /** Messages that {@link LocalNetwork.publish} has asked of it. `published` also counts those of the endpoint. */
   readonly generated: number;
-  readonly liveness: LivenessState;
-}
-
-/** The state of a seed. */
-export interface SeedState {
-  /** `s1`, `s2`, … in order of starting. */
-  readonly name: string;
-  readonly address: Address;
-  /** Number of peers on its list. */
-  readonly registered: number;
 }
 
 /** A peer that was started. It stays here after its end. */
@@ -87,7 +58,6 @@ export interface RunningPeer {
   readonly name: string;
   readonly address: Address;
   readonly peer: LocalPeer;
-  readonly isNative: boolean;
   readonly startedAt: number;
   /** Infinity before it has joined. */
   joinedAt: number;
@@ -100,7 +70,7 @@ export interface RunningPeer {
   /** Whether the event `dead` was sent. */
   isReportedDead: boolean;
   generated: number;
-  liveness: LivenessState;
+  liveness: LivenessAnswer;
 }
 
 /** A running seed. */
@@ -171,7 +141,6 @@ export class LocalNetwork {
       name,
       address,
       peer,
-      isNative,
       startedAt: now(),
       joinedAt: Number.POSITIVE_INFINITY,
       hasEnded: false,
@@ -232,6 +201,11 @@ export class LocalNetwork {
     return true;
   }
 
+  /** The peer with this name, even after its end. */
+  peerCalled(name: string): RunningPeer | undefined {
+    return this.#peers.get(name);
+  }
+
   /** The peer or seed with this name, even after its end. */
   find(name: string): RunningPeer | RunningSeed | undefined {
     return this.#peers.get(name) ?? this.#seeds.find((seed) => seed.name === name);
@@ -248,7 +222,7 @@ export class LocalNetwork {
   }
 
   /** The latest messages, newest first, and how they spread. */
-  latestMessages(count: number): MessageTrail[] {
+  latestMessages(count: number): MessagePath[] {
     return this.#deliveries.latest(count);
   }
 
@@ -273,7 +247,7 @@ export class LocalNetwork {
 
   /** The names of peers that have not ended, in order of starting. */
   living(): string[] {
-    return [...this.#peers.values()].filter(({ hasEnded }) => !hasEnded).map(({ name }) => name);
+    return this.running.peers.map(({ name }) => name);
   }
 
   /** Whether a peer has joined, and has not ended. */
@@ -311,30 +285,40 @@ export class LocalNetwork {
   /** The state of all peers, including ended ones. */
   peers(): PeerState[] {
     return [...this.#peers.values()].map((running) => {
-      const { name, address, generated, hasEnded, startedAt, isNative } = running;
-      const liveness = this.#livenessOf(running);
-      const neighbors = hasEnded ? [] : this.#neighborsOf(name);
-      const life = { startedAt, endedAt: hasEnded ? running.endedAt : undefined };
-      const traits = {
+      const { name, address, generated, hasEnded, startedAt } = running;
+      const native = running.peer.native?.peer;
+      return {
         name,
-        id: running.peer.native?.peer.id,
+        id: native?.id ?? null,
         address,
-        dialect: isNative ? "native" : "classic",
+        dialect: native === undefined ? "classic" : "native",
         status: statusOf(running),
-      } as const;
-      return { ...traits, ...life, neighbors, generated, liveness, ...this.#deliveries.countsOf(name) };
+        startedAt,
+        endedAt: hasEnded ? running.endedAt : null,
+        neighbors: hasEnded ? [] : this.#neighborsOf(name),
+        generated,
+        published: Math.max(generated, native?.counters().published ?? 0),
+        ...this.#deliveries.countsOf(name),
+        liveness: this.#livenessOf(running),
+        group: this.faults.groupOf(name) ?? null,
+      };
     });
   }
 
-  seeds(): SeedState[] {
-    return this.#seeds.map(({ name, address, seed }) => ({ name, address, registered: seed.size }));
+  seeds(): NetworkSeed[] {
+    const groupOf = (name: string) => this.faults.groupOf(name) ?? null;
+    return this.#seeds.map(({ name, address, seed }) => ({
+      name,
+      address,
+      registered: seed.size,
+      group: groupOf(name),
+    }));
   }
 
   /** Ends all peers, then all seeds. */
   async close(): Promise<void> {
     this.#closed = true;
-    const living = [...this.#peers.values()].filter(({ hasEnded }) => !hasEnded);
-    await Promise.all(living.map(({ peer }) => peer.close()));
+    await Promise.all(this.running.peers.map(({ peer }) => peer.close()));
     await Promise.all(this.#seeds.map(({ seed }) => seed.close()));
   }
 
@@ -387,17 +371,13 @@ export class LocalNetwork {
     if (event.type === "joined") {
       running.joinedAt = Math.min(running.joinedAt, now());
       this.#tell({ type: "joined", peer: name });
-      return;
-    }
-    if (event.type === "heard") {
-      this.#heard(name, event);
-      return;
-    }
-    if (event.type === "status") {
-      this.#status(name, event);
-      return;
-    }
-    const neighbor = this.nameOf(event.neighbor);
+    } else if (event.type === "heard") this.#heard(name, event);
+    else if (event.type === "status") this.#status(name, event);
+    else this.#neighborEvent(name, event);
+  }
+
+  #neighborEvent(name: string, event: NeighborEvent): void {
+    const neighbor = this.nameOf(event.peer);
     switch (event.type) {
       case "linked":
         this.#tell({ type: "linked", peer: name, neighbor });
@@ -416,7 +396,7 @@ export class LocalNetwork {
         this.#tell({ type: "silent", peer: neighbor, observer: name, silences: event.silences });
         break;
       case "dead":
-        this.#tested(neighbor, { type: "dead" });
+        this.#tested(neighbor, { type: "dead", by: null, of: null });
         this.#tell({ type: "reported", peer: neighbor, observer: name });
         break;
     }
@@ -434,15 +414,9 @@ export class LocalNetwork {
   /** Sends the event `dead` once, when all peers that knew a killed peer consider it dead. */
   #reportDeath(running: RunningPeer): void {
     const { name, endedAt } = running;
+    if (running.isReportedDead || !running.hasEnded || running.hasLeft) return;
     const opinion = this.#opinionOf(running);
-    if (
-      opinion === undefined ||
-      running.isReportedDead ||
-      !running.hasEnded ||
-      running.hasLeft ||
-      opinion.dead < opinion.of
-    )
-      return;
+    if (opinion === undefined || opinion.dead < opinion.of) return;
     running.isReportedDead = true;
     this.#tell({ type: "dead", peer: name, afterMs: now() - endedAt });
   }
@@ -450,11 +424,11 @@ export class LocalNetwork {
   /** The opinion of all native peers that had joined before the end of this one. */
   #opinionOf({ name, endedAt }: RunningPeer): Opinion | undefined {
     const isAsked = (other: RunningPeer) =>
-      other.isNative && !other.hasEnded && other.name !== name && other.joinedAt < endedAt;
+      other.peer.native !== undefined && !other.hasEnded && other.name !== name && other.joinedAt < endedAt;
     return this.#opinions.of(name, () => [...this.#peers.values()].filter(isAsked).map((other) => other.name));
   }
 
-  #livenessOf(running: RunningPeer): LivenessState {
+  #livenessOf(running: RunningPeer): LivenessAnswer {
     const opinion = this.#opinionOf(running);
     if (opinion !== undefined && opinion.dead > 0) return { type: "dead", by: opinion.dead, of: opinion.of };
     if (opinion !== undefined && opinion.suspect > 0) return { type: "suspect" };
@@ -478,7 +452,7 @@ export class LocalNetwork {
     this.#tell({ type: "delivered", peer, origin, id, body, outcome, from, round, at });
   }
 
-  #tested(name: string, liveness: LivenessState): void {
+  #tested(name: string, liveness: LivenessAnswer): void {
     const tested = this.#peers.get(name);
     // After one neighbor has reported it dead, the others still count silences.
     if (tested === undefined || (tested.liveness.type === "dead" && liveness.type === "silent")) return;

@@ -23,12 +23,17 @@ export const loopback = "127.0.0.1";
 /** A change of a peer's status in a directory. */
 export type StatusChange = "join" | "suspect" | "alive" | "dead" | "leave";
 
+/** An event about the neighbor `peer`. The results of probes come from classic peers only. */
+export type NeighborEvent =
+  | { readonly type: "linked"; readonly peer: Address }
+  | { readonly type: "unlinked"; readonly peer: Address; readonly reason: string }
+  | Extract<ClassicPeerEvent, { readonly type: "alive" | "silent" | "dead" }>;
+
 /** An event at one peer. */
 export type LocalPeerEvent =
   /** The peer is part of the network. */
   | { readonly type: "joined" }
-  | { readonly type: "linked"; readonly neighbor: Address }
-  | { readonly type: "unlinked"; readonly neighbor: Address; readonly reason: string }
+  | NeighborEvent
   /** The peer received a message, or published it (`own`). `id` is the same at all peers. */
   | {
       readonly type: "heard";
@@ -39,16 +44,11 @@ export type LocalPeerEvent =
       readonly own: boolean;
       readonly at: number;
       /** Hops from the origin, and the peer that sent it. Undefined if the dialect does not tell. */
-      readonly round: number | undefined;
-      readonly from: Address | undefined;
+      readonly round?: number | undefined;
+      readonly from?: Address | undefined;
     }
   /** A peer's status changed in the directory. Native peers only. */
-  | { readonly type: "status"; readonly change: StatusChange; readonly peer: PeerState }
-  /** A neighbor answered a probe. This event and those below come from classic peers only. */
-  | { readonly type: "alive"; readonly neighbor: Address; readonly roundTripMs: number }
-  | { readonly type: "silent"; readonly neighbor: Address; readonly silences: number }
-  /** The peer considers a neighbor dead, and reports it to the seeds. */
-  | { readonly type: "dead"; readonly neighbor: Address };
+  | { readonly type: "status"; readonly change: StatusChange; readonly peer: PeerState };
 
 /** How to run a peer on loopback. */
 export interface LocalPeerOptions {
@@ -202,9 +202,9 @@ function fromNative(event: ToldEvent): LocalPeerEvent | undefined {
     case "joined":
       return { type: "joined" };
     case "link":
-      return { type: "linked", neighbor: event.neighbor.address };
+      return { type: "linked", peer: event.neighbor.address };
     case "unlink":
-      return { type: "unlinked", neighbor: event.neighbor.address, reason: event.reason };
+      return { type: "unlinked", peer: event.neighbor.address, reason: event.reason };
     case "join":
     case "suspect":
     case "alive":
@@ -262,30 +262,17 @@ function classicMessageId(gossip: Gossip): string {
 function fromClassic(event: ClassicPeerEvent): LocalPeerEvent | undefined {
   switch (event.type) {
     case "joined":
-      return { type: "joined" };
     case "linked":
-      return { type: "linked", neighbor: event.peer };
     case "unlinked":
-      return { type: "unlinked", neighbor: event.peer, reason: event.reason };
-    case "gossip": {
-      const { origin, body } = event.gossip;
-      const way = { at: now(), round: undefined, from: undefined };
-      return {
-        type: "heard",
-        id: classicMessageId(event.gossip),
-        origin,
-        topic: classicTopic,
-        body,
-        own: event.own,
-        ...way,
-      };
-    }
     case "alive":
-      return { type: "alive", neighbor: event.peer, roundTripMs: event.roundTripMs };
     case "silent":
-      return { type: "silent", neighbor: event.peer, silences: event.silences };
     case "dead":
-      return { type: "dead", neighbor: event.peer };
+      return event;
+    case "gossip": {
+      const { gossip, own } = event;
+      const { origin, body } = gossip;
+      return { type: "heard", id: classicMessageId(gossip), origin, topic: classicTopic, body, own, at: now() };
+    }
     default:
       return undefined;
   }

@@ -12,11 +12,8 @@ import type {
   AnswersAnswer,
   AskRequest,
   CountersAnswer,
-  LivenessAnswer,
-  MessagePath,
   NetworkAnswer,
   NetworkLink,
-  NetworkPeer,
   PublishedAnswer,
   PublishRequest,
   Someone,
@@ -27,16 +24,9 @@ import { seedPagesOf } from "../http/seed-subject.js";
 import type { NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.js";
 import { now } from "../net/clock.js";
 import type { ReportQuestion } from "../observe/peer-report.js";
-import type { MessageTrail } from "./deliveries.js";
 import { eventLine, type NetworkEvent } from "./events.js";
-import {
-  type LivenessState,
-  type LocalNetwork,
-  type NetworkDialect,
-  type PeerState,
-  peersMax,
-  type RunningPeer,
-} from "./local-network.js";
+import { keyOf } from "./faults.js";
+import { type LocalNetwork, type NetworkDialect, type PeerState, peersMax, type RunningPeer } from "./local-network.js";
 import type { StatusChange } from "./local-peer.js";
 
 /** Most ended peers that are shown. Older ones are left out. */
@@ -56,7 +46,7 @@ export class NetworkSubject implements Subject {
   readonly #network: LocalNetwork;
   readonly #dialect: NetworkDialect;
   readonly #startedAt = now();
-  readonly #pages = new WeakMap<RunningPeer, PeerPages>();
+  readonly #nameOf = (address: Address) => nameAt(this.#network, address);
 
   constructor(network: LocalNetwork, { dialect, onAdded }: NetworkSubjectOptions) {
     this.#network = network;
@@ -111,12 +101,12 @@ export class NetworkSubject implements Subject {
     const { peers } = this.#network.running;
     // Awake peers come first, because the directory of a frozen peer is out of date.
     const awakeFirst = [...peers].sort((a, b) => Number(a.isFrozen) - Number(b.isFrozen));
-    return awakeFirst.flatMap((running) => this.#pagesOf(running) ?? []);
+    const natives = awakeFirst.flatMap(({ peer }) => peer.native ?? []);
+    return natives.map(({ peer, watch }) => pagesOf(peer, watch, this.#nameOf));
   }
 
   seeds(): SeedPages[] {
-    const { seeds } = this.#network.running;
-    return seeds.map(({ name, seed }) => seedPagesOf(seed, name, (address) => nameAt(this.#network, address)));
+    return this.#network.running.seeds.map(({ seed }) => seedPagesOf(seed, this.#nameOf));
   }
 
   async publish(request: PublishRequest): Promise<PublishedAnswer> {
@@ -138,8 +128,7 @@ export class NetworkSubject implements Subject {
   }
 
   async ask(request: AskRequest): Promise<AnswersAnswer> {
-    const peer = this.#nativeSpeaker(request.peer, "can't ask");
-    return ask(peer, request, (address) => nameAt(this.#network, address));
+    return ask(this.#nativeSpeaker(request.peer, "can't ask"), request, this.#nameOf);
   }
 
   async askReport(id: PeerId, question: ReportQuestion): Promise<string | undefined> {
@@ -175,16 +164,6 @@ export class NetworkSubject implements Subject {
     });
   }
 
-  #pagesOf(running: RunningPeer): PeerPages | undefined {
-    const { native } = running.peer;
-    if (native === undefined) return undefined;
-    const known = this.#pages.get(running);
-    if (known !== undefined) return known;
-    const pages = pagesOf(native.peer, native.watch, (address) => nameAt(this.#network, address));
-    this.#pages.set(running, pages);
-    return pages;
-  }
-
   /** The peer that acts for a request: the named one, or the first that `isFit` accepts. */
   #speaker(name: string | undefined, isFit: (peer: RunningPeer) => boolean = () => true): RunningPeer {
     const { peers } = this.#network.running;
@@ -209,9 +188,9 @@ function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): Netw
   const mustExist = (...names: string[]) => {
     for (const name of names) if (network.find(name) === undefined) throw nobodyCalled(name);
   };
-  const mustBePeer = (name: string) => {
-    const found = network.find(name);
-    if (found === undefined || !("peer" in found)) throw nobodyCalled(name);
+  const peerCalled = (name: string) => {
+    if (network.peerCalled(name) === undefined) throw nobodyCalled(name);
+    return name;
   };
   return {
     async addPeers({ count }) {
@@ -226,22 +205,10 @@ function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): Netw
       }
       return names;
     },
-    kill(name) {
-      mustBePeer(name);
-      return network.kill(name);
-    },
-    freeze(name) {
-      mustBePeer(name);
-      return network.freeze(name);
-    },
-    thaw(name) {
-      mustBePeer(name);
-      return network.thaw(name);
-    },
-    leave(name) {
-      mustBePeer(name);
-      return network.leave(name);
-    },
+    kill: (name) => network.kill(peerCalled(name)),
+    freeze: (name) => network.freeze(peerCalled(name)),
+    thaw: (name) => network.thaw(peerCalled(name)),
+    leave: (name) => network.leave(peerCalled(name)),
     cut({ a, b }) {
       mustExist(a, b);
       return network.faults.cut(a, b);
@@ -261,61 +228,30 @@ function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): Netw
 /** The whole network, with the latest messages. */
 function networkAnswer(network: LocalNetwork, dialect: NetworkDialect, messagesMax: number): NetworkAnswer {
   const { faults } = network;
-  const group = (name: string) => faults.groupOf(name) ?? null;
   const peers = network.peers();
-  const ended = peers.filter(({ endedAt }) => endedAt !== undefined).length;
+  const ended = peers.filter(({ endedAt }) => endedAt !== null).length;
   let omitted = Math.max(0, ended - endedMax);
-  const shown = peers.filter(({ endedAt }) => endedAt === undefined || omitted-- <= 0);
+  const shown = peers.filter(({ endedAt }) => endedAt === null || omitted-- <= 0);
   const natives = network.running.peers.flatMap(({ peer }) => peer.native ?? []);
   return {
     at: now(),
     network: network.running.seeds[0]?.seed.network ?? "",
     dialect,
-    seeds: network.seeds().map(({ name, address, registered }) => ({ name, address, registered, group: group(name) })),
-    peers: shown.map((peer) => peerAnswer(network, peer, group(peer.name))),
+    seeds: network.seeds(),
+    peers: shown.map(({ generated: _generated, ...peer }) => peer),
     links: linksOf(network, peers),
     cuts: faults.cuts,
     isPartitioned: faults.isPartitioned,
     sendsStraight: natives.length > 0 && natives.every(({ watch }) => watch.inspection.sendsStraight),
-    messages: network.latestMessages(messagesMax).map(pathOf),
+    messages: network.latestMessages(messagesMax),
   };
-}
-
-function peerAnswer(network: LocalNetwork, peer: PeerState, group: number | null): NetworkPeer {
-  const { name, id, address, dialect, status, startedAt, endedAt, neighbors, delivered, expected } = peer;
-  return {
-    name,
-    id: id ?? null,
-    address,
-    dialect,
-    status,
-    startedAt,
-    endedAt: endedAt ?? null,
-    neighbors: [...neighbors],
-    published: Math.max(peer.generated, publishedBy(network, name)),
-    expected,
-    delivered,
-    liveness: livenessAnswer(peer.liveness),
-    group,
-  };
-}
-
-/** The count of the peer itself, which includes messages published through the endpoint. */
-function publishedBy(network: LocalNetwork, name: string): number {
-  const found = network.find(name);
-  return found !== undefined && "peer" in found ? (found.peer.native?.peer.counters().published ?? 0) : 0;
-}
-
-function livenessAnswer(liveness: LivenessState): LivenessAnswer {
-  if (liveness.type !== "dead") return liveness;
-  return { type: "dead", by: liveness.by ?? null, of: liveness.of ?? null };
 }
 
 /** Each link once, even if only one side knows it. */
 function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLink[] {
   const at = now();
   const dialects = new Map(peers.map(({ name, dialect }) => [name, dialect]));
-  const names = new Map(peers.flatMap(({ id, name }) => (id === undefined ? [] : [[id, name] as const])));
+  const names = new Map(peers.flatMap(({ id, name }) => (id === null ? [] : [[id, name] as const])));
   const links = new Map<string, { a: string; b: string; sides: number; roots: Set<string> }>();
   const linkOf = (one: string, other: string) => {
     const [a, b] = one < other ? [one, other] : [other, one];
@@ -332,7 +268,7 @@ function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLin
       for (const { id } of tree.eager) {
         const other = names.get(id);
         const link = other === undefined ? undefined : links.get(keyOf(name, other));
-        link?.roots.add(rootName(tree.root, names));
+        link?.roots.add(names.get(tree.root) ?? tree.root);
       }
     }
   }
@@ -341,18 +277,6 @@ function linksOf(network: LocalNetwork, peers: readonly PeerState[]): NetworkLin
     const kind = !isNative ? "classic" : roots.size > 0 ? "eager" : "lazy";
     return { a, b, kind, roots: [...roots], isTwoWay: sides > 1, isCut: network.faults.isCut(a, b) };
   });
-}
-
-function keyOf(one: string, other: string): string {
-  return one < other ? `${one} ${other}` : `${other} ${one}`;
-}
-
-function rootName(root: PeerId, names: ReadonlyMap<PeerId, string>): string {
-  return names.get(root) ?? root;
-}
-
-function pathOf({ id, origin, topic, body, publishedAt, expected, delivered, hops }: MessageTrail): MessagePath {
-  return { id, origin, topic, preview: previewText(body), publishedAt, expected, delivered, hops: [...hops] };
 }
 
 type Status = Extract<NetworkEvent, { readonly type: "status" }>;
@@ -440,10 +364,7 @@ export class EventStream {
   }
 
   #link(peer: string, neighbor: string): { observer: Someone; neighbor: Someone; dialect: "native" | "classic" } {
-    const isNative = (name: string) => {
-      const found = this.#network.find(name);
-      return found !== undefined && "peer" in found && found.isNative;
-    };
+    const isNative = (name: string) => this.#network.peerCalled(name)?.peer.native !== undefined;
     const dialect = isNative(peer) && isNative(neighbor) ? "native" : "classic";
     return { observer: this.#who(peer), neighbor: this.#who(neighbor), dialect };
   }
@@ -456,7 +377,7 @@ export class EventStream {
   #who(name: string): Someone {
     const found = this.#network.find(name);
     if (found === undefined) return { id: null, name: null, address: name };
-    const id = "peer" in found ? (found.peer.native?.peer.id ?? null) : null;
+    const id = this.#network.peerCalled(name)?.peer.native?.peer.id ?? null;
     return { id, name, address: found.address };
   }
 }

@@ -68,9 +68,12 @@ export function reportedLinks(peer: Peer, watch: PeerWatch): ReportedLink[] {
   return peer.neighbors().flatMap(({ id }) => {
     if (id === undefined) return [];
     const isEager = trees.some(({ eager }) => eager.some((contact) => contact.id === id));
-    const proof = watch.proofOf(id);
-    // A secret never expires.
-    const secured = proof?.expiresAt === Number.POSITIVE_INFINITY ? "secret" : "certificate";
-    return [[shortId(id), proof === undefined ? "plain" : secured, isEager, watch.queuedBytes(id) ?? 0] as const];
+    return [[shortId(id), linkSecurityOf(watch.proofOf(id)), isEager, watch.queuedBytes(id) ?? 0] as const];
   });
+}
+
+/** How a native link with this proof is secured. A secret never expires. */
+export function linkSecurityOf(proof: LinkProof | undefined): ReportedLink[1] {
+  if (proof === undefined) return "plain";
+  return proof.expiresAt === Number.POSITIVE_INFINITY ? "secret" : "certificate";
 }

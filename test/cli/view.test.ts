@@ -7,7 +7,7 @@ import { renderView, type ViewState } from "../../src/cli/commands/up/view.js";
 import { column, cut, line } from "../../src/cli/terminal/terminal.js";
 import { joinAddress } from "../../src/core/address.js";
 import { Deliveries } from "../../src/local-network/deliveries.js";
-import type { LivenessState, PeerState } from "../../src/local-network/local-network.js";
+import type { PeerState } from "../../src/local-network/local-network.js";
 
 const plain = pc.createColors(false);
 
@@ -95,7 +95,7 @@ test("counts what was expected, what came, what came twice, and nothing for the 
   expect(deliveries.counts()).toEqual({ messages: 1, expected: 2, delivered: 1, missing: 1, duplicates: 2 });
   expect(deliveries.delivered("m", hop("p3"))).toBe("complete");
   expect(deliveries.counts().missing).toBe(0);
-  expect(deliveries.latest(5)).toMatchObject([{ ...message, expected: 3, delivered: 2 }]);
+  expect(deliveries.latest(5)).toMatchObject([{ id: message.id, preview: message.body, expected: 3, delivered: 2 }]);
   expect(deliveries.latest(5)[0]!.hops.map(({ peer }) => peer)).toEqual(["p1", "p2", "p5", "p3"]);
   expect([deliveries.countsOf("p2"), deliveries.countsOf("p4")]).toEqual([
     { expected: 1, delivered: 1 },
@@ -121,7 +121,12 @@ function stateOf(count: number): ViewState {
     phase: "running",
     upMs: 65_400,
     leftMs: 12_300,
-    seeds: [1, 2].map((i) => ({ name: `s${i}`, address: joinAddress("127.0.0.1", 5_000 + i)!, registered: count })),
+    seeds: [1, 2].map((i) => ({
+      name: `s${i}`,
+      address: joinAddress("127.0.0.1", 5_000 + i)!,
+      registered: count,
+      group: null,
+    })),
     peers: Array.from({ length: count }, (_, i) => peerOf(i + 1, count)),
     linkCount: 9,
     counts: { messages: 40, expected: 280, delivered: 278, missing: 2, duplicates: 0 },
@@ -135,13 +140,17 @@ function stateOf(count: number): ViewState {
 
 function peerOf(i: number, count: number): PeerState {
   const killed = i === count;
-  const liveness: LivenessState = killed ? { type: "dead" } : { type: "ok", roundTripMs: 2 };
+  const liveness: PeerState["liveness"] = killed
+    ? { type: "dead", by: null, of: null }
+    : { type: "ok", roundTripMs: 2 };
   return {
     name: `p${i}`,
-    id: undefined,
+    id: null,
     dialect: "native",
     startedAt: 0,
-    endedAt: undefined,
+    endedAt: null,
+    group: null,
+    published: 4,
     address: joinAddress("127.0.0.1", 6_000 + i)!,
     status: killed ? "killed" : "joined",
     neighbors: killed ? [] : ["p2", "p3"],

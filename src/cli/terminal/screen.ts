@@ -1,15 +1,14 @@
 /** A live view that has the terminal to itself. */
+
 import { createLogUpdate } from "log-update";
 import pc from "picocolors";
 import type { Departure } from "./departure.js";
 import { type OutputOptions, wantsColor } from "./output.js";
+import type { Colors, Size } from "./terminal.js";
 import { Keyboard } from "./terminal.js";
 
 /** Makes the lines of a view, for a terminal of this size. */
-export type Render = (
-  size: { readonly columns: number; readonly rows: number },
-  colors: ReturnType<typeof pc.createColors>,
-) => string[];
+export type Render = (size: Size, colors: Colors) => string[];
 
 /** Controls the terminal until it is closed, or the process ends. `q` and Ctrl-C ask the command to end. */
 export class Screen {
@@ -17,7 +16,7 @@ export class Screen {
   readonly hasKeys: boolean;
   readonly #draw = createLogUpdate(process.stdout, { showCursor: true });
   readonly #keyboard: Keyboard;
-  readonly #colors: ReturnType<typeof pc.createColors>;
+  readonly #colors: Colors;
   readonly #render: Render;
   readonly #restore = () => this.close();
   readonly #resized = () => this.#startOver();

@@ -1,9 +1,21 @@
 /** Formats text for the columns of a terminal, and reads single keys. */
+
+import type { createColors } from "picocolors";
 import stringWidth from "string-width";
+import type { LivenessAnswer } from "../../http/schemas.js";
 
 const graphemes = new Intl.Segmenter("en", { granularity: "grapheme" });
 /** Control characters and line separators would move the cursor or break the line. */
 const controls = /[\p{Cc}\p{Zl}\p{Zp}]/gu;
+
+/** The size of a terminal. */
+export interface Size {
+  readonly columns: number;
+  readonly rows: number;
+}
+
+/** Functions that color a text. Without colors, they return it as it is. */
+export type Colors = ReturnType<typeof createColors>;
 
 /** Cuts a text to at most `columns`, with an ellipsis. Replaces control characters. */
 export function cut(text: string, columns: number): string {
@@ -44,6 +56,28 @@ export function line(pieces: readonly Piece[], columns: number): string {
     if (left <= 0) break;
   }
   return result;
+}
+
+/** A duration such as `5s`, `1m05s` or `2h07m`. `secondsUnit` ends one below a minute. */
+export function durationText(ms: number, secondsUnit = "s"): string {
+  const seconds = Math.max(0, Math.floor(ms / 1_000));
+  if (seconds < 60) return `${seconds}${secondsUnit}`;
+  if (seconds < 3_600) return `${Math.floor(seconds / 60)}m${String(seconds % 60).padStart(2, "0")}s`;
+  return `${Math.floor(seconds / 3_600)}h${String(Math.floor(seconds / 60) % 60).padStart(2, "0")}m`;
+}
+
+/** The column LIVENESS of a peer in a local network. */
+export function livenessText(liveness: LivenessAnswer): string {
+  switch (liveness.type) {
+    case "ok":
+      return `ok ${liveness.roundTripMs} ms`;
+    case "silent":
+      return `silent ${liveness.silences}/3`;
+    case "dead":
+      return liveness.of === null ? "dead" : `dead ${liveness.by}/${liveness.of}`;
+    default:
+      return liveness.type === "untested" ? "-" : liveness.type;
+  }
 }
 
 /** Reads single keys while open. Does nothing if standard input is not a terminal. */

@@ -1,15 +1,10 @@
 /** Draws a curve with block characters. */
+import type { Size } from "../../terminal/terminal.js";
 
 const blocks = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
 
-/** Size of a curve in characters. */
-export interface CurveSize {
-  readonly columns: number;
-  readonly rows: number;
-}
-
 /** Draws a curve over time, filled below. The values are from 0 to 1. */
-export function curve(values: readonly number[], { columns, rows }: CurveSize): string[] {
+export function curve(values: readonly number[], { columns, rows }: Size): string[] {
   const lines: string[] = [];
   for (let row = rows - 1; row >= 0; row--) {
     let line = "";

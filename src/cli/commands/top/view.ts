@@ -2,10 +2,17 @@
  * The view of `hearsay top`, as a pure function from a state and a size to lines. The lines always fit into the
  * terminal.
  */
-import type { createColors } from "picocolors";
-import type { LivenessAnswer } from "../../../http/schemas.js";
+
 import { printable } from "../../../observe/words.js";
-import { column, line, type Piece } from "../../terminal/terminal.js";
+import {
+  type Colors,
+  column,
+  durationText,
+  line,
+  livenessText,
+  type Piece,
+  type Size,
+} from "../../terminal/terminal.js";
 import type { Snapshot } from "./snapshot.js";
 
 /** The content of the view. */
@@ -20,13 +27,6 @@ export interface TopState {
   readonly hasKeys: boolean;
 }
 
-/** The size of the terminal. */
-export interface TopSize {
-  readonly columns: number;
-  readonly rows: number;
-}
-
-type Colors = ReturnType<typeof createColors>;
 type Row = readonly string[];
 
 interface Table {
@@ -40,7 +40,7 @@ interface Table {
 const eventsMin = 4;
 
 /** The lines of the view. */
-export function renderTop(state: TopState, size: TopSize, colors: Colors): string[] {
+export function renderTop(state: TopState, size: Size, colors: Colors): string[] {
   const columns = Math.max(1, size.columns);
   const height = Math.max(1, size.rows - 1);
   const { snapshot } = state;
@@ -70,7 +70,7 @@ function headLine({ url, snapshot }: TopState, columns: number, { bold, dim, gre
   const ready: Piece = isReady ? ["ready", green] : [notReady.join("; "), yellow];
   const where = address === null ? "" : ` ${address}`;
   const parts: Piece[] = [["hearsay top", bold], ` · ${kind}${where} of ${printable(network)} · up `];
-  return line([...parts, span(snapshot.counters.upMs), " · ", ready, [` · ${url}`, dim]], columns);
+  return line([...parts, durationText(snapshot.counters.upMs), " · ", ready, [` · ${url}`, dim]], columns);
 }
 
 function figures({ counters, rates }: Snapshot): string {
@@ -121,8 +121,8 @@ function tablesOf({ self, directory, neighbors, registrations, network }: Snapsh
     const rows = registrations.registrations.map(({ address, id, renewedAt, since }) => [
       address,
       (id ?? "classic").slice(0, 8),
-      `${span(self.now - since)}`,
-      `${span(self.now - renewedAt)}`,
+      durationText(self.now - since),
+      durationText(self.now - renewedAt),
     ]);
     const heading = ["REGISTERED", "ID", "FOR", "RENEWED"];
     tables.push({ heading, widths: [24, 8, 8, 8], rows, total: registrations.total });
@@ -158,24 +158,4 @@ function tableLines({ heading, widths, rows, total }: Table, room: number, colum
   const lines = [line([[rowLine(heading), dim]], columns), ...shown.map((row) => line([rowLine(row)], columns))];
   if (shown.length < total) lines.push(line([[`… and ${total - shown.length} more`, dim]], columns));
   return lines;
-}
-
-function livenessText(liveness: LivenessAnswer): string {
-  switch (liveness.type) {
-    case "ok":
-      return `ok ${liveness.roundTripMs} ms`;
-    case "silent":
-      return `silent ${liveness.silences}/3`;
-    case "dead":
-      return liveness.of === null ? "dead" : `dead ${liveness.by}/${liveness.of}`;
-    default:
-      return liveness.type === "untested" ? "-" : liveness.type;
-  }
-}
-
-function span(ms: number): string {
-  const seconds = Math.max(0, Math.floor(ms / 1_000));
-  if (seconds < 60) return `${seconds}s`;
-  if (seconds < 3_600) return `${Math.floor(seconds / 60)}m${String(seconds % 60).padStart(2, "0")}s`;
-  return `${Math.floor(seconds / 3_600)}h${String(Math.floor(seconds / 60) % 60).padStart(2, "0")}m`;
 }

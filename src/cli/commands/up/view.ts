@@ -2,11 +2,21 @@
  * The live view, as a pure function from a state and a size to lines. The lines always fit into the terminal. Every
  * status is a word, so that the view can be read without colors.
  */
-import type { createColors } from "picocolors";
+
 import stringWidth from "string-width";
+import type { LivenessAnswer, NetworkSeed } from "../../../http/schemas.js";
 import type { Counts } from "../../../local-network/deliveries.js";
-import type { LivenessState, PeerState, SeedState } from "../../../local-network/local-network.js";
-import { column, cut, line, type Piece } from "../../terminal/terminal.js";
+import type { PeerState } from "../../../local-network/local-network.js";
+import {
+  type Colors,
+  column,
+  cut,
+  durationText,
+  line,
+  livenessText,
+  type Piece,
+  type Size,
+} from "../../terminal/terminal.js";
 
 /** The content of the view. */
 export interface ViewState {
@@ -17,7 +27,7 @@ export interface ViewState {
   readonly upMs: number;
   /** Time left of `--for`. Undefined without it. */
   readonly leftMs: number | undefined;
-  readonly seeds: readonly SeedState[];
+  readonly seeds: readonly NetworkSeed[];
   readonly peers: readonly PeerState[];
   readonly linkCount: number;
   readonly counts: Counts;
@@ -35,14 +45,6 @@ export interface ViewEvent {
   readonly tone: "plain" | "good" | "bad";
 }
 
-/** The size of the terminal. */
-export interface ViewSize {
-  readonly columns: number;
-  readonly rows: number;
-}
-
-type Colors = ReturnType<typeof createColors>;
-
 /** Fewest columns that show addresses. */
 const addressesFrom = 64;
 /** Fewest rows that show empty lines. */
@@ -54,7 +56,7 @@ function hasEnded(status: PeerState["status"]): boolean {
 }
 
 /** The lines of the view. */
-export function renderView(state: ViewState, size: ViewSize, colors: Colors): string[] {
+export function renderView(state: ViewState, size: Size, colors: Colors): string[] {
   const columns = Math.max(1, size.columns);
   const height = Math.max(1, size.rows - 1);
   const air = size.rows >= airyFrom ? [""] : [];
@@ -97,14 +99,13 @@ function seedsLine({ seeds }: ViewState, columns: number, { bold, dim }: Colors)
 /** At most `room` rows under a heading. */
 function tableLines(peers: readonly PeerState[], room: number, columns: number, colors: Colors): string[] {
   const widths = columnWidths(columns);
-  const heading = (text: string, width: number, align?: "right") => column(text, width, align);
   const top = [
-    heading("PEER", widths.name),
-    ...(widths.address > 0 ? [heading("ADDRESS", widths.address)] : []),
-    heading("NEIGHBORS", widths.neighbors),
-    heading("SENT", widths.sent, "right"),
-    heading("HEARD", widths.heard, "right"),
-    heading("LIVENESS", widths.liveness),
+    column("PEER", widths.name),
+    ...(widths.address > 0 ? [column("ADDRESS", widths.address)] : []),
+    column("NEIGHBORS", widths.neighbors),
+    column("SENT", widths.sent, "right"),
+    column("HEARD", widths.heard, "right"),
+    column("LIVENESS", widths.liveness),
   ];
   const lines = [line([[top.join("  ").trimEnd(), colors.dim]], columns)];
   if (room <= 0) return lines;
@@ -168,22 +169,7 @@ function fittingNames(names: readonly string[], width: number): string {
   return cut(`${names.length}`, width);
 }
 
-function livenessText(liveness: LivenessState): string {
-  switch (liveness.type) {
-    case "untested":
-      return "-";
-    case "ok":
-      return `ok ${liveness.roundTripMs} ms`;
-    case "silent":
-      return `silent ${liveness.silences}/3`;
-    case "suspect":
-      return "suspect";
-    case "dead":
-      return liveness.of === undefined ? "dead" : `dead ${liveness.by}/${liveness.of}`;
-  }
-}
-
-function livenessStyle({ type }: LivenessState, { green, yellow, red, dim }: Colors): (text: string) => string {
+function livenessStyle({ type }: LivenessAnswer, { green, yellow, red, dim }: Colors): (text: string) => string {
   return { untested: dim, ok: green, silent: yellow, suspect: yellow, dead: red }[type];
 }
 
@@ -218,8 +204,5 @@ function footerLine(footer: "keys" | "no-keys", columns: number, { bold, dim }: 
 }
 
 function seconds(ms: number): string {
-  const total = Math.max(0, Math.floor(ms / 1000));
-  if (total < 60) return `${total} s`;
-  if (total < 3_600) return `${Math.floor(total / 60)}m${String(total % 60).padStart(2, "0")}s`;
-  return `${Math.floor(total / 3_600)}h${String(Math.floor(total / 60) % 60).padStart(2, "0")}m`;
+  return durationText(ms, " s");
 }
