@@ -14,12 +14,13 @@ import type { PeerId } from "../core/identity.js";
 import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
-import { abortError, closedError, HearsayError } from "./errors.js";
+import { closedError, HearsayError } from "./errors.js";
 import { type Bytes, PayloadCopies, WithPayload } from "./payload.js";
 import { messagesOf, type ReceivedMessage } from "./received-message.js";
 import { Responders } from "./responders.js";
 import type { PeerRunner } from "./runner.js";
-import { onAbort } from "./waiting.js";
+import type { Wait } from "./waiting.js";
+import { abortable } from "./waiting.js";
 
 export type { Responder } from "./responders.js";
 
@@ -67,11 +68,6 @@ export interface Answers {
   readonly missing: readonly MissingAnswer[];
 }
 
-interface Sending {
-  resolve(): void;
-  reject(error: unknown): void;
-}
-
 /** A question to one of several peers. */
 interface Asked {
   readonly peer: PeerState;
@@ -87,7 +83,7 @@ interface HowToAsk {
 /** The application's side of one peer's direct messages. */
 export class Requests {
   readonly responders = new Responders((question, kind, payload) => this.#reply(question, kind, payload));
-  readonly #sending = new Map<number, Sending>();
+  readonly #sending = new Map<number, Wait<void>>();
   readonly #asked = new Map<number, Asked>();
   #runner: PeerRunner | undefined;
   #copies = new PayloadCopies(0);
@@ -121,14 +117,11 @@ export class Requests {
   ask(peers: readonly PeerState[], topic: string, payload: Uint8Array | string, how: HowToAsk): Promise<Answers> {
     const { timeoutMs, signal } = how;
     const bytes = this.#copies.copy(payload);
-    return new Promise((resolve, reject) => {
-      if (signal?.aborted) return reject(abortError(signal));
+    return abortable(signal, ({ resolve }) => {
       const answers: Answer[] = [];
       const missing: MissingAnswer[] = [];
       const settle = () => {
-        if (answers.length + missing.length < peers.length) return;
-        stopListening();
-        resolve({ answers, missing });
+        if (answers.length + missing.length === peers.length) resolve({ answers, missing });
       };
       const tokens = peers.map((peer) => {
         const token = ++this.#lastToken;
@@ -145,13 +138,6 @@ export class Requests {
         });
         return token;
       });
-      const abort = () => {
-        for (const token of tokens) {
-          if (this.#asked.delete(token)) this.#runner!.call((core) => core.forget(token));
-        }
-        reject(abortError(signal!));
-      };
-      const stopListening = onAbort(signal, abort);
       settle();
       for (const [index, { id }] of peers.entries()) {
         const request = {
@@ -163,6 +149,9 @@ export class Requests {
         } as const;
         this.#send(request, topic, bytes);
       }
+      return () => {
+        for (const token of tokens) if (this.#asked.delete(token)) this.#runner!.call((core) => core.forget(token));
+      };
     });
   }
 

@@ -78,7 +78,7 @@ export class ProtocolDetection {
   }
 
   #take(stranger: Stranger, bytes: Uint8Array): void {
-    const first = joined(stranger.held, bytes);
+    const first = stranger.held.length === 0 ? bytes : Buffer.concat([stranger.held, bytes]);
     const dialect = dialectOf(first);
     if (dialect === "unknown-yet") {
       stranger.held = first;
@@ -99,12 +99,4 @@ export class ProtocolDetection {
     this.#strangers.stop(stranger);
     stranger.leave();
   }
-}
-
-function joined(held: Uint8Array, bytes: Uint8Array): Uint8Array {
-  if (held.length === 0) return bytes;
-  const all = new Uint8Array(held.length + bytes.length);
-  all.set(held);
-  all.set(bytes, held.length);
-  return all;
 }

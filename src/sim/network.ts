@@ -15,14 +15,13 @@ import type { Address } from "../core/address.js";
 import type { Core, Effects } from "../core/effects.js";
 import { type Random, seededRandom } from "../core/random.js";
 import { SimulationError } from "./errors.js";
+import type { SimEvent } from "./link-ends.js";
 import { type LatencyDraw, type LatencyRange, Paths } from "./paths.js";
-import { noLink, Process, type VirtualProcess, type World } from "./process.js";
-import { type SimEvent, Tcp } from "./tcp.js";
+import { Process, type VirtualProcess, type World } from "./process.js";
+import { Tcp } from "./tcp.js";
 import { Trace } from "./trace/trace.js";
 import type { Bandwidth } from "./uplink.js";
 import type { VirtualFiles } from "./virtual-file.js";
-
-export { noLink };
 
 /** A message that has arrived. Times are milliseconds since 1970. */
 export interface Travel<Message> {
@@ -46,13 +45,13 @@ export interface VirtualNetworkOptions<Message> {
   /** Probability, 0 to 1, that a packet is lost. TCP sends it again, so it is late. Default: 0. */
   readonly lossRate?: number;
   /** Called for each sent message, and returns the one to deliver. Lets tests cover the wire format. */
-  readonly recheck?: (message: Message) => Message;
+  readonly recheck?: ((message: Message) => Message) | undefined;
   /** Size of a message on the wire. Called only if bandwidth is limited. Default: 0 bytes. */
   readonly measure?: (message: Message) => number;
   /** Called for each message that a core receives. */
-  readonly travelled?: (travel: Travel<Message>) => void;
+  readonly travelled?: ((travel: Travel<Message>) => void) | undefined;
   /** Called for each message that leaves on a link. `sentAt` is now, `at` is the arrival time. */
-  readonly departed?: (travel: Travel<Message>) => void;
+  readonly departed?: ((travel: Travel<Message>) => void) | undefined;
 }
 
 /** Counts since the network was made. */
@@ -83,16 +82,8 @@ export class VirtualNetwork<Message> {
 
   /** Throws a RangeError if an option is out of its range. */
   constructor(options: VirtualNetworkOptions<Message>) {
-    const {
-      randomSeed,
-      startMs = 1_704_067_200_000,
-      latencyMs = [10, 50],
-      lossRate = 0,
-      recheck,
-      measure,
-      travelled,
-      departed,
-    } = options;
+    const { randomSeed, startMs = 1_704_067_200_000, latencyMs = [10, 50], lossRate = 0 } = options;
+    const { recheck, measure, travelled, departed } = options;
     if (!Number.isInteger(startMs)) throw new RangeError(`startMs must be an integer, not ${startMs}`);
     const seeds = seededRandom(randomSeed);
     this.#paths = new Paths(seededRandom(seeds.below(0x1_0000_0000)));
@@ -203,7 +194,7 @@ export class VirtualNetwork<Message> {
     this.#paths.setIncomingLoss(to, rate);
   }
 
-  /** Sends a datagram, which may be lost or overtaken. The receiver gets it with {@link noLink}. */
+  /** Sends a datagram, which may be lost or overtaken. The receiver gets it with the link 0. */
   post(from: Address, to: Address, message: Message): void {
     this.#tcp.post(from, to, message);
   }

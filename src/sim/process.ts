@@ -3,7 +3,8 @@ import { type Address, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
 import type { Random } from "../core/random.js";
 import { SimulationError } from "./errors.js";
-import { type Endpoint, type Farewell, type LinkEnd, SimEvent, type Tcp } from "./tcp.js";
+import { type Endpoint, type Farewell, type LinkEnd, SimEvent } from "./link-ends.js";
+import type { Tcp } from "./tcp.js";
 import type { Trace } from "./trace/trace.js";
 
 /** Connections that the kernel accepts for a process that does not. This is Node's default backlog. */
@@ -11,7 +12,7 @@ export const backlogMax = 511;
 /** Datagrams that the kernel keeps for a process that does not read: as many as fit into Linux's default buffer. */
 export const datagramsMax = 256;
 /** The link of a datagram. */
-export const noLink: LinkId = 0;
+const noLink: LinkId = 0;
 /** More wake-ups of one core within one millisecond are an endless loop. */
 export const wakesPerMsMax = 1_000;
 const ephemeralPortMin = 49_152;

@@ -16,8 +16,6 @@ import { EventQueue } from "./queue.js";
 import { giveUpMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.js";
 import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.js";
 
-export { type Endpoint, type EventKind, type Farewell, LinkEnd, SimEvent } from "./link-ends.js";
-
 /** The kernel of all processes in a network. Times are those of its queue. */
 export class Tcp<Message> {
   readonly queue = new EventQueue<SimEvent<Message>>();

@@ -203,8 +203,17 @@ export class TestNetwork implements AsyncDisposable {
   async until<T>(what: PromiseLike<T> | (() => boolean), options: UntilOptions = {}): Promise<T | undefined> {
     const { limitMs = untilLimitMs } = options;
     const end = this.#endOf(limitMs);
-    const promise = typeof what === "function" ? undefined : settlementOf(what);
-    const isDone = typeof what === "function" ? what : () => promise!.isSettled;
+    let outcome: PromiseSettledResult<T> | undefined;
+    const settle = (how: PromiseSettledResult<T>) => {
+      outcome = how;
+    };
+    if (typeof what !== "function") {
+      what.then(
+        (value) => settle({ status: "fulfilled", value }),
+        (reason) => settle({ status: "rejected", reason }),
+      );
+    }
+    const isDone = typeof what === "function" ? what : () => outcome !== undefined;
     this.#activity++;
     this.#runs++;
     try {
@@ -218,7 +227,8 @@ export class TestNetwork implements AsyncDisposable {
     } finally {
       this.#runs--;
     }
-    return promise?.result();
+    if (outcome?.status === "rejected") throw outcome.reason;
+    return outcome?.value;
   }
 
   /**
@@ -348,33 +358,6 @@ export class TestNetwork implements AsyncDisposable {
     );
     this.#seeds.push(address);
   }
-}
-
-interface Settlement<T> {
-  isSettled: boolean;
-  /** Returns the value, or throws the reason. */
-  result(): T;
-}
-
-function settlementOf<T>(promise: PromiseLike<T>): Settlement<T> {
-  const settlement: Settlement<T> = {
-    isSettled: false,
-    result() {
-      throw new SimulationError("out-of-time", "the promise is not settled");
-    },
-  };
-  const settle = (result: () => T) => {
-    settlement.isSettled = true;
-    settlement.result = result;
-  };
-  promise.then(
-    (value) => settle(() => value),
-    (reason) =>
-      settle(() => {
-        throw reason;
-      }),
-  );
-  return settlement;
 }
 
 /** Addresses of seeds are 10.1.0.1, …, and those of peers are 10.0.0.1, …, all with port 5000. */

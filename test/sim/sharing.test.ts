@@ -35,6 +35,6 @@ describe("shared maps and questions in a scenario", () => {
     expect(found((one) => one.call((core, now) => core.setEntry(now, { kind: "presence", ...entry })))).toBe(
       "presence is true",
     );
-    expect(found((one, sharing) => sharing.ask(5_000, one, one))).toBe("questions are answered");
+    expect(found((one, sharing) => sharing.asking.ask(5_000, one, one))).toBe("questions are answered");
   });
 });

@@ -142,16 +142,17 @@ export class ScenarioRun implements JudgeWorld {
     this.#random = seededRandom(randomSeed + 0x5eed);
     this.#config = userConfig(scenario.config);
     const { recheck, travelled, departed } = options;
-    const told = (hear: typeof travelled) => (travel: Travel<AnyMessage>) =>
-      hear?.({ ...travel, sentAt: travel.sentAt - originMs, at: travel.at - originMs });
+    const sinceStart = (hear: typeof travelled) =>
+      hear &&
+      ((travel: Travel<AnyMessage>) => hear({ ...travel, sentAt: travel.sentAt - originMs, at: travel.at - originMs }));
     this.network = new VirtualNetwork<Message | ClassicMessage>({
       randomSeed,
       startMs: originMs,
       lossRate: network.lossRate,
       measure: messageBytes,
-      ...(recheck === undefined ? {} : { recheck }),
-      ...(travelled === undefined ? {} : { travelled: told(travelled) }),
-      ...(departed === undefined ? {} : { departed: told(departed) }),
+      recheck,
+      travelled: sinceStart(travelled),
+      departed: sinceStart(departed),
     });
     this.sharing = new Sharing(randomSeed, this);
     this.unretained = new Unretained(randomSeed, this);
@@ -311,7 +312,7 @@ export class ScenarioRun implements JudgeWorld {
       this.#faults.endAll(hadMore);
     }
     if (this.#publishAt <= this.at) this.#talk();
-    this.sharing.answer();
+    this.sharing.asking.answer();
     if (this.#shareAt <= this.at) this.#share();
     if (this.#unretainedAt <= this.at) this.#actUnretained();
     if (this.#misdeedAt <= this.at) {
@@ -405,7 +406,7 @@ export class ScenarioRun implements JudgeWorld {
   #told(life: Life, event: PeerEvent): void {
     if (!this.unretained.told(life, event)) {
       this.#judge.told(life, event);
-      this.sharing.told(life, event);
+      this.sharing.asking.told(life, event);
     }
     if (this.#options.trace === undefined) return;
     if (event.type === "published" || event.type === "publish-failed") return;

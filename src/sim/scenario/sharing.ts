@@ -1,10 +1,3 @@
-/**
- * Shared maps and questions in a run. Peers write and delete `latest` keys, set and remove `presence` entries, and ask
- * each other. The promises about them are checked at the end.
- *
- * This part has a random generator of its own, so that it does not change the rest of a run.
- */
-import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { isPresent } from "../../core/state/entry.js";
 import type { TraceLine } from "../trace/trace-lines.js";
@@ -22,12 +15,13 @@ export class Sharing {
   readonly #random: Random;
   /** The `presence` keys of each life. */
   readonly #present = new Map<Life, Set<string>>();
-  readonly #asking: Asking;
+  /** The questions of the run. */
+  readonly asking: Asking;
   /** The last value. Each number occurs once. */
   #last = 0;
 
   constructor(randomSeed: number, world?: AskingWorld) {
-    this.#asking = new Asking(world);
+    this.asking = new Asking(world);
     this.#random = seededRandom(randomSeed + 0x5a4e);
   }
 
@@ -35,7 +29,7 @@ export class Sharing {
   speak(at: number, running: readonly Life[]): TraceLine {
     const life = this.#oneOf(running);
     const dice = this.#random.below(10);
-    if (dice < 3) return this.ask(at, life, this.#oneOf(running));
+    if (dice < 3) return this.asking.ask(at, life, this.#oneOf(running));
     const kind = dice < 7 ? "latest" : "presence";
     const key = this.#oneOf(keys);
     const value = this.#random.below(3) > 0 ? String(++this.#last) : undefined;
@@ -49,27 +43,13 @@ export class Sharing {
     return { at, peer: life.number, event: "set", kind, key, value };
   }
 
-  /** A peer asks another one. Returns the trace line. */
-  ask(at: number, life: Life, other: Life): TraceLine {
-    return this.#asking.ask(at, life, other);
-  }
-
   /** At the end, all peers that know each other ask each other. Returns the time when all answers must be there. */
   askAll(at: number, honest: readonly Life[]): number {
-    const endAt = this.#asking.beginFinal(at);
+    const endAt = this.asking.beginFinal(at);
     for (const life of honest) {
-      for (const other of honest) if (isThere(life, other) && isThere(other, life)) this.ask(at, life, other);
+      for (const other of honest) if (isThere(life, other) && isThere(other, life)) this.asking.ask(at, life, other);
     }
     return endAt;
-  }
-
-  /** Answers the questions that have arrived. */
-  answer(): void {
-    this.#asking.answer();
-  }
-
-  told(life: Life, event: PeerEvent): void {
-    this.#asking.told(life, event);
   }
 
   /** The first broken promise. */
@@ -79,7 +59,7 @@ export class Sharing {
       const found =
         difference(at, first!, life) ??
         this.#falsePresence(at, life, honest) ??
-        this.#asking.violation(at, life, calmSince);
+        this.asking.violation(at, life, calmSince);
       if (found !== undefined) return found;
     }
     return undefined;

@@ -2,22 +2,13 @@
  * A peer's core on a machine with a wrong clock. The clock is behind or ahead at the start, or jumps ahead later. It
  * never goes back while the process runs, because drivers prevent that.
  */
+
 import type { Address } from "../../core/address.js";
-import type { ClassicMessage } from "../../core/classic.js";
 import type { Core, Dialect, DownReason, LinkId } from "../../core/effects.js";
 import type { Message } from "../../core/message.js";
 import type { PeerCore } from "../../core/peer-core.js";
-
-type AnyMessage = Message | ClassicMessage;
-
-/** Links of the process that its core does not know. */
-export interface OtherLinks {
-  owns(link: LinkId): boolean;
-  up(link: LinkId): void;
-  receive(link: LinkId, message: Message): void;
-  ended(link: LinkId): void;
-  gone(link: LinkId): void;
-}
+import type { AnyMessage } from "../virtual-peer.js";
+import type { SecondDials } from "./second-dials.js";
 
 /** A core with an error of its clock. */
 export class ShiftedCore implements Core<AnyMessage> {
@@ -25,13 +16,13 @@ export class ShiftedCore implements Core<AnyMessage> {
   /** Added to the time of the network. It may only grow. */
   aheadMs: number;
   readonly #gone: (link: LinkId) => void;
-  readonly #others: OtherLinks | undefined;
+  readonly #others: SecondDials | undefined;
 
   /**
    * @param gone - called for each link of the core that has ended
    * @param others - gets the events of links that it has dialed itself
    */
-  constructor(core: PeerCore, aheadMs = 0, gone: (link: LinkId) => void = () => {}, others?: OtherLinks) {
+  constructor(core: PeerCore, aheadMs = 0, gone: (link: LinkId) => void = () => {}, others?: SecondDials) {
     this.core = core;
     this.#others = others;
     this.aheadMs = aheadMs;

@@ -11,21 +11,14 @@ const foot = 76;
 const ticksMax = 11;
 
 const ink = { text: "#1f2937", faint: "#6b7280", line: "#9ca3af", payload: "#64748b", word: "#c3cad6", hot: "#d9480f" };
-const spellFills: Readonly<Record<string, string>> = {
-  freeze: "#93c5fd",
-  suspend: "#a5b4fc",
-  slow: "#fcd34d",
-  clog: "#d8b4fe",
-  bandwidth: "#fdba74",
-  "cut off": "#86efac",
-};
-const spellNames: Readonly<Record<string, string>> = {
-  freeze: "frozen",
-  suspend: "suspended",
-  slow: "slow",
-  clog: "clogged",
-  bandwidth: "narrow line",
-  "cut off": "in the smaller part of a partition",
+/** The color of each kind of spell, and its words in the legend. */
+const spellLooks: Readonly<Record<string, { readonly fill: string; readonly words: string }>> = {
+  freeze: { fill: "#93c5fd", words: "frozen" },
+  suspend: { fill: "#a5b4fc", words: "suspended" },
+  slow: { fill: "#fcd34d", words: "slow" },
+  clog: { fill: "#d8b4fe", words: "clogged" },
+  bandwidth: { fill: "#fdba74", words: "narrow line" },
+  "cut off": { fill: "#86efac", words: "in the smaller part of a partition" },
 };
 
 /** The diagram as SVG, with `title` above it. */
@@ -89,16 +82,7 @@ function axis(fromMs: number, toMs: number, x: (at: number) => number, bottom: n
   for (let at = Math.ceil(fromMs / step) * step; at <= toMs; at += step) {
     lines.push(
       stroke([x(at), top], [x(at), bottom + 6], "#e5e7eb", 1),
-      text(
-        x(at),
-        bottom + 22,
-        `${(at / 1_000)
-          .toFixed(step < 1_000 ? 3 : 0)
-          .replace(/(\.\d*?)0+$/, "$1")
-          .replace(/\.$/, "")} s`,
-        "middle",
-        ink.faint,
-      ),
+      text(x(at), bottom + 22, `${at / 1_000} s`, "middle", ink.faint),
     );
   }
   return lines;
@@ -115,7 +99,7 @@ function drawnSpell(
     const band = `<rect x="${fixed(start)}" y="${top}" width="${fixed(length)}" height="${bottom - top}" fill="#16a34a" fill-opacity="0.07"/>`;
     return `${band}\n${text(start + 6, top - 6, "partition", "start", "#15803d")}`;
   }
-  return `<rect x="${fixed(start)}" y="${fixed(y(peer) - 9)}" width="${fixed(length)}" height="18" rx="3" fill="${spellFills[kind]}" fill-opacity="0.6"/>`;
+  return `<rect x="${fixed(start)}" y="${fixed(y(peer) - 9)}" width="${fixed(length)}" height="18" rx="3" fill="${spellLooks[kind]!.fill}" fill-opacity="0.6"/>`;
 }
 
 function drawnArrow(
@@ -138,10 +122,8 @@ function drawnMark({ peer, kind, at }: Mark, x: (at: number) => number, y: (peer
       return `<circle cx="${cx}" cy="${cy}" r="4" fill="${ink.hot}" stroke="#ffffff" stroke-width="1"/>`;
     case "started":
       return `<path d="M${cx} ${fixed(y(peer) - 7)}v14" stroke="${ink.text}" stroke-width="2.5"/>`;
-    default: {
-      const cross = `<path d="M${fixed(x(at) - 6)} ${fixed(y(peer) - 6)}l12 12m0 -12l-12 12" stroke="${kind === "crash" ? "#b91c1c" : ink.faint}" stroke-width="2.5" fill="none"/>`;
-      return cross;
-    }
+    default:
+      return cross(x(at), y(peer), kind);
   }
 }
 
@@ -150,22 +132,20 @@ function legend({ spells, marks }: Spacetime, y: number): string[] {
     stroke([x, y - 4], [x + 22, y - 4], color, thickness);
   const dot = (radius: number) => (x: number) =>
     `<circle cx="${x + 11}" cy="${y - 4}" r="${radius}" fill="${ink.hot}"/>`;
-  const cross = (color: string) => (x: number) =>
-    `<path d="M${x + 5} ${y - 10}l12 12m0 -12l-12 12" stroke="${color}" stroke-width="2.5" fill="none"/>`;
   const entries: (readonly [draw: (x: number) => string, words: string])[] = [
     [line(ink.hot, 2), "a copy of the message"],
     [dot(5), "has it"],
     [line(ink.payload, 1.2), "other messages"],
     [line(ink.word, 1.2), "probes, announcements, …"],
   ];
-  if (marks.some(({ kind }) => kind === "crash")) entries.push([cross("#b91c1c"), "killed"]);
-  if (marks.some(({ kind }) => kind === "leave")) entries.push([cross(ink.faint), "left"]);
+  if (marks.some(({ kind }) => kind === "crash")) entries.push([(x) => cross(x + 11, y - 4, "crash"), "killed"]);
+  if (marks.some(({ kind }) => kind === "leave")) entries.push([(x) => cross(x + 11, y - 4, "leave"), "left"]);
   for (const kind of new Set(spells.map((spell) => spell.kind))) {
-    const fill = spellFills[kind];
-    if (fill === undefined) continue;
+    const look = spellLooks[kind];
+    if (look === undefined) continue;
     const box = (x: number) =>
-      `<rect x="${x}" y="${y - 12}" width="22" height="16" rx="3" fill="${fill}" fill-opacity="0.6"/>`;
-    entries.push([box, spellNames[kind]!]);
+      `<rect x="${x}" y="${y - 12}" width="22" height="16" rx="3" fill="${look.fill}" fill-opacity="0.6"/>`;
+    entries.push([box, look.words]);
   }
   const drawn: string[] = [];
   let x = 24;
@@ -174,6 +154,11 @@ function legend({ spells, marks }: Spacetime, y: number): string[] {
     x += 28 + words.length * 7 + 24;
   }
   return drawn;
+}
+
+/** The end of a peer. */
+function cross(x: number, y: number, kind: "crash" | "leave"): string {
+  return `<path d="M${fixed(x - 6)} ${fixed(y - 6)}l12 12m0 -12l-12 12" stroke="${kind === "crash" ? "#b91c1c" : ink.faint}" stroke-width="2.5" fill="none"/>`;
 }
 
 function stroke(

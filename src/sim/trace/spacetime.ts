@@ -104,7 +104,7 @@ export class SpacetimeRecorder {
   /** Time range of the diagram. Without any message, the beginning of the run. */
   #window: readonly [fromMs: number, toMs: number];
   /** Whether the window is final. */
-  #hasEnoughAccusers: boolean;
+  #isWindowFinal: boolean;
   #openSplit: number | undefined;
 
   /** @throws HearsayError `bad-option` if there are too many peers to draw */
@@ -113,7 +113,7 @@ export class SpacetimeRecorder {
     this.#wanted = wanted;
     this.#toStart = scenario.peers;
     this.#window = wanted.window ?? [0, Math.min(scenario.forMs + scenario.calmMs, beforeMs + afterMs)];
-    this.#hasEnoughAccusers = wanted.window !== undefined;
+    this.#isWindowFinal = wanted.window !== undefined;
     const joins = scenario.steps.reduce((sum, step) => sum + (step.do === "join" ? step.count : 0), 0);
     const peers = scenario.peers + joins;
     if (peers <= spacetimePeersMax) return;
@@ -146,10 +146,10 @@ export class SpacetimeRecorder {
   /** Takes a message that has arrived at a peer. */
   travel({ from, to, sentAt, at, message }: Travel<AnyMessage>): void {
     const sent: Sent = { from, to, sentAt, at, batch: "batch" in message ? message.batch : undefined };
-    if (this.#isTooMuch || (this.#hasEnoughAccusers && !this.#isInWindow(sent))) return;
+    if (this.#isTooMuch || (this.#isWindowFinal && !this.#isInWindow(sent))) return;
     this.#sent.push(sent);
     if (this.#sent.length <= this.#sentMax) return;
-    if (this.#hasEnoughAccusers) this.#isTooMuch = true;
+    if (this.#isWindowFinal) this.#isTooMuch = true;
     else this.#forget(at);
   }
 
@@ -211,18 +211,18 @@ export class SpacetimeRecorder {
       if (isIt && this.#followed === undefined) this.#follow(line, true);
     } else if (window !== undefined) {
       if (this.#followed === undefined && at >= window[0] && at <= window[1]) this.#follow(line, true);
-    } else if (!this.#hasEnoughAccusers) {
+    } else if (!this.#isWindowFinal) {
       // Before all peers have joined, a message is only a candidate: the diagram would show mostly the joining.
       this.#follow(line, this.#toStart === 0 && this.#awaited.size === 0);
     }
   }
 
-  #follow({ at, peer, id, epoch, seq }: TraceLine, hasEnoughAccusers: boolean): void {
+  #follow({ at, peer, id, epoch, seq }: TraceLine, isFinal: boolean): void {
     this.#followed = { life: `${id}/${epoch}`, peer, seq: Number(seq), at };
     this.#delivered = [];
     this.#window = this.#wanted.window ?? [Math.max(0, at - beforeMs), at + afterMs];
-    this.#hasEnoughAccusers = hasEnoughAccusers;
-    if (!hasEnoughAccusers) return;
+    this.#isWindowFinal = isFinal;
+    if (!isFinal) return;
     this.#sent = this.#sent.filter((one) => this.#isInWindow(one));
     this.#sentMax = arrowsMax;
   }
