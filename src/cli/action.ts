@@ -16,14 +16,20 @@ export function action<Given extends unknown[]>(
   };
 }
 
-/** The options of a command. `--json` and `--no-color` may also stand before its name. */
-export function optionsOf(command: Command): OutputOptions {
-  const all: readonly OutputOptions[] = [command, ...ancestorsOf(command)].map((one) => one.opts());
-  const color = all.every((one) => one.color !== false);
-  const json = all.some((one) => one.json === true);
-  return { ...command.opts(), color, json };
+/** Like {@link action}, for work in a file that is loaded only when the command runs. */
+export function lazyAction<Given extends unknown[]>(
+  load: () => Promise<(...given: Given) => Promise<number>>,
+): (this: Command) => Promise<void> {
+  return action(async (...given: Given) => (await load())(...given));
 }
 
-function ancestorsOf({ parent }: Command): Command[] {
-  return parent === null ? [] : [parent, ...ancestorsOf(parent)];
+/** The options of a command. `--json` and `--no-color` may also stand before its name. */
+export function optionsOf(command: Command): OutputOptions {
+  const own: OutputOptions = command.opts();
+  const outer = command.parent === null ? {} : optionsOf(command.parent);
+  return {
+    ...own,
+    color: own.color !== false && outer.color !== false,
+    json: own.json === true || outer.json === true,
+  };
 }

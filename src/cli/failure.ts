@@ -30,6 +30,15 @@ export function usageFailure(message: string): Failure {
   return new Failure(message, exitUsage);
 }
 
+/** Runs code that reads what the user has named. Its error becomes a usage failure: `what`, and then the reason. */
+export function orUsageFailure<Result>(what: string, read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    throw usageFailure(`${what}: ${(error as Error).message}`);
+  }
+}
+
 /** Turns any error into a message for the user and an exit code. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof Failure) return error;

@@ -10,8 +10,8 @@ import { exitAlone, exitInterrupted } from "./exit-codes.js";
 import { Failure } from "./failure.js";
 import { type ContactOptions, type Contacts, contactsText, readSomeContacts } from "./options/contacts.js";
 import { type NativeOptions, startNative } from "./options/native-start.js";
-import { Departure } from "./terminal/departure.js";
-import { Output, type OutputOptions, withProgress } from "./terminal/output.js";
+import { takeTerminal } from "./terminal/departure.js";
+import { type Output, type OutputOptions, withProgress } from "./terminal/output.js";
 
 /** Options for the address of the peer, and for its waits. */
 export interface VisitOptions extends OutputOptions, ContactOptions, NativeOptions {
@@ -32,8 +32,7 @@ export async function visiting(
   unfinished: string,
   work: (peer: Peer, output: Output) => Promise<number>,
 ): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const visit = await Visit.begin(await readSomeContacts(options), options);
   try {
     const working = visit.join(output).then(() => work(visit.peer, output));
@@ -52,14 +51,19 @@ export class Visit {
   readonly #started: StartedPeer;
   readonly #contacts: Contacts;
   readonly #deadline: number;
-  readonly #troubles: Troubles;
+  /** Warnings of the peer, as reasons for the case that no other peer is found. */
+  readonly #troubles = new Set<string>();
 
   private constructor(started: StartedPeer, contacts: Contacts, timeoutMs: number) {
     this.peer = started.peer;
     this.#started = started;
     this.#contacts = contacts;
     this.#deadline = now() + timeoutMs;
-    this.#troubles = new Troubles(started.peer, contacts);
+    journalOf(started.peer, {
+      onWarning: (line) => {
+        if (this.#troubles.size < troublesMax) this.#troubles.add(line.replace(/; next try in .*$/, ""));
+      },
+    });
   }
 
   /** Starts to listen, and does not join yet. */
@@ -86,30 +90,15 @@ export class Visit {
       await this.peer.once("link", { signal: AbortSignal.timeout(Math.max(1, this.#deadline - now())) });
     } catch (error) {
       if (!(error instanceof HearsayError) || error.code !== "aborted") throw error;
-      throw new Failure(`no other peer was found in time: ${this.#troubles.text}`, exitAlone, error);
+      throw new Failure(`no other peer was found in time: ${this.#reasons().join("; ")}`, exitAlone, error);
     }
   }
-}
 
-/** Collects the warnings of the peer, as reasons for the case that no other peer is found. */
-class Troubles {
-  readonly #contacts: Contacts;
-  readonly #texts = new Set<string>();
-
-  constructor(peer: Peer, contacts: Contacts) {
-    this.#contacts = contacts;
-    journalOf(peer, {
-      onWarning: (line) => {
-        if (this.#texts.size < troublesMax) this.#texts.add(line.replace(/; next try in .*$/, ""));
-      },
-    });
-  }
-
-  get text(): string {
-    if (this.#texts.size > 0) return [...this.#texts].join("; ");
+  #reasons(): string[] {
+    if (this.#troubles.size > 0) return [...this.#troubles];
     const { seeds, peers } = this.#contacts;
     // A peer that can be reached becomes a neighbor, so these can't be reached.
     const silent = peers.length > 0 ? [`no link to ${contactsText({ seeds: [], peers })}`] : [];
-    return [...(seeds.length > 0 ? ["the seeds know no other peer"] : []), ...silent].join("; ");
+    return [...(seeds.length > 0 ? ["the seeds know no other peer"] : []), ...silent];
   }
 }

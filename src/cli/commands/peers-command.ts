@@ -1,11 +1,9 @@
 /** The flags and the help of `hearsay peers`. */
 
 import { Command } from "commander";
-import type { Address } from "../../core/address.js";
-import { action } from "../action.js";
+import { lazyAction } from "../action.js";
 import { networkOption, secondsOption, secretOptions } from "../options/flags.js";
 import { addressValue, addressValues } from "../options/values.js";
-import type { PeersCommandOptions } from "./peers/run-peers.js";
 
 /** `hearsay peers`. */
 export function peersCommand(): Command {
@@ -28,12 +26,7 @@ export function peersCommand(): Command {
     .addOption(secondsOption("--every <time>", "with --watch: time between two questions", 1))
     .addOption(secondsOption("--timeout <time>", "how long to wait for an answer", 5))
     .addHelpText("after", peersExamples)
-    .action(
-      action(async (address: Address | undefined, options: PeersCommandOptions) => {
-        const { runPeers } = await import("./peers/run-peers.js");
-        return runPeers(address, options);
-      }),
-    );
+    .action(lazyAction(async () => (await import("./peers/run-peers.js")).runPeers));
 }
 
 const peersExamples = `

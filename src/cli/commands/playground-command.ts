@@ -9,8 +9,8 @@ import { action } from "../action.js";
 import { exitFailed, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import { portValue } from "../options/values.js";
-import { Departure } from "../terminal/departure.js";
-import { Output, type OutputOptions } from "../terminal/output.js";
+import { takeTerminal } from "../terminal/departure.js";
+import type { OutputOptions } from "../terminal/output.js";
 
 /** The options of `hearsay playground`. */
 interface PlaygroundCommandOptions extends OutputOptions {
@@ -33,8 +33,7 @@ export function playgroundCommand(): Command {
 /** Serves the page until stopped. Resolves with the exit code. */
 async function runPlayground(options: PlaygroundCommandOptions): Promise<number> {
   const { fileServer } = await import("../../http/file-server.js");
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const folder = fileURLToPath(
     new URL(import.meta.url.endsWith(".ts") ? folders.source : folders.built, import.meta.url),
   );

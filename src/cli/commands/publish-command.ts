@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
 import { HearsayError } from "../../api/errors.js";
-import type { Peer } from "../../api/peer.js";
 import { peerDefaults } from "../../core/config.js";
 import { action } from "../action.js";
 import { exitFine, exitInterrupted } from "../exit-codes.js";
@@ -11,8 +10,8 @@ import { Failure, usageFailure } from "../failure.js";
 import { readSomeContacts } from "../options/contacts.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
-import { Departure } from "../terminal/departure.js";
-import { Output, withProgress } from "../terminal/output.js";
+import { type Departure, takeTerminal } from "../terminal/departure.js";
+import { type Output, withProgress } from "../terminal/output.js";
 import type { VisitOptions } from "../visit.js";
 
 /** The options of `hearsay publish`. */
@@ -52,81 +51,58 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   if (!isLines && text === undefined)
     throw usageFailure("there is nothing to publish: give a text, - for standard input, or --lines");
   const { Visit } = await import("../visit.js");
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const contacts = await readSomeContacts(options);
   const payload = isLines || text === undefined ? undefined : text === "-" ? await wholeInput() : text;
   const { timeout } = options;
   const visit = await Visit.begin(contacts, options, { publish: { publishTimeoutMs: timeout } });
   const { peer } = visit;
-  const publication = new Publication(peer, topic, output);
+  const publish = async (content: Uint8Array | string) => {
+    const { id, neighbors } = await peer.publish(topic, content);
+    output.line(id);
+    output.jsonLine({ id, neighbors });
+  };
+  let readsLines = false;
   const work = async () => {
     await visit.join(output);
-    if (payload === undefined) await publication.lines(departure);
-    else await withProgress(output, "waiting for an acknowledgement", publication.one(payload));
+    readsLines = isLines;
+    if (payload === undefined) await publishLines(publish, output, departure);
+    else await withProgress(output, "waiting for an acknowledgement", publish(payload));
     return true;
   };
-  const isDone = await Promise.race([work(), whenAsked(departure, publication, timeout)]);
+  // After a request to end the command, open lines get the time for their acknowledgements.
+  const stopped = departure.requested.then(() => readsLines && sleep(timeout, false));
+  const isDone = await Promise.race([work(), stopped]);
   await peer.close();
   await output.flush();
   if (isDone) return exitFine;
   throw new Failure("stopped before another peer had the message", exitInterrupted);
 }
 
-/** Publishes messages, and prints their ids. */
-class Publication {
-  readonly #peer: Peer;
-  readonly #topic: string;
-  readonly #output: Output;
-  /** Whether {@link lines} was called. */
-  readsLines = false;
-
-  constructor(peer: Peer, topic: string, output: Output) {
-    this.#peer = peer;
-    this.#topic = topic;
-    this.#output = output;
-  }
-
-  async one(payload: Uint8Array | string): Promise<void> {
-    const { id, neighbors } = await this.#peer.publish(this.#topic, payload);
-    this.#output.line(id);
-    this.#output.jsonLine({ id, neighbors });
-  }
-
-  /** Publishes lines until the input ends or the user ends the command. Then waits for all acknowledgements. */
-  async lines(departure: Departure): Promise<void> {
-    this.readsLines = true;
-    const { createInterface } = await import("node:readline");
-    const lines = createInterface({ input: process.stdin, terminal: false, crlfDelay: Number.POSITIVE_INFINITY });
-    void departure.requested.then(() => lines.close());
-    const open: Promise<void>[] = [];
-    let number = 0;
-    for await (const line of lines) {
-      const published = this.#line(line, ++number);
-      // The failure is thrown where the promise is awaited. Until then, it must not end the process.
-      published.catch(() => {});
-      open.push(published);
-      if (open.length >= openMax) await open.shift();
-      await this.#output.room();
-    }
-    await Promise.all(open);
-  }
-
-  async #line(line: string, number: number): Promise<void> {
-    try {
-      await this.one(line);
-    } catch (error) {
+/** Publishes lines until the input ends or the user ends the command. Then waits for all acknowledgements. */
+async function publishLines(
+  publish: (line: string) => Promise<void>,
+  output: Output,
+  departure: Departure,
+): Promise<void> {
+  const { createInterface } = await import("node:readline");
+  const lines = createInterface({ input: process.stdin, terminal: false, crlfDelay: Number.POSITIVE_INFINITY });
+  void departure.requested.then(() => lines.close());
+  const open: Promise<void>[] = [];
+  let count = 0;
+  for await (const line of lines) {
+    const number = ++count;
+    const published = publish(line).catch((error: unknown) => {
       if (!(error instanceof HearsayError)) throw error;
       throw new HearsayError(error.code, `line ${number}: ${error.message}`, { cause: error });
-    }
+    });
+    // The failure is thrown where the promise is awaited. Until then, it must not end the process.
+    published.catch(() => {});
+    open.push(published);
+    if (open.length >= openMax) await open.shift();
+    await output.room();
   }
-}
-
-/** Resolves with false after a request to end the command. With `--lines`, open messages get `graceMs` more. */
-async function whenAsked(departure: Departure, publication: Publication, graceMs: number): Promise<false> {
-  await departure.requested;
-  if (publication.readsLines) await sleep(graceMs);
-  return false;
+  await Promise.all(open);
 }
 
 /** Reads all of standard input. Throws a {@link Failure} if it is larger than a message may be. */

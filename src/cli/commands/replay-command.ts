@@ -1,10 +1,9 @@
 /** The flags and the help of `hearsay sim replay`. */
 
 import { Command } from "commander";
-import { action } from "../action.js";
+import { lazyAction } from "../action.js";
 import { day } from "../options/flags.js";
 import { durationValue, messageValue, numberValues, textValues } from "../options/values.js";
-import type { ReplayOptions } from "./sim/replay.js";
 
 /** `hearsay sim replay`. */
 export function replayCommand(): Command {
@@ -24,12 +23,7 @@ export function replayCommand(): Command {
     )
     .option("--no-keys", "print all lines at once, also in a terminal")
     .addHelpText("after", replayExamples)
-    .action(
-      action(async (path: string, options: ReplayOptions) => {
-        const { runReplay } = await import("./sim/replay.js");
-        return runReplay(path, options);
-      }),
-    );
+    .action(lazyAction(async () => (await import("./sim/replay.js")).runReplay));
 }
 
 const replayExamples = `

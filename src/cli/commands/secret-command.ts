@@ -18,7 +18,7 @@ export function secretCommand(): Command {
 /** Prints a new secret on stdout, and its mark on stderr. Logs name the secret by its mark. */
 async function runSecret(options: OutputOptions): Promise<number> {
   const { authorityOf, createSecret } = await import("../../net/security/secret.js");
-  const output = new Output(options, () => {});
+  const output = new Output(options);
   const secret = createSecret();
   const { mark } = await authorityOf(secret);
   output.line(secret);

@@ -1,7 +1,7 @@
 /** The flags and the help of `hearsay seed`. */
 
 import { Command } from "commander";
-import { action } from "../action.js";
+import { lazyAction } from "../action.js";
 import {
   httpOption,
   interfaceOption,
@@ -11,7 +11,6 @@ import {
   tokenOption,
 } from "../options/flags.js";
 import { portValue } from "../options/values.js";
-import type { SeedCommandOptions } from "./seed/run-seed.js";
 
 /** `hearsay seed`. */
 export function seedCommand(): Command {
@@ -33,12 +32,7 @@ export function seedCommand(): Command {
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())
     .addHelpText("after", seedExamples)
-    .action(
-      action(async (options: SeedCommandOptions) => {
-        const { runSeed } = await import("./seed/run-seed.js");
-        return runSeed(options);
-      }),
-    );
+    .action(lazyAction(async () => (await import("./seed/run-seed.js")).runSeed));
 }
 
 const seedExamples = `

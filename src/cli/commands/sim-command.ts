@@ -3,13 +3,12 @@
 import { existsSync } from "node:fs";
 import { Command, Option } from "commander";
 import { randomSeedMax } from "../../sim/scenario/checks.js";
-import { action, optionsOf } from "../action.js";
+import { lazyAction, optionsOf } from "../action.js";
 import { usageFailure } from "../failure.js";
-import { day, messagesMax } from "../options/flags.js";
+import { day, everyOption, messagesMax } from "../options/flags.js";
 import { countValue, durationValue, latencyValue, messageValue, windowValue } from "../options/values.js";
 import { replayCommand } from "./replay-command.js";
-import { bandwidthValue, corruptValue, faultValues, rateValue, slowValue, withoutValue } from "./sim/fault-options.js";
-import type { SimCommandOptions } from "./sim/run-sim.js";
+import { bandwidthValue, faultValues, rateValue, withoutValue } from "./sim/fault-options.js";
 
 /** `hearsay sim`. */
 export function simCommand(): Command {
@@ -22,10 +21,8 @@ export function simCommand(): Command {
         "A <fault> has a number of peers and a time: 3@10s means 3 peers after 10 seconds, 50%@10s means half of all peers. Some " +
         "faults have a duration: 2@10s+5s lasts 5 seconds. Options with a <fault> can be repeated.",
     )
-    .addOption(
-      new Option("--peers <count>", "number of peers at the start").argParser(countValue(1, 1_000_000)).default(100),
-    )
-    .addOption(new Option("--seeds <count>", "number of seeds").argParser(countValue(0, 50)).default(3))
+    .option("--peers <count>", "number of peers at the start", countValue(1, 1_000_000), 100)
+    .option("--seeds <count>", "number of seeds", countValue(0, 50), 3)
     .addOption(
       new Option("--for <time>", "virtual time with messages and faults")
         .argParser(durationValue(1_000, 30 * day))
@@ -46,19 +43,13 @@ export function simCommand(): Command {
         .argParser(rateValue)
         .default(0, "0%"),
     )
-    .addOption(
-      new Option("--every <time>", "time between two messages in the whole network (default: 1s)").argParser(
-        durationValue(1, day),
-      ),
-    )
+    .addOption(everyOption("time between two messages in the whole network (default: 1s)"))
     .option(
       "--messages <count>",
       "number of messages; without --every, they are spread over --for",
       countValue(0, messagesMax),
     )
-    .addOption(
-      new Option("--bytes <count>", "payload bytes of each message").argParser(countValue(0, 1_048_576)).default(64),
-    )
+    .option("--bytes <count>", "payload bytes of each message", countValue(0, 1_048_576), 64)
     .option(
       "--bandwidth <rate>",
       "upload limit of each peer, such as 1MB/s or 10Mbit/s (default: no limit)",
@@ -95,14 +86,14 @@ export function simCommand(): Command {
     .option(
       "--slow <fault>",
       "slow peers down: with 20ms:2@10s, 2 peers need 20 ms more for each input (default duration: 10s)",
-      slowValue,
+      faultValues.slow,
     )
     .option("--redial <fault>", "let peers open a second link to each of their neighbors", faultValues.redial)
     .option("--reset <fault>", "break all links of these peers", faultValues.reset)
     .option(
       "--corrupt <fault>",
       "make peers hostile, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder, forger, impostor, replayer, number-grabber",
-      corruptValue,
+      faultValues.corrupt,
     )
     .option("--scenario <file>", "read the whole scenario from a JSON file")
     .option(
@@ -138,12 +129,7 @@ export function simCommand(): Command {
     .addCommand(replayCommand())
     .addHelpText("after", simExamples)
     .hook("preAction", (sim, called) => (called === sim ? checkSimOptions(sim) : refuseStray(sim, called)))
-    .action(
-      action(async (options: SimCommandOptions) => {
-        const { runSim } = await import("./sim/run-sim.js");
-        return runSim(options);
-      }),
-    );
+    .action(lazyAction(async () => (await import("./sim/run-sim.js")).runSim));
 }
 
 /** The older name of `npm run lab`. Hidden, since the lab is in a clone, but not in the package. The lab reads the arguments. */

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
 import type { ReceivedMessage } from "../../api/received-message.js";
-import type { Subscription } from "../../api/subscription.js";
 import { deferred } from "../../api/waiting.js";
 import { textOf } from "../../observe/words.js";
 import { action } from "../action.js";
@@ -13,9 +12,9 @@ import { type ContactOptions, contactsText, readSomeContacts } from "../options/
 import { contactOptions, day, historyOption, messagesMax, portOption } from "../options/flags.js";
 import type { NativeOptions } from "../options/native-start.js";
 import { countValue, durationValue, topicValues } from "../options/values.js";
-import { Departure } from "../terminal/departure.js";
+import { takeTerminal } from "../terminal/departure.js";
 import { messageFields, payloadText } from "../terminal/message-print.js";
-import { Output, type OutputOptions, withProgress } from "../terminal/output.js";
+import { type Output, type OutputOptions, withProgress } from "../terminal/output.js";
 
 /** The options of `hearsay subscribe`. */
 interface SubscribeCommandOptions extends OutputOptions, ContactOptions, NativeOptions {
@@ -53,8 +52,7 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
     import("../options/native-start.js"),
     import("../../observe/peer-journal.js"),
   ]);
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const contacts = await readSomeContacts(options);
   const started = await startNative(contacts, options, { observer: true });
   const { peer } = started;
@@ -63,13 +61,24 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
     onWarning: (line) => output.warning(line),
   });
   const wanted = topics.length === 0 ? [undefined] : [...new Set(topics)];
-  const printer = new Printer(output, options.count);
-  for (const topic of wanted) void printer.print(peer.subscribe(topic, { overflow: "drop-oldest" }));
+  const { count } = options;
+  const enough = deferred();
+  let printed = 0;
+  // As fast as stdout accepts them. If too many messages wait, the subscription drops the oldest, and warns.
+  const printAll = async (topic: string | undefined) => {
+    for await (const message of peer.subscribe(topic, { overflow: "drop-oldest" })) {
+      if (printed === count) return;
+      print(message, output);
+      if (++printed === count) enough.resolve();
+      await output.room();
+    }
+  };
+  for (const topic of wanted) void printAll(topic);
   const joining = withProgress(output, `joining through ${contactsText(contacts)}`, started.join());
   const timeIsUp = options.for === undefined ? departure.requested : sleep(options.for, undefined, { ref: false });
   await Promise.race([
     departure.requested,
-    printer.enough.promise,
+    enough.promise,
     timeIsUp,
     // Only a failed join ends the command.
     joining.then(() => departure.requested),
@@ -77,42 +86,15 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
   await peer.close();
   await journal.close();
   await output.flush();
-  const { count } = options;
-  if (count === undefined || printer.printed >= count || departure.isRequested) return exitFine;
-  throw new Failure(`only ${printer.printed} of ${count} messages arrived in time`, exitTimeout);
+  if (count === undefined || printed >= count || departure.isRequested) return exitFine;
+  throw new Failure(`only ${printed} of ${count} messages arrived in time`, exitTimeout);
 }
 
-/** Prints the messages of all subscriptions. */
-class Printer {
-  readonly #output: Output;
-  readonly #count: number;
-  readonly #isTerminal = process.stdout.isTTY === true;
-  /** Resolved after `count` messages. */
-  readonly enough = deferred();
-  printed = 0;
-
-  constructor(output: Output, count = Number.POSITIVE_INFINITY) {
-    this.#output = output;
-    this.#count = count;
-  }
-
-  /** Prints messages as fast as stdout accepts them. If too many wait, the subscription drops the oldest, and warns. */
-  async print(subscription: Subscription): Promise<void> {
-    for await (const message of subscription) {
-      if (this.printed >= this.#count) return;
-      this.#print(message);
-      if (++this.printed === this.#count) this.enough.resolve();
-      await this.#output.room();
-    }
-  }
-
-  #print(message: ReceivedMessage): void {
-    if (this.#output.json) {
-      this.#output.event("message", messageFields(message));
-      return;
-    }
-    if (textOf(message) === undefined) this.#output.note(`${message.id} is not UTF-8: printed in base64`);
-    this.#output.text(payloadText(message, this.#isTerminal));
+function print(message: ReceivedMessage, output: Output): void {
+  if (output.json) output.event("message", messageFields(message));
+  else {
+    if (textOf(message) === undefined) output.note(`${message.id} is not UTF-8: printed in base64`);
+    output.text(payloadText(message, process.stdout.isTTY === true));
   }
 }
 

@@ -1,10 +1,9 @@
 /** The flags and the help of `hearsay top`. */
 
 import { Command } from "commander";
-import { action } from "../action.js";
+import { lazyAction } from "../action.js";
 import { messagesMax, secondsOption, tokenOption } from "../options/flags.js";
 import { countValue, endpointValue } from "../options/values.js";
-import type { TopCommandOptions } from "./top/run-top.js";
 
 /** `hearsay top`. */
 export function topCommand(): Command {
@@ -22,12 +21,7 @@ export function topCommand(): Command {
     .option("--count <count>", "end after this number of updates", countValue(1, messagesMax))
     .addOption(tokenOption())
     .addHelpText("after", topExamples)
-    .action(
-      action(async (url: string, options: TopCommandOptions) => {
-        const { runTop } = await import("./top/run-top.js");
-        return runTop(url, options);
-      }),
-    );
+    .action(lazyAction(async () => (await import("./top/run-top.js")).runTop));
 }
 
 const topExamples = `

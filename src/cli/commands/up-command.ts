@@ -1,20 +1,17 @@
 /** The flags and the help of `hearsay up`. */
 
 import { Command, Option } from "commander";
-import { action } from "../action.js";
+import { lazyAction } from "../action.js";
 import { day, everyOption, httpOption, livenessOption, messagesMax, tokenOption } from "../options/flags.js";
 import { basePortValue, countValue, durationValue } from "../options/values.js";
-import type { UpCommandOptions } from "./up/run-up.js";
 
 /** `hearsay up`. */
 export function upCommand(): Command {
-  const count = (flags: string, text: string, min: number, max: number, value: number) =>
-    new Option(flags, text).argParser(countValue(min, max)).default(value);
   return new Command("up")
     .summary("run a whole network on this machine, and watch it")
     .description("Runs seeds and peers in one process, which only this machine can reach. A terminal shows them live.")
-    .addOption(count("--seeds <count>", "number of seeds", 1, 50, 3))
-    .addOption(count("--peers <count>", "number of peers", 1, 500, 8))
+    .option("--seeds <count>", "number of seeds", countValue(1, 50), 3)
+    .option("--peers <count>", "number of peers", countValue(1, 500), 8)
     .option(
       "--base-port <number>",
       "first port to listen on; seeds and then peers take the ports from there on (default: any free ports)",
@@ -25,7 +22,7 @@ export function upCommand(): Command {
       "end after this time, counted from when all peers are linked (default: run until stopped)",
       durationValue(100, day),
     )
-    .addOption(count("--messages <count>", "number of messages that each peer publishes", 0, messagesMax, 10))
+    .option("--messages <count>", "number of messages that each peer publishes", countValue(0, messagesMax), 10)
     .addOption(everyOption("time between two messages of a peer (default: 5s, or less if --for is short)"))
     .addOption(
       new Option("--dialect <name>", "protocol of the peers; with mixed, every second peer is classic")
@@ -43,12 +40,7 @@ export function upCommand(): Command {
     .option("--no-http", "serve no dashboard")
     .addOption(tokenOption())
     .addHelpText("after", upExamples)
-    .action(
-      action(async (options: UpCommandOptions) => {
-        const { runUp } = await import("./up/run-up.js");
-        return runUp(options);
-      }),
-    );
+    .action(lazyAction(async () => (await import("./up/run-up.js")).runUp));
 }
 
 const upExamples = `

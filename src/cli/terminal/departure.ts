@@ -2,8 +2,10 @@
  * Ends a command on request. The first Ctrl-C, SIGTERM or closed terminal lets it finish cleanly. The second one ends
  * it at once.
  */
+
 import { deferred } from "../../api/waiting.js";
 import { exitInterrupted } from "../exit-codes.js";
+import { Output, type OutputOptions } from "./output.js";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -43,4 +45,10 @@ export class Departure {
   requestOnce(): void {
     if (!this.isRequested) this.request();
   }
+}
+
+/** The output of a command, and the requests to end it. A closed stdout is such a request. */
+export function takeTerminal(options: OutputOptions): { readonly output: Output; readonly departure: Departure } {
+  const departure = new Departure();
+  return { departure, output: new Output(options, () => departure.requestOnce()) };
 }

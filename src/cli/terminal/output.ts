@@ -4,6 +4,7 @@
  * A closed stdout (`| head`) is no error: further output is dropped, and a callback lets the command end. Any other
  * error of stdout, such as a full disk, ends the command with exit code 1.
  */
+import { once } from "node:events";
 import { writeSync } from "node:fs";
 import pc from "picocolors";
 import type { LogLevel } from "../../observe/journal-options.js";
@@ -105,15 +106,8 @@ export class Output {
   async room(): Promise<void> {
     const { stdout } = process;
     if (this.#readerGone || !stdout.writableNeedDrain) return;
-    await new Promise<void>((resolve) => {
-      const settle = () => {
-        stdout.off("drain", settle);
-        stdout.off("error", settle);
-        resolve();
-      };
-      stdout.on("drain", settle);
-      stdout.on("error", settle);
-    });
+    // The listener of the constructor handles an error.
+    await once(stdout, "drain").catch(() => {});
   }
 
   /** Waits until stdout has written everything, for at most a second. */

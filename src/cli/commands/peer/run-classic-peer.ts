@@ -10,9 +10,9 @@ import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
 import { warnOfStrangers } from "../../options/security.js";
-import { Departure } from "../../terminal/departure.js";
+import { takeTerminal } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
-import { Output } from "../../terminal/output.js";
+import type { Output } from "../../terminal/output.js";
 import { askPort, logFolder, StandardInput } from "../../terminal/standard-input.js";
 import type { PeerCommandOptions } from "./peer-options.js";
 
@@ -20,8 +20,7 @@ const { messages: messagesDefault, messageIntervalMs, probeIntervalMs } = classi
 
 /** Runs a peer until it is stopped. Resolves with the exit code. */
 export async function runClassicPeer(options: PeerCommandOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const seeds = await seedsOf(options);
   const { advertise = environment.advertise } = options;
   if (advertise !== undefined && canonicalIp(advertise) === undefined) {

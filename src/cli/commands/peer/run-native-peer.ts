@@ -1,4 +1,5 @@
 /** `hearsay peer`: runs a peer with Hearsay's own protocol until it is stopped. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
@@ -11,10 +12,10 @@ import { contactsText, readContacts } from "../../options/contacts.js";
 import { endpointPlace, openEndpoint, tellEndpoint } from "../../options/http-options.js";
 import { eventFields, startNative } from "../../options/native-start.js";
 import { tellSecurity } from "../../options/security.js";
-import { Departure } from "../../terminal/departure.js";
+import { takeTerminal } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
 import { messageFields, messageLine } from "../../terminal/message-print.js";
-import { Output, withProgress } from "../../terminal/output.js";
+import { type Output, withProgress } from "../../terminal/output.js";
 import { StandardInput } from "../../terminal/standard-input.js";
 import type { PeerCommandOptions } from "./peer-options.js";
 
@@ -24,8 +25,7 @@ const everyDefaultMs = 5_000;
 
 /** Runs a peer until it is stopped. Resolves with the exit code. */
 export async function runNativePeer(options: PeerCommandOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const place = await endpointPlace(options);
   const contacts = await readContacts(options);
   const { advertise = environment.advertise } = options;

@@ -1,4 +1,5 @@
 /** `hearsay peers`: prints the directory of a running peer, or the registrations of a seed. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { createLogUpdate } from "log-update";
 import ms from "ms";
@@ -15,8 +16,8 @@ import { environment } from "../../../runtime/environment.js";
 import { exitFine } from "../../exit-codes.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../../options/contacts.js";
 import { askerOf, type SecretOptions } from "../../options/security.js";
-import { Departure } from "../../terminal/departure.js";
-import { Output, type OutputOptions, wantsColor, withProgress } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/departure.js";
+import { type Output, type OutputOptions, wantsColor, withProgress } from "../../terminal/output.js";
 import { column } from "../../terminal/terminal.js";
 import { secretsHeld, secretsLine } from "./secrets-held.js";
 
@@ -37,8 +38,7 @@ export interface PeersCommandOptions extends OutputOptions, ContactOptions, Secr
  * @throws {@link Failure} if no peer or seed is named; HearsayError if none answers
  */
 export async function runPeers(address: Address | undefined, options: PeersCommandOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const { peer = [], seed, config } = options;
   const isNamed = address !== undefined || peer.length > 0 || seed !== undefined || config !== undefined;
   const named = { ...options, peer: address === undefined ? peer : [address, ...peer], seed: seed ?? [] };
@@ -181,16 +181,8 @@ function tableOf({ entries, asked }: DirectoryAnswer, hasColors: boolean): strin
   const addressColumns = Math.min(46, Math.max(7, ...sorted.map(({ address }) => address.length)));
   const row = (cells: readonly string[], style = (text: string) => text) => {
     const [address, id, status, rtt, seen, tags] = cells as [string, string, string, string, string, string];
-    return [
-      column(address, addressColumns),
-      column(id, 8),
-      style(column(status, 7)),
-      column(rtt, 7, "right"),
-      column(seen, 8, "right"),
-      tags,
-    ]
-      .join("  ")
-      .trimEnd();
+    const who = [column(address, addressColumns), column(id, 8), style(column(status, 7))];
+    return [...who, column(rtt, 7, "right"), column(seen, 8, "right"), tags].join("  ").trimEnd();
   };
   const lines = sorted.map((entry) => row(cellsOf(entry, asked), paint[entry.status]));
   const counts = order.map((status) => [status, entries.filter((entry) => entry.status === status).length] as const);

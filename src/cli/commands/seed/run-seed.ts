@@ -1,4 +1,5 @@
 /** `hearsay seed`: runs a seed until it is stopped. */
+
 import { type Address, splitAddress } from "../../../core/address.js";
 import { isConfined } from "../../../net/security/exposure.js";
 import { Seed } from "../../../runtime/create-seed.js";
@@ -9,9 +10,9 @@ import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { endpointPlace, type HttpOptions, openEndpoint, tellEndpoint } from "../../options/http-options.js";
 import { type SecretOptions, secretOf, tellSecurity, warnOfStrangers } from "../../options/security.js";
-import { Departure } from "../../terminal/departure.js";
+import { type Departure, takeTerminal } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
-import { Output, type OutputOptions } from "../../terminal/output.js";
+import type { Output, OutputOptions } from "../../terminal/output.js";
 import { askPort, logFolder, StandardInput } from "../../terminal/standard-input.js";
 
 /** The options of `hearsay seed`. */
@@ -30,8 +31,7 @@ export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOp
 
 /** Runs a seed until it is stopped. Resolves with the exit code. */
 export async function runSeed(options: SeedCommandOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const httpPlace = await endpointPlace(options);
   const listed = options.config === undefined ? undefined : await readSeedsFile(options.config);
   const place = listenPlace(options);

@@ -20,7 +20,8 @@ export interface CoverageSummary {
 
 /** Summarizes the messages of a run. `steps` is the number of points of the curve. */
 export function summaryOf(coverage: readonly Coverage[], steps: number): CoverageSummary {
-  const all = coverage.flatMap(({ reachedMs }) => reachedMs).sort((a, b) => a - b);
+  const ascending = (a: number, b: number) => a - b;
+  const all = coverage.flatMap(({ reachedMs }) => reachedMs).sort(ascending);
   const possible = coverage.reduce((sum, { peers }) => sum + peers, 0);
   const curveMs = Math.max(1, at(all, 0.995));
   const points: number[] = [];
@@ -29,11 +30,7 @@ export function summaryOf(coverage: readonly Coverage[], steps: number): Coverag
     while (done < all.length && all[done]! <= (curveMs * step) / steps) done++;
     points.push(possible === 0 ? 0 : done / possible);
   }
-  const medianOf = (value: (one: Coverage) => number) =>
-    at(
-      coverage.map(value).sort((a, b) => a - b),
-      0.5,
-    );
+  const medianOf = (value: (one: Coverage) => number) => at(coverage.map(value).sort(ascending), 0.5);
   return {
     messages: coverage.length,
     possible,

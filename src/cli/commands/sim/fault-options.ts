@@ -56,19 +56,18 @@ function wholeCount({ who }: Timed): number {
   throw new InvalidArgumentError("Expected a number of peers, not a share.");
 }
 
-/** Parser of an option that can be repeated. Each value adds steps. */
-function collected(
-  steps: (one: Timed) => readonly Step[],
-): (text: string, before?: readonly Step[]) => readonly Step[] {
-  return (text, before = []) => [...before, ...steps(timed(text))];
-}
+/** Parser of an option that can be repeated. Each value adds a step. */
+type StepsParser = (text: string, before?: readonly Step[]) => readonly Step[];
 
-function simple(fault: (one: Timed) => Fault): (text: string, before?: readonly Step[]) => readonly Step[] {
-  return collected((one) => [at(one.atMs, fault(one))]);
+function simple(fault: (one: Timed) => Fault): StepsParser {
+  return (text, before = []) => {
+    const one = timed(text);
+    return [...before, at(one.atMs, fault(one))];
+  };
 }
 
 /** Parser of a fault without a duration. */
-function momentary(fault: (one: Timed) => Fault): (text: string, before?: readonly Step[]) => readonly Step[] {
+function momentary(fault: (one: Timed) => Fault): StepsParser {
   return simple((one) => fault(atOnce(one)));
 }
 
@@ -77,7 +76,7 @@ function atOnce(one: Timed): Timed {
   throw new InvalidArgumentError("This fault has no duration: expected an amount and a time, such as 3@10s.");
 }
 
-/** The parsers of the fault options. */
+/** The parsers of the fault options. Faults at the same time happen in this order. */
 export const faultValues = {
   kill: momentary(({ who }) => crash(who)),
   freeze: simple(({ who, forMs = 5_000 }) => freeze(who, forMs)),
@@ -87,16 +86,18 @@ export const faultValues = {
   partition: simple(({ who, forMs }) => partition(who, forMs)),
   deafen: simple(({ who, forMs = 20_000 }) => loss(1, forMs, who)),
   suspend: simple(({ who, forMs = 20_000 }) => suspend(who, forMs)),
-  clog: collected(({ who, atMs, forMs = 5_000 }) => {
+  clog: simple(({ who, forMs = 5_000 }) => {
     if (forMs > clogMaxMs) throw new InvalidArgumentError("This fault can last 120s at most.");
-    return [at(atMs, clog(who, forMs))];
+    return clog(who, forMs);
   }),
+  slow: slowValue,
   redial: momentary(({ who }) => redial(who)),
   reset: momentary(({ who }) => reset(who)),
+  corrupt: corruptValue,
 } as const;
 
 /** Parses `--slow`: `20ms:2@10s+10s`. */
-export function slowValue(text: string, before: readonly Step[] = []): readonly Step[] {
+function slowValue(text: string, before: readonly Step[] = []): readonly Step[] {
   const [cost, rest] = text.split(":", 2) as [string, string | undefined];
   const match = /^(\d+(?:\.\d+)?)ms$/.exec(cost);
   if (match === null || rest === undefined || Number(match[1]) > inputCostMaxMs) {
@@ -126,7 +127,7 @@ export function bandwidthValue(text: string): number {
 }
 
 /** Parses `--corrupt`: `false-accuser:1@5s`. */
-export function corruptValue(text: string, before: readonly Step[] = []): readonly Step[] {
+function corruptValue(text: string, before: readonly Step[] = []): readonly Step[] {
   const [kind, rest] = text.split(":", 2) as [string, string | undefined];
   const misdeed = misdeeds.find((one) => one === kind);
   if (misdeed === undefined || rest === undefined) {
@@ -143,3 +144,6 @@ export function withoutValue(text: string, others: readonly string[] = []): read
   if (!swarmNames.includes(text)) throw new InvalidArgumentError(`Expected one of ${swarmNames.join(", ")}.`);
   return [...others, text];
 }
+
+/** The steps that the fault options have given, by the name of the option. */
+export type FaultOptions = { readonly [Name in keyof typeof faultValues]?: readonly Step[] };

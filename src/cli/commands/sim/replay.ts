@@ -1,11 +1,12 @@
 /** `hearsay sim replay`: prints a trace, or shows it step by step. */
+
 import { createLogUpdate } from "log-update";
 import pc from "picocolors";
 import { isWanted, lineText, type MessageName, TraceNames, type TraceWanted } from "../../../sim/trace/trace-filter.js";
 import { exitFine } from "../../exit-codes.js";
 import { durationValue } from "../../options/values.js";
-import { Departure } from "../../terminal/departure.js";
-import { Output, type OutputOptions, wantsColor } from "../../terminal/output.js";
+import { type Departure, takeTerminal } from "../../terminal/departure.js";
+import { type OutputOptions, wantsColor } from "../../terminal/output.js";
 import { cut, Keyboard } from "../../terminal/terminal.js";
 import { Stepper } from "./stepper.js";
 import { readTrace } from "./trace-file.js";
@@ -29,8 +30,7 @@ const timeValue = durationValue(0, 365 * 86_400_000);
 
 /** Prints a trace, or shows it step by step in a terminal. Resolves with the exit code. */
 export async function runReplay(path: string, options: ReplayOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const { peer: peers, from: fromMs, to: toMs, kind: kinds, message } = options;
   const wanted: TraceWanted = { peers, fromMs, toMs, kinds, message };
   const isShown = process.stdout.isTTY && process.stdin.isTTY && !output.json && options.keys !== false;

@@ -1,10 +1,11 @@
 /** `hearsay sim`: runs the protocol on a virtual network with faults, in virtual time. */
+
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
 import type { PeerTuning } from "../../../core/config.js";
 import { randomSeedMax } from "../../../sim/scenario/checks.js";
 import { type ScenarioReport, ScenarioRun } from "../../../sim/scenario/run.js";
-import { type Scenario, type Step, scenario } from "../../../sim/scenario/scenario.js";
+import { type Scenario, scenario } from "../../../sim/scenario/scenario.js";
 import { shrinkScenario } from "../../../sim/scenario/shrink.js";
 import { swarmScenario } from "../../../sim/scenario/swarm.js";
 import { SpacetimeRecorder } from "../../../sim/trace/spacetime.js";
@@ -13,14 +14,15 @@ import type { MessageName } from "../../../sim/trace/trace-filter.js";
 import type { TraceLine } from "../../../sim/trace/trace-lines.js";
 import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../exit-codes.js";
 import { Failure, usageFailure } from "../../failure.js";
-import { Departure } from "../../terminal/departure.js";
-import { Output, type OutputOptions, writeWhole } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/departure.js";
+import { type Output, type OutputOptions, writeWhole } from "../../terminal/output.js";
+import { type FaultOptions, faultValues } from "./fault-options.js";
 import { checkMemory } from "./memory.js";
 import { printReport, printViolations, reportFields } from "./report.js";
-import { readScenario } from "./scenario-file.js";
+import { rangeChecked, readScenario } from "./scenario-file.js";
 
 /** The options of `hearsay sim`. Times are virtual milliseconds. */
-export interface SimCommandOptions extends OutputOptions {
+export interface SimCommandOptions extends OutputOptions, FaultOptions {
   readonly peers: number;
   readonly seeds: number;
   readonly loss: number;
@@ -47,19 +49,6 @@ export interface SimCommandOptions extends OutputOptions {
   readonly window?: readonly [fromMs: number, toMs: number];
   readonly highlight?: MessageName;
   readonly shrink?: boolean;
-  readonly kill?: readonly Step[];
-  readonly freeze?: readonly Step[];
-  readonly restart?: readonly Step[];
-  readonly join?: readonly Step[];
-  readonly leave?: readonly Step[];
-  readonly partition?: readonly Step[];
-  readonly deafen?: readonly Step[];
-  readonly suspend?: readonly Step[];
-  readonly clog?: readonly Step[];
-  readonly slow?: readonly Step[];
-  readonly redial?: readonly Step[];
-  readonly reset?: readonly Step[];
-  readonly corrupt?: readonly Step[];
 }
 
 /** Real time between two checks for a request to stop, in milliseconds. */
@@ -68,8 +57,7 @@ const shrinkRunsMax = 400;
 
 /** Runs a scenario, or a swarm of random ones. Resolves with the exit code, which is 1 if a promise was broken. */
 export async function runSim(options: SimCommandOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const isStopped = () => departure.isRequested;
   const { spacetime, window, highlight } = options;
   checkSwarm(options);
@@ -190,20 +178,15 @@ async function runToEnd(run: ScenarioRun, isStopped: () => boolean, sliceOver = 
 function draw(path: string, recorder: SpacetimeRecorder, { scenario, hash, lastedMs }: ScenarioReport): void {
   const title = `${scenario.name}, random seed ${scenario.randomSeed}, hash ${hash}`;
   const svg = spacetimeSvg(recorder.finish(lastedMs), title);
-  try {
-    writeFileSync(path, svg);
-  } catch (error) {
-    throw new Failure(`cannot write the picture ${path}: ${(error as Error).message}`, exitUnwritable, error);
-  }
+  writing(`the picture ${path}`, () => writeFileSync(path, svg));
 }
 
-/** Turns a RangeError into a usage failure. */
-function rangeChecked<Result>(make: () => Result): Result {
+/** Runs code that writes a file, and turns its error into a {@link Failure}. */
+function writing<Result>(what: string, write: () => Result): Result {
   try {
-    return make();
+    return write();
   } catch (error) {
-    if (error instanceof RangeError) throw usageFailure(error.message);
-    throw error;
+    throw new Failure(`cannot write ${what}: ${(error as Error).message}`, exitUnwritable, error);
   }
 }
 
@@ -237,18 +220,11 @@ async function shrink(report: ScenarioReport, output: Output, isStopped: () => b
   return true;
 }
 
-function faultsOf(options: SimCommandOptions): Step[] {
-  const { kill, freeze, restart, join, leave, partition, deafen, suspend, clog, slow, redial, reset, corrupt } =
-    options;
-  const faults = [kill, freeze, restart, join, leave, partition, deafen, suspend, clog, slow, redial, reset, corrupt];
-  return faults.flatMap((some) => some ?? []);
-}
-
 function scenarioOf(options: SimCommandOptions): Scenario {
   if (options.scenario !== undefined) return readScenario(options.scenario, options.randomSeed);
   const { peers, seeds, loss: lossRate, latency, bytes, randomSeed = 1, directory, messages } = options;
   const [minMs, maxMs] = latency;
-  const steps = faultsOf(options);
+  const steps = Object.keys(faultValues).flatMap((name) => options[name as keyof FaultOptions] ?? []);
   const last = Math.max(0, ...steps.map((step) => step.atMs));
   if (last > options.for) throw usageFailure(`a fault at ${last} ms is after the end of the run: raise --for`);
   const config: PeerTuning = directory === undefined ? {} : { directory: { directory } };
@@ -294,11 +270,7 @@ class TraceFile {
 
   constructor(path: string) {
     this.#path = path;
-    try {
-      this.#file = openSync(path, "w");
-    } catch (error) {
-      throw new Failure(`cannot write the trace ${path}: ${(error as Error).message}`, exitUnwritable, error);
-    }
+    this.#file = writing(`the trace ${path}`, () => openSync(path, "w"));
   }
 
   write(line: TraceLine): void {
@@ -314,10 +286,6 @@ class TraceFile {
   #flush(): void {
     const text = this.#text;
     this.#text = "";
-    try {
-      writeWhole(this.#file, text);
-    } catch (error) {
-      throw new Failure(`cannot write the trace ${this.#path}: ${(error as Error).message}`, exitUnwritable, error);
-    }
+    writing(`the trace ${this.#path}`, () => writeWhole(this.#file, text));
   }
 }

@@ -1,11 +1,12 @@
 /** Reads a scenario from a JSON file, and explains what is invalid. */
+
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { peerConfig } from "../../../core/config.js";
 import { messageMaxBytes, randomSeedMax } from "../../../sim/scenario/checks.js";
 import { misdeeds } from "../../../sim/scenario/model.js";
 import { type Scenario, type ScenarioParts, scenario } from "../../../sim/scenario/scenario.js";
-import { usageFailure } from "../../failure.js";
+import { orUsageFailure, usageFailure } from "../../failure.js";
 
 const ms = z.number().int().min(0);
 const rate = z.number().min(0).max(1);
@@ -96,22 +97,16 @@ const file = z.strictObject({
  * @throws {@link Failure} that names the place and the fault
  */
 export function readScenario(path: string, randomSeed?: number): Scenario {
-  let text: string;
-  try {
-    text = readFileSync(path, "utf8");
-  } catch (error) {
-    throw usageFailure(`cannot read the scenario ${path}: ${(error as Error).message}`);
-  }
-  let content: unknown;
-  try {
-    content = JSON.parse(text);
-  } catch (error) {
-    throw usageFailure(`the scenario ${path} is not JSON: ${(error as Error).message}`);
-  }
+  const text = orUsageFailure(`cannot read the scenario ${path}`, () => readFileSync(path, "utf8"));
+  const content: unknown = orUsageFailure(`the scenario ${path} is not JSON`, () => JSON.parse(text));
   const read = file.safeParse(content);
   if (read.success) {
     const parts = read.data as ScenarioParts;
-    return checked(path, randomSeed === undefined ? parts : { ...parts, randomSeed });
+    return rangeChecked(() => {
+      const whole = scenario(randomSeed === undefined ? parts : { ...parts, randomSeed });
+      peerConfig(whole.config);
+      return whole;
+    }, `the scenario ${path}: `);
   }
   const [issue] = read.error.issues;
   const place = issue?.path.join(".") ?? "";
@@ -120,13 +115,11 @@ export function readScenario(path: string, randomSeed?: number): Scenario {
   );
 }
 
-function checked(path: string, parts: ScenarioParts): Scenario {
+/** Turns a RangeError into a usage failure, whose message begins with `place`. */
+export function rangeChecked<Result>(make: () => Result, place = ""): Result {
   try {
-    const read = scenario(parts);
-    peerConfig(read.config);
-    return read;
+    return make();
   } catch (error) {
-    if (error instanceof RangeError) throw usageFailure(`the scenario ${path}: ${error.message}`);
-    throw error;
+    throw error instanceof RangeError ? usageFailure(place + error.message) : error;
   }
 }

@@ -1,7 +1,8 @@
 /** Reads the traces of `hearsay sim --trace` in pieces, so that they may have any size. */
+
 import { closeSync, openSync, readSync } from "node:fs";
 import type { TraceLine } from "../../../sim/trace/trace-lines.js";
-import { type Failure, usageFailure } from "../../failure.js";
+import { type Failure, orUsageFailure, usageFailure } from "../../failure.js";
 
 /** A line of a trace, and its place in the file. */
 export interface PlacedLine {
@@ -29,7 +30,8 @@ export const traceStart: TracePlace = { number: 1, byte: 0 };
  * @throws {@link Failure} if the file can't be read, or has an invalid line, which the message names
  */
 export function* readTrace(path: string, from: TracePlace = traceStart): Generator<PlacedLine, void> {
-  const file = opened(path);
+  const unreadable = `cannot read the trace ${path}`;
+  const file = orUsageFailure(unreadable, () => openSync(path, "r"));
   try {
     let { number, byte } = from;
     let rest: Uint8Array = new Uint8Array(0);
@@ -37,7 +39,7 @@ export function* readTrace(path: string, from: TracePlace = traceStart): Generat
     let before = 0;
     for (;;) {
       const chunk = new Uint8Array(chunkBytes);
-      const length = read(file, chunk, at, path);
+      const length = orUsageFailure(unreadable, () => readSync(file, chunk, 0, chunk.length, at));
       at += length;
       const bytes = Buffer.concat([rest, chunk.subarray(0, length)]);
       let start = 0;
@@ -58,22 +60,6 @@ export function* readTrace(path: string, from: TracePlace = traceStart): Generat
     }
   } finally {
     closeSync(file);
-  }
-}
-
-function opened(path: string): number {
-  try {
-    return openSync(path, "r");
-  } catch (error) {
-    throw usageFailure(`cannot read the trace ${path}: ${(error as Error).message}`);
-  }
-}
-
-function read(file: number, into: Uint8Array, at: number, path: string): number {
-  try {
-    return readSync(file, into, 0, into.length, at);
-  } catch (error) {
-    throw usageFailure(`cannot read the trace ${path}: ${(error as Error).message}`);
   }
 }
 

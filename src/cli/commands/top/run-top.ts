@@ -2,11 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import pc from "picocolors";
+import type { StreamEvent } from "../../../http/schemas.js";
 import { exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { readToken } from "../../options/http-options.js";
-import { Departure } from "../../terminal/departure.js";
-import { Output, type OutputOptions } from "../../terminal/output.js";
+import { type Departure, takeTerminal } from "../../terminal/departure.js";
+import type { OutputOptions } from "../../terminal/output.js";
 import { Screen } from "../../terminal/screen.js";
 import { streamEventLine } from "./event-line.js";
 import { Remote } from "./remote.js";
@@ -25,20 +26,27 @@ const eventsMax = 200;
 
 /** Shows an endpoint until stopped. Throws a {@link Failure} only if nothing answers at the start. */
 export async function runTop(url: string, options: TopCommandOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const remote = new Remote(url, await readToken(options.httpTokenFile));
   const first = await takeSnapshot(remote, undefined);
   const stop = new AbortController();
   const isLive = !output.json && process.stdout.isTTY && process.env.TERM !== "dumb";
-  const screen = isLive ? new LiveTop(url, options, departure) : undefined;
-  const listening = isLive ? remote.listen((event) => screen!.heard(streamEventLine(event)), stop.signal) : undefined;
+  const events: string[] = [];
+  let state: TopState = { url, snapshot: first, failure: undefined, events, hasKeys: false };
+  const screen = isLive ? new Screen(options, departure, (size, colors) => renderTop(state, size, colors)) : undefined;
+  const heard = (event: StreamEvent) => {
+    const text = streamEventLine(event);
+    if (text !== undefined) events.push(text);
+    if (events.length > eventsMax) events.shift();
+  };
+  const listening = isLive ? remote.listen(heard, stop.signal) : undefined;
   try {
     await refresh(remote, first, options, departure, (snapshot, failure) => {
-      if (screen !== undefined) screen.show(snapshot, failure);
+      state = { ...state, snapshot, failure, hasKeys: screen?.hasKeys ?? false };
+      if (screen !== undefined) screen.redraw();
       else if (failure !== undefined) output.warning(failure);
       else if (output.json) output.event("snapshot", snapshot);
-      else output.text(`${plainLines(url, snapshot).join("\n")}\n`);
+      else output.text(`${plainLines(state).join("\n")}\n`);
     });
   } finally {
     stop.abort();
@@ -71,35 +79,7 @@ async function refresh(
   }
 }
 
-function plainLines(url: string, snapshot: Snapshot): string[] {
-  const state = { url, snapshot, failure: undefined, events: [], hasKeys: false };
+function plainLines(state: TopState): string[] {
   const lines = renderTop(state, { columns: 120, rows: 60 }, pc.createColors(false));
   return lines.slice(0, lines.indexOf("") + 1);
-}
-
-/** The latest snapshot and events, in the terminal. */
-class LiveTop {
-  readonly #screen: Screen;
-  readonly #events: string[] = [];
-  #state: TopState;
-
-  constructor(url: string, options: TopCommandOptions, departure: Departure) {
-    this.#screen = new Screen(options, departure, (size, colors) => renderTop(this.#state, size, colors));
-    this.#state = { url, snapshot: undefined, failure: undefined, events: this.#events, hasKeys: this.#screen.hasKeys };
-  }
-
-  heard(text: string | undefined): void {
-    if (text === undefined) return;
-    this.#events.push(text);
-    if (this.#events.length > eventsMax) this.#events.shift();
-  }
-
-  show(snapshot: Snapshot, failure: string | undefined): void {
-    this.#state = { ...this.#state, snapshot, failure };
-    this.#screen.redraw();
-  }
-
-  close(): void {
-    this.#screen.close();
-  }
 }

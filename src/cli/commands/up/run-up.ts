@@ -1,4 +1,5 @@
 /** `hearsay up`: runs a whole network on this machine, and prints a summary at the end. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { classicPeerDefaults } from "../../../core/classic.js";
 import type { Endpoint } from "../../../http/server.js";
@@ -10,8 +11,8 @@ import { now } from "../../../net/clock.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { type EndpointPlace, endpointPlace, type HttpOptions, openEndpoint } from "../../options/http-options.js";
-import { Departure } from "../../terminal/departure.js";
-import { Output, type OutputOptions } from "../../terminal/output.js";
+import { type Departure, takeTerminal } from "../../terminal/departure.js";
+import type { Output, OutputOptions } from "../../terminal/output.js";
 import { LiveShow } from "./live-show.js";
 import { messagesThatFit, publishInterval } from "./pace.js";
 import { JsonShow, PlainShow, type Show } from "./show.js";
@@ -56,8 +57,7 @@ export async function runUp(options: UpCommandOptions): Promise<number> {
   }
   const place =
     options.http === false ? undefined : await endpointPlace({ ...options, http: options.http ?? { port: 0 } });
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const { output, departure } = takeTerminal(options);
   const show = showFor(options, output, departure);
   try {
     return await runNetwork(options, place, output, departure, show);
