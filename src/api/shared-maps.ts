@@ -15,6 +15,7 @@ import { Latest, type MapSource, Presence } from "./maps/views.js";
 import { PayloadCopies } from "./payload.js";
 import type { PeerRequests, PeerRunner, SavedMap, Snapshot } from "./runner.js";
 import { checkTopic, isBroad, isWantedTopic } from "./topic.js";
+import type { Wait } from "./waiting.js";
 import { abortable } from "./waiting.js";
 
 export type { Change } from "./maps/changes.js";
@@ -51,13 +52,8 @@ interface KeptMap {
   isRead: boolean;
 }
 
-/** A promise of `ready` or `flush`. */
-interface Wait {
-  resolve(): void;
-  reject(error: unknown): void;
-  /** The condition of `ready`. */
-  isOver?: () => boolean;
-}
+/** A promise of `ready` or `flush`. `isOver` is the condition of `ready`. */
+type MapWait = Wait<void> & { isOver?: () => boolean };
 
 const refusals = {
   keys: `the shared maps have ${keysMax} keys, which is the limit: delete some`,
@@ -76,7 +72,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   };
   /** By name of the map. */
   readonly #kept = new Map<string, KeptMap>();
-  readonly #waits = new Set<Wait>();
+  readonly #waits = new Set<MapWait>();
   readonly #report: (event: StorageEvent) => void;
   #runner!: PeerRunner;
   /** For reading. Changes go through {@link PeerRunner.call}. */
@@ -285,7 +281,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   }
 
   /** A promise that `begin` settles, unless the signal fires or the peer ends first. */
-  async #wait(signal: AbortSignal | undefined, begin: (wait: Wait) => void): Promise<void> {
+  async #wait(signal: AbortSignal | undefined, begin: (wait: MapWait) => void): Promise<void> {
     await abortable(signal, (wait) => {
       if (this.#isEnded) throw closedError();
       this.#waits.add(wait);

@@ -1,9 +1,10 @@
 /** The list of a native peer's events, and how operators see each: in the log, and in the endpoint's event stream. */
+
 import type { PeerEventMap } from "../api/inbox.js";
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/address.js";
 import type { PeerState, Tags } from "../core/record.js";
-import { counted, printable } from "./words.js";
+import { counted, printable, tagsText } from "./words.js";
 
 /** All events of a peer, except messages. */
 export type ToldEvent = PeerEventMap[keyof PeerEventMap];
@@ -120,8 +121,8 @@ export function watchEvents(peer: Peer, listener: (event: ToldEvent) => void): (
 /** Undefined for an observer: tools come and go all the time. */
 function memberLine(what: string, { address, isObserver }: PeerState, tags: Tags = {}): string | undefined {
   if (isObserver) return undefined;
-  const texts = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
-  return `${what} -- ${address}${texts.length === 0 ? "" : ` (${printable(texts.join(" "))})`}`;
+  const text = tagsText(tags);
+  return `${what} -- ${address}${text === "" ? "" : ` (${text})`}`;
 }
 
 function mismatchText({ address, theirs, ours }: PeerEventMap["mismatched"]): string {

@@ -1,5 +1,7 @@
 /** Makes text for logs and terminals. */
+
 import type { ReceivedMessage } from "../api/received-message.js";
+import type { Tags } from "../core/record.js";
 
 /** Such as `1 peer` or `2 peers`. */
 export function counted(count: number, noun: string): string {
@@ -28,4 +30,10 @@ export function printable(text: string): string {
     result += control ? `\\x${code.toString(16).padStart(2, "0")}` : character;
   }
   return result;
+}
+
+/** Such as `role=worker zone=a`. Other peers choose their tags, so control characters are made visible. */
+export function tagsText(tags: Tags): string {
+  const texts = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
+  return printable(texts.join(" "));
 }

@@ -11,7 +11,7 @@ import { type DirectoryEntry, entryKey } from "../../../core/message.js";
 import type { PeerStatus } from "../../../core/record.js";
 import { type DirectoryAnswer, queryDirectory } from "../../../net/directory-query.js";
 import type { Security } from "../../../net/security/security.js";
-import { printable } from "../../../observe/words.js";
+import { tagsText } from "../../../observe/words.js";
 import { environment } from "../../../runtime/environment.js";
 import { exitFine } from "../../exit-codes.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../../options/contacts.js";
@@ -134,7 +134,7 @@ function tellChanges(answer: DirectoryAnswer, known: Map<string, string>, output
     if (known.get(key) === state) continue;
     known.set(key, state);
     output.event("peer", entryFields(entry, answer, at));
-    output.line(`${column(status, changeColumns)}  ${address}  ${shortId(entry)}  ${tagsText(entry)}`.trimEnd());
+    output.line(`${column(status, changeColumns)}  ${address}  ${shortId(entry)}  ${tagsText(entry.tags)}`.trimEnd());
   }
   for (const key of gone) {
     known.delete(key);
@@ -200,7 +200,7 @@ function tableOf({ entries, asked }: DirectoryAnswer, hasColors: boolean): strin
 function cellsOf(entry: DirectoryEntry, asked: PeerId): string[] {
   const { id, address, status, rttMs } = entry;
   const seen = id === asked ? "itself" : seenText(entry);
-  return [address, shortId(entry), status, rttMs === undefined ? "–" : `${rttMs} ms`, seen, tagsText(entry)];
+  return [address, shortId(entry), status, rttMs === undefined ? "–" : `${rttMs} ms`, seen, tagsText(entry.tags)];
 }
 
 /** Time since the last contact, or since the end of a dead or left peer. "–" if it is unknown. */
@@ -212,10 +212,4 @@ function seenText({ status, forMs, seenAgoMs }: DirectoryEntry): string {
 
 function shortId({ id, dialect }: DirectoryEntry): string {
   return id?.slice(0, 8) ?? dialect;
-}
-
-/** Other peers choose their tags, so control characters are made visible. */
-function tagsText({ tags }: DirectoryEntry): string {
-  const texts = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
-  return printable(texts.join(" "));
 }

@@ -3,7 +3,7 @@
  * terminal.
  */
 
-import { printable } from "../../../observe/words.js";
+import { printable, tagsText } from "../../../observe/words.js";
 import {
   type Colors,
   column,
@@ -110,9 +110,7 @@ function tablesOf({ self, directory, neighbors, registrations, network }: Snapsh
       (id ?? "-").slice(0, 8),
       isSelf ? "self" : status,
       rttMs === null ? "-" : `${rttMs} ms`,
-      Object.entries(tags)
-        .map(([name, value]) => `${name}=${value}`)
-        .join(" "),
+      tagsText(tags),
     ]);
     const heading = ["PEER", "ID", "STATUS", "RTT", "TAGS"];
     tables.push({ heading, widths: [24, 8, 8, 8, 40], rows, total: directory.matching });
