@@ -33,7 +33,7 @@ export interface ConnectionOwner {
 
 /** One socket, and the link that it carries. */
 export abstract class Connection {
-  /** Changes only before the link is up, if another dial takes the connection over: see handshakes.ts. */
+  /** Changes only before the link is up, if another dial takes the connection over: see tls-handshakes.ts. */
   link: LinkId;
   readonly remote: Address;
   /** Whether the other side has dialed. */

@@ -21,7 +21,6 @@ import { now } from "./clock.js";
 import type { AnyMessage, Connection } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
-import { Handshakes } from "./handshakes.js";
 import { endWith } from "./last-words.js";
 import { listen } from "./listen.js";
 import { lookupOthers } from "./lookup-others.js";
@@ -33,6 +32,7 @@ import { renewLinks } from "./security/renewals.js";
 import type { Proof, Security } from "./security/security.js";
 import { TlsAcceptor, type TlsAcceptorOwner } from "./security/tls-acceptor.js";
 import { downReasonOf, isLocalIp, leadsBack, localAddressFor, remoteAddress } from "./socket-address.js";
+import { TlsHandshakes } from "./tls-handshakes.js";
 import { WriteCoalescing } from "./write-coalescing.js";
 
 export type { AnyMessage } from "./connection.js";
@@ -73,7 +73,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #changed: NativeConnection[] = [];
   /** Answers TLS handshakes; undefined without a secret or certificate. */
   readonly #tlsAcceptor: TlsAcceptor | undefined;
-  readonly #handshakes = new Handshakes();
+  readonly #handshakes = new TlsHandshakes();
   #core!: C;
   #nextLink = 1;
   #timer: NodeJS.Timeout | undefined;

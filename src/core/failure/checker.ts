@@ -1,8 +1,8 @@
 /**
- * Checks whether a peer answers on a new connection, and accuses it if not.
+ * Checks whether a peer answers, on a standing link or on a new connection, and accuses it if not.
  *
- * A check dials, sends a hello, and waits for the answer. (The probes of `links/keepalive.ts` use the links that exist,
- * and ask neighbors only.) A check starts when:
+ * A check opens a link, sends a hello, and waits for the answer. (The probes of `links/keepalive.ts` ask neighbors
+ * only.) A check starts when:
  * - A neighbor's link breaks, or the neighbor stops answering. If the check fails, other neighbors check the peer too
  *   (SWIM's indirect probes). They tell a dead peer from a bad path.
  * - A neighbor asks for it, or too few peers accuse a suspect.

@@ -10,7 +10,7 @@ import type { LinkId } from "../core/effects.js";
 import type { Connection } from "./connection.js";
 
 /** The dialed connections of one driver that are between TCP's handshake and the end of TLS'. */
-export class Handshakes {
+export class TlsHandshakes {
   readonly #byAddress = new Map<Address, { readonly connection: Connection; readonly queued: Set<LinkId> }>();
 
   /** TCP has connected. */
