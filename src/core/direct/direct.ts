@@ -414,7 +414,8 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     outbox.retries++;
     const used = outbox.link === undefined ? undefined : this.on(outbox.link);
     if (used === undefined) outbox.link = undefined;
-    else if (outbox.retries % stuckRetries === 0) this.close(used);
+    // The other links to that process may be channels of the same stuck connection.
+    else if (outbox.retries % stuckRetries === 0) for (const one of this.#linksTo(to)) this.close(one);
     const others = this.#sources.neighbors().filter(({ contact }) => contact.id !== to.id);
     outbox.through = this.#isPresent(to) ? sample(this.io.random, others, 1)[0] : undefined;
     this.#retryLater(now, outbox);
