@@ -171,7 +171,7 @@ export class Judge {
    *
    * @param overdueMs - time since the end of the calm
    */
-  graceMs(overdueMs: number): number {
+  graceMs(overdueMs: number, flowedMs = 0): number {
     const honest = this.#world.lives.filter((life) => life.isHonest);
     const isInParts = this.#cutOff(honest) !== undefined;
     let graceMs = this.#disagreement(honest)?.graceMs ?? 0;
@@ -187,7 +187,9 @@ export class Judge {
     if (this.#disagreedAfterMs > 0)
       graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + askingGraceMs);
     // A newcomer waits for a message that nobody has until the hole is given up, which may outlast the calm.
-    if (this.#notCaughtUp(honest) !== undefined) graceMs = Math.max(graceMs, this.#config.reconcile.holeAfterMs);
+    // That wait begins with the last message that has come.
+    const holeMs = flowedMs + this.#config.reconcile.holeAfterMs;
+    if (this.#notCaughtUp(honest) !== undefined) graceMs = Math.max(graceMs, holeMs);
     return Math.max(graceMs, isInParts ? partsGraceMs : 0);
   }
 

@@ -133,6 +133,8 @@ export class ScenarioRun implements JudgeWorld {
   /** Deliveries at the last call of {@link #isFlowing}. */
   #delivered = 0;
   #endAt: number;
+  /** How long after the calm old messages have still come over narrow links. */
+  #flowedMs = 0;
   #isOver = false;
 
   constructor(scenario: Scenario, options: RunOptions = {}) {
@@ -225,7 +227,10 @@ export class ScenarioRun implements JudgeWorld {
 
   #comeToEnd(): void {
     const calmEnd = this.scenario.forMs + this.scenario.calmMs;
-    const latest = calmEnd + Math.max(this.#judge.graceMs(this.at - calmEnd), this.#isFlowing() ? flowGraceMs : 0);
+    const isFlowing = this.#isFlowing();
+    if (isFlowing) this.#flowedMs = Math.min(this.at - calmEnd, flowGraceMs);
+    const graceMs = this.#judge.graceMs(this.at - calmEnd, this.#flowedMs);
+    const latest = calmEnd + Math.max(graceMs, isFlowing ? flowGraceMs : 0);
     if (this.#endAt < latest) this.#endAt = Math.min(latest, this.#endAt + graceStepMs);
     else if (this.#shareAt < Number.POSITIVE_INFINITY) {
       this.#shareAt = Number.POSITIVE_INFINITY;
