@@ -105,7 +105,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
 
   get nextWake(): number {
     if (this.hasLeft) return Number.POSITIVE_INFINITY;
-    // Read after each input of every Hearsay peer, and most never meet a classic program: so empty maps get no iterator.
+    // Read after each input, also of peers that never meet a classic program. So empty maps get no iterator.
     const next = Math.min(this.#exchanges.nextWake, this.links.nextWake, this.registrations.nextWake);
     return this.#requests.size === 0 ? next : Math.min(next, this.#requests.values().next().value!.answerAt);
   }

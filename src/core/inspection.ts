@@ -9,8 +9,9 @@ import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
 import { type EpochView, firstHand } from "./history/history.js";
 import { type Contact, isCapable, type PeerId } from "./identity.js";
-import { type Entry, type Ranges, straightCapability } from "./message.js";
+import { type Entry, straightCapability } from "./message.js";
 import type { PeerParts } from "./peer-parts.js";
+import { countOf } from "./ranges.js";
 import type { Accusation } from "./record.js";
 
 /** A peer's place in one broadcast tree. A snapshot. */
@@ -72,14 +73,9 @@ export class Inspection {
    * full uplink take trees even then.
    */
   get sendsStraight(): boolean {
-    const { straight, overlay, directory, isDirectoryKnown } = this.#parts;
-    if (!straight.isSmall || !isDirectoryKnown) return false;
-    if (!overlay.neighbors.every((one) => isCapable(one, straightCapability))) return false;
-    for (const { isPresent, reach, process: other } of straight.partners.known()) {
-      const isSuspect = directory.table.statusOf(other.id) === "suspect";
-      if (isPresent && (reach === "legacy" || (reach === "unreachable" && !isSuspect))) return false;
-    }
-    return true;
+    const { straight, overlay, isDirectoryKnown } = this.#parts;
+    if (!straight.isSmall || !isDirectoryKnown || straight.needsTree) return false;
+    return overlay.neighbors.every((one) => isCapable(one, straightCapability));
   }
 
   trees(now: number): TreeState[] {
@@ -132,12 +128,6 @@ function treeState(now: number, tree: Readonly<Tree>): TreeState {
 
 function epochState({ origin, epoch, heardAt, seen, kept }: EpochView): EpochState {
   const { last, frontier } = seen;
-  const missing = last - sizeOf(seen.bounds);
-  return { origin, epoch, contiguous: frontier, last, missing, kept: sizeOf(kept.bounds), heardAt };
-}
-
-function sizeOf(bounds: Ranges): number {
-  let size = 0;
-  for (let i = 0; i < bounds.length; i += 2) size += bounds[i + 1]! - bounds[i]! + 1;
-  return size;
+  const missing = last - countOf(seen.bounds);
+  return { origin, epoch, contiguous: frontier, last, missing, kept: countOf(kept.bounds), heardAt };
 }

@@ -30,9 +30,6 @@ import type { SharedState } from "./state/state.js";
 import type { StoreLimit } from "./state/store.js";
 import type { StraightWay } from "./straight/straight.js";
 
-export type { Beginning, PeerCounters, PeerSelf } from "./peer-events.js";
-export type { PeerEffects } from "./peer-parts.js";
-
 /** A part that owns links. */
 interface LinkUser {
   owns(link: LinkId): boolean;

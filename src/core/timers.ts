@@ -88,7 +88,8 @@ const lagMaxMs = 180;
 const overloadedMs = 50;
 const overloadFactor = 4;
 
-const never = Number.POSITIVE_INFINITY;
+/** The time of what is not due at all. */
+export const never = Number.POSITIVE_INFINITY;
 
 /** The times of all timers, by their place in {@link timerNames}. */
 class Schedule {

@@ -16,7 +16,6 @@ export class Deadlines<Thing> {
 
   /** The next deadline, in milliseconds since 1970; `Infinity` if there is none. */
   get next(): number {
-    if (this.#endsAt.size === 0) return Number.POSITIVE_INFINITY;
     for (const endsAt of this.#endsAt.values()) return endsAt;
     return Number.POSITIVE_INFINITY;
   }
@@ -41,7 +40,6 @@ export class Deadlines<Thing> {
   /** Returns the things whose time is over, and forgets them. */
   takeDue(now: number): Thing[] {
     const due: Thing[] = [];
-    if (this.#endsAt.size === 0) return due;
     for (const [thing, endsAt] of this.#endsAt) {
       if (endsAt > now) break;
       this.#endsAt.delete(thing);

@@ -35,10 +35,6 @@ import { downReasonOf, isLocalIp, leadsBack, localAddressFor, remoteAddress } fr
 import { TlsHandshakes } from "./tls-handshakes.js";
 import { WriteCoalescing } from "./write-coalescing.js";
 
-export type { AnyMessage } from "./connection.js";
-export type { DialectOptions } from "./dialect-options.js";
-export type { DriverOptions } from "./driver-options.js";
-
 /** Receives the events of a driver, and those of its core. */
 export interface DriverOwner<Event> {
   /** An event of the core. Must not call the driver: the core is still handling an input. */

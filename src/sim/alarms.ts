@@ -5,10 +5,9 @@
  * letting it come too early, and checking then whether it is due. The times of all processes lie side by side in
  * arrays, because a look into the process itself would often miss the processor's cache.
  */
+import { never } from "../core/timers.js";
 import { type Endpoint, SimEvent } from "./link-ends.js";
 import type { EventQueue } from "./queue.js";
-
-const never = Number.POSITIVE_INFINITY;
 
 /** The wake-ups of all processes in a network, by process number. Times are those of the queue. */
 export class Alarms<Message> {

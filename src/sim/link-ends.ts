@@ -27,7 +27,6 @@ export type Farewell = "reset" | "end";
 /** A scheduled event. All kinds have the same fields, so that the engine compiles one fast path. */
 export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   at = 0;
-  order = 0;
   next: SimEvent<Message> | undefined = undefined;
   /** Size of a `message`. Set only if bandwidth is limited. */
   bytes = 0;

@@ -8,23 +8,25 @@
  * Events of one millisecond come out in the order in which they were scheduled. This needs no sorting: when time `t`
  * enters the ring, the heap's events for `t` move there at once, and all events that are added directly come later.
  */
+import { Heap } from "../core/heap.js";
 
 /** Fields of the queue inside each event. They save a second object, and only the queue writes them. */
 export interface Queued<E> {
   /** Due time in milliseconds since the start of the queue. */
   at: number;
-  /** Order of scheduling, for events in the heap. */
-  order: number;
   /** The next event of the same millisecond. */
   next: E | undefined;
 }
+
+/** An event in the heap. `order`: of scheduling. */
+type Far<E> = { readonly event: E; readonly at: number; readonly order: number; place: number };
 
 /** Events ordered by due time, then by order of scheduling. An event can wait only once at a time. */
 export class EventQueue<E extends Queued<E>> {
   readonly #mask: number;
   readonly #first: (E | undefined)[];
   readonly #last: (E | undefined)[];
-  readonly #far: E[] = [];
+  readonly #far = new Heap<Far<E>>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
   #inRing = 0;
   #scheduled = 0;
   #now = 0;
@@ -43,7 +45,7 @@ export class EventQueue<E extends Queued<E>> {
   }
 
   get size(): number {
-    return this.#inRing + this.#far.length;
+    return this.#inRing + this.#far.items.length;
   }
 
   /** Adds an event. Throws a RangeError if `at` is in the past or not an integer. */
@@ -51,10 +53,7 @@ export class EventQueue<E extends Queued<E>> {
     if (!(at >= this.#now) || !Number.isInteger(at)) throw new RangeError(`cannot schedule for ${at} at ${this.#now}`);
     event.at = at;
     if (at - this.#now <= this.#mask) this.#append(event);
-    else {
-      event.order = this.#scheduled++;
-      pushHeap(this.#far, event);
-    }
+    else this.#far.add({ event, at, order: this.#scheduled++, place: 0 });
   }
 
   /** Takes the next event up to `limit`, and sets `now` to its time. Without one, sets `now` to `limit`. */
@@ -72,6 +71,7 @@ export class EventQueue<E extends Queued<E>> {
 
   /** Moves `now` to the next event, or to the limit. */
   #advance(limit: number): void {
+    const far = this.#far.items;
     if (limit <= this.#now) return;
     if (this.#inRing > 0) {
       const end = Math.min(limit, this.#now + this.#mask);
@@ -79,8 +79,8 @@ export class EventQueue<E extends Queued<E>> {
       while (now < end && this.#first[now & this.#mask] === undefined) now++;
       this.#now = now;
       // The ring has an event, so the loop stops there or at the limit.
-    } else this.#now = Math.min(limit, this.#far[0]?.at ?? limit);
-    while (this.#far.length > 0 && this.#far[0]!.at - this.#now <= this.#mask) this.#append(popHeap(this.#far));
+    } else this.#now = Math.min(limit, far[0]?.at ?? limit);
+    while (far.length > 0 && far[0]!.at - this.#now <= this.#mask) this.#append(this.#far.remove(far[0]!).event);
   }
 
   #append(event: E): void {
@@ -91,38 +91,4 @@ export class EventQueue<E extends Queued<E>> {
     this.#last[slot] = event;
     this.#inRing++;
   }
-}
-
-function isBefore<E extends Queued<E>>(a: E, b: E): boolean {
-  return a.at < b.at || (a.at === b.at && a.order < b.order);
-}
-
-function pushHeap<E extends Queued<E>>(heap: E[], event: E): void {
-  let index = heap.length;
-  heap.push(event);
-  while (index > 0) {
-    const parent = (index - 1) >> 1;
-    if (!isBefore(event, heap[parent]!)) break;
-    heap[index] = heap[parent]!;
-    index = parent;
-  }
-  heap[index] = event;
-}
-
-/** Takes the earliest event from a heap, which must not be empty. */
-function popHeap<E extends Queued<E>>(heap: E[]): E {
-  const top = heap[0]!;
-  const moved = heap.pop()!;
-  if (heap.length === 0) return top;
-  let index = 0;
-  for (;;) {
-    let child = 2 * index + 1;
-    if (child >= heap.length) break;
-    if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child++;
-    if (!isBefore(heap[child]!, moved)) break;
-    heap[index] = heap[child]!;
-    index = child;
-  }
-  heap[index] = moved;
-  return top;
 }

@@ -4,7 +4,6 @@ import { EventQueue, type Queued } from "../../src/sim/queue.js";
 
 class Item implements Queued<Item> {
   at = 0;
-  order = 0;
   next: Item | undefined = undefined;
   readonly name: number;
   constructor(name: number) {

@@ -12,7 +12,7 @@ import type { PeerId } from "../identity.js";
 import { bySlot, type Neighbor } from "../identity.js";
 import type { Announcement } from "../message.js";
 import type { Pace } from "../pace.js";
-import type { Timer, TimerHandler, Timers } from "../timers.js";
+import { never, type Timer, type TimerHandler, type Timers } from "../timers.js";
 
 /** The longest wait of an announcement while no message is missing. */
 export const calmMs = 8_000;
@@ -58,8 +58,6 @@ interface Waiting {
   /** True until the first announcement to this neighbor. */
   isNew: boolean;
 }
-
-const never = Number.POSITIVE_INFINITY;
 
 /** All announcements that wait. */
 export class Announcements {

@@ -16,7 +16,7 @@ import type { PartIo } from "../part.js";
 import type { PeerSelf, PublishFailure } from "../peer-events.js";
 import type { Signatures } from "../signatures.js";
 import type { StraightWay } from "../straight/straight.js";
-import { lateMs, type Timer } from "../timers.js";
+import { lateMs, never, type Timer } from "../timers.js";
 import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
@@ -93,8 +93,6 @@ interface Sent {
 
 /** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
 const lazyReceiptMs = 2_500;
-
-const never = Number.POSITIVE_INFINITY;
 
 /** The publishing side of one peer. */
 export class Publisher {

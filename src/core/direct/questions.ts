@@ -1,4 +1,5 @@
 /** The questions that wait for an answer, indexed so that a question costs the same among few and among many. */
+import { Heap } from "../heap.js";
 import type { PeerId } from "../identity.js";
 
 /** An open question. */
@@ -16,12 +17,11 @@ export interface Question {
 export class Questions {
   readonly #byToken = new Map<number, Question>();
   readonly #byName = new Map<string, Question>();
-  /** A binary heap, with the earliest deadline first. */
-  readonly #heap: Question[] = [];
+  readonly #heap = new Heap<Question>((one, other) => one.deadline < other.deadline);
 
   /** The question with the earliest deadline. */
   get first(): Question | undefined {
-    return this.#heap[0];
+    return this.#heap.items[0];
   }
 
   /** In the order of asking. Questions may be deleted meanwhile. */
@@ -39,10 +39,9 @@ export class Questions {
   }
 
   add(token: number, to: PeerId, deadline: number): void {
-    const question = { token, to, deadline, name: undefined, place: this.#heap.length };
+    const question = { token, to, deadline, name: undefined, place: 0 };
     this.#byToken.set(token, question);
-    this.#heap.push(question);
-    this.#sift(question);
+    this.#heap.add(question);
   }
 
   /** A question has got its number. It may have ended while it waited for that. */
@@ -58,35 +57,7 @@ export class Questions {
     if (question === undefined) return;
     this.#byToken.delete(token);
     if (question.name !== undefined) this.#byName.delete(question.name);
-    const last = this.#heap.at(-1)!;
-    this.#swap(question, last);
-    this.#heap.pop();
-    if (last !== question) this.#sift(last);
-  }
-
-  /** Moves a question up or down to its place in the heap. */
-  #sift(question: Question): void {
-    const heap = this.#heap;
-    while (question.place > 0) {
-      const parent = heap[(question.place - 1) >> 1]!;
-      if (parent.deadline <= question.deadline) break;
-      this.#swap(question, parent);
-    }
-    for (;;) {
-      const left = heap[2 * question.place + 1];
-      const right = heap[2 * question.place + 2];
-      const child = right !== undefined && right.deadline < left!.deadline ? right : left;
-      if (child === undefined || child.deadline >= question.deadline) return;
-      this.#swap(question, child);
-    }
-  }
-
-  #swap(one: Question, other: Question): void {
-    const { place } = one;
-    one.place = other.place;
-    other.place = place;
-    this.#heap[one.place] = one;
-    this.#heap[other.place] = other;
+    this.#heap.remove(question);
   }
 }
 

@@ -26,7 +26,7 @@ import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
 import { setRecent } from "../recent.js";
 import type { Evidence, PeerRecord } from "../record.js";
-import type { Timer } from "../timers.js";
+import { never, type Timer } from "../timers.js";
 import type { Suspicion } from "./suspicion.js";
 
 /** A checked peer sent the summary of its directory. */
@@ -79,8 +79,6 @@ const hurryShare = 1 / 8;
 const routineFactor = 4;
 /** Directory entries that one step of the sweep may skip. */
 const stepsMax = 64;
-
-const never = Number.POSITIVE_INFINITY;
 
 /** Runs one peer's checks of other peers. */
 export class Checker extends Conversations<Check, CheckerEvent> {

@@ -17,7 +17,7 @@ import type { LocalHealth } from "../local-health.js";
 import type { Ack, Probe } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { NeighborState } from "../peer-events.js";
-import type { Timer } from "../timers.js";
+import { never, type Timer } from "../timers.js";
 
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
@@ -35,8 +35,6 @@ const rising = 1 / 32;
 const unresponsiveSignMs = 1_000;
 /** Probes are numbered from 1 to this, and then from 1 again. */
 const noncesMax = 0x3fff_ffff;
-
-const never = Number.POSITIVE_INFINITY;
 
 /** Events of the keepalive. */
 export type KeepaliveEvent =

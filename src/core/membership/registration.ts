@@ -15,6 +15,7 @@ import { type Conversation, Conversations, type HelloSelf, helloOf } from "../li
 import { type Hello, type Message, type Registered, seedCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { jittered, sample } from "../random.js";
+import { never } from "../timers.js";
 
 /** Seeds kept of a longer list, chosen at random. */
 const seedsMax = 64;
@@ -35,8 +36,6 @@ const classicRetryMaxMs = 600_000;
 const leaseMinMs = 3_000;
 /** Longer leases count as this long, so that every seed is asked again within an hour. */
 const leaseMaxMs = 3_600_000;
-
-const never = Number.POSITIVE_INFINITY;
 
 /** Events of the registrations. */
 export type RegistrationEvent =

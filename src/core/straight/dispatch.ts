@@ -90,14 +90,14 @@ export class Dispatch {
     const readers = this.#partners.present(now);
     if (readers.length === 0 || !this.#uplink.takes(now, payloadBytes, readers.length)) return false;
     if (readers.length > this.#sources.neighborsMax && payloadBytes * readers.length > copiesMaxBytes) return false;
-    for (let i = 0; i < readers.length; i++) {
-      const reader = readers[i]!;
-      // A tree would lead through a frozen peer, and delay those behind it.
-      const isCutOff = reader.reach === "unreachable" && (reader.isCapable || reader.dials > firstDialsMax);
-      if (reader.reach === "legacy" || (isCutOff && !this.#sources.isSuspect(reader))) return false;
-    }
-    return true;
+    return !readers.some(this.needsTree);
   }
+
+  /** Whether only a tree reaches a reader. For a suspect it does not: a frozen peer would delay those behind it. */
+  readonly needsTree = (reader: Partner): boolean => {
+    if (reader.reach !== "unreachable") return reader.reach === "legacy";
+    return (reader.isCapable || reader.dials > firstDialsMax) && !this.#sources.isSuspect(reader);
+  };
 
   /** Sends a batch. `wantsReceipt`: one reader must confirm it at once. @returns the number of its readers */
   send(now: number, batch: Batch, isRetained: boolean, wantsReceipt: boolean): number {

@@ -10,6 +10,7 @@ import type { StandingLink, StandingLinks } from "../links/standing-links.js";
 import type { Dropped, InterestPage, Straight, StraightReceipt } from "../message.js";
 import type { Gap } from "../peer-events.js";
 import { hashOf } from "../sync/versions.js";
+import { never } from "../timers.js";
 import { Interest, type OwnInterest } from "./interest.js";
 import { type Parcel, parcelBytesOf, SendQueue } from "./send-queue.js";
 
@@ -40,8 +41,6 @@ const windowMaxBytes = 4_194_304;
 const receiptBytes = 524_288;
 /** Limit for the parcels of one partner. Beyond it, the oldest are dropped. */
 const queueMaxBytes = 33_554_432;
-
-const never = Number.POSITIVE_INFINITY;
 
 /** Another process, as the straight way sees it. */
 export class Partner {

@@ -124,6 +124,11 @@ export class StraightWay {
     return (receiptDelayMs + gridMs + this.#config.links.probeTimeoutMs) * this.#io.timers.slowdown;
   }
 
+  /** Whether a known peer can't be reached straight. */
+  get needsTree(): boolean {
+    return [...this.partners.known()].some((one) => one.isPresent && this.#dispatch.needsTree(one));
+  }
+
   /** Whether a connection to a process should stay while no part uses it. */
   wants(now: number, { self: { id }, epoch }: Hello): boolean {
     const { members } = this.#sources;

@@ -9,7 +9,6 @@ import { type PeerId, peerIdBytes } from "../../core/identity.js";
 const encoder = new TextEncoder();
 const minBlockBytes = 512;
 const maxBlockBytes = 16_384;
-const shortTextBytes = 64;
 
 /** Size of a frame's head: four bytes for the length of the body, and one for its type. */
 export const frameHeadBytes = 5;
@@ -111,25 +110,10 @@ export class ByteWriter {
   text(text: string): void {
     this.#reserve(1 + maxTextBytes);
     const start = this.#at + 1;
-    if (this.#ascii(text, start)) return;
     const { read, written } = encoder.encodeInto(text, this.#block.subarray(start, start + maxTextBytes));
     if (read < text.length) throw new RangeError(`a text of more than ${maxTextBytes} bytes`);
     this.#block[this.#at] = written;
     this.#at = start + written;
-  }
-
-  /** Most texts are short and ASCII, and a call of the encoder costs more than a loop. @returns whether it is such */
-  #ascii(text: string, start: number): boolean {
-    const { length } = text;
-    if (length > shortTextBytes) return false;
-    for (let i = 0; i < length; i++) {
-      const code = text.charCodeAt(i);
-      if (code >= 0x80) return false;
-      this.#block[start + i] = code;
-    }
-    this.#block[this.#at] = length;
-    this.#at = start + length;
-    return true;
   }
 
   /** Copies these bytes. */

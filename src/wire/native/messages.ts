@@ -36,7 +36,6 @@ import {
   u32,
   varint,
 } from "./fields.js";
-import { straight } from "./straight.js";
 
 /** The message of a type. */
 export type MessageOf<Type extends Message["type"]> = Extract<Message, { readonly type: Type }>;
@@ -95,7 +94,14 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   direct: withBatch("direct", 34, { ...directFields, proof: optional(proof) }),
   receipt: plain("receipt", 35, { to: peerId, toEpoch: varint, by: peerId, byEpoch: varint, seq: varint }),
   channel: plain("channel", 132, { action: choice("open", "accept", "use", "close"), number: varint }),
-  straight: { code: 133, carriesBatch: true, open: false, ...straight },
+  straight: withBatch("straight", 133, {
+    number: varint,
+    heard: varint,
+    ageMs: growing,
+    audience: u32,
+    isRetained: choice(false, true),
+    wantsReceipt: choice(false, true),
+  }),
   "straight-receipt": plain("straight-receipt", 134, {
     heard: varint,
     version: varint,
@@ -146,7 +152,7 @@ function plain<Type extends Message["type"]>(
 }
 
 /** A type that ends with a batch, which fills the rest of the frame. */
-function withBatch<Type extends "gossip" | "repair" | "direct">(
+function withBatch<Type extends "gossip" | "repair" | "direct" | "straight">(
   type: Type,
   code: number,
   fields: FieldsOf<Omit<MessageOf<Type>, "batch">>,

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test } from "vitest";
 import type { Address } from "../../../src/core/address.js";
-import type { DialectOptions } from "../../../src/net/driver.js";
+import type { DialectOptions } from "../../../src/net/dialect-options.js";
 import { createIdentity } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
