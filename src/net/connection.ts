@@ -45,6 +45,7 @@ export abstract class Connection {
   protected readonly socket: Socket;
   /** This side broke the link while the core handled an input. The core is told when the socket has closed. */
   protected isDoomed = false;
+  protected isUnref = false;
   #failure: DownReason | undefined;
   #isBlocked = false;
   /** Delayed until {@link unblock}: the dial, and the report that the socket has closed. */
@@ -126,6 +127,7 @@ export abstract class Connection {
   }
 
   unref(): void {
+    this.isUnref = true;
     this.socket.unref();
   }
 

@@ -206,7 +206,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     });
     this.#detection?.clear();
     for (const connection of this.#connections.values()) {
-      if (!connection.isKnown && !this.#handshakes.has(connection)) continue;
+      if (!connection.isKnown && !this.#handshakes.isUnderWay(connection)) continue;
       connection.isKnown = false;
       connection.unblock();
       connection.close();
@@ -289,7 +289,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
         const connection = this.#known(link);
         if (connection === undefined) return;
         connection.isKnown = false;
-        if (!this.#handshakes.has(connection)) connection.close();
+        if (!this.#handshakes.isUnderWay(connection)) connection.close();
       },
       notify: (event) => this.#owner.event(event),
     };
@@ -331,7 +331,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (isCut) connection.block(() => (connection.isKnown ? plain!.connect(to) : socket.destroy()));
     else plain?.connect(to);
     // Not earlier: before it dials, a socket has no handle, and `unref` would only work after the connection is made.
-    if (this.#isUnref) socket.unref();
+    if (this.#isUnref) connection.unref();
     this.#lives.start(connection, now());
     this.#schedule();
     if (security === undefined) socket.once("connect", () => this.#connected(connection, socket));
@@ -339,7 +339,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
       const { marks } = security;
       socket.once("connect", () => this.#handshakes.begin(connection));
       socket.once("secureConnect", () => {
-        if (!connection.isKnown) this.#handOver(connection);
+        this.#complete(connection);
         connection.proof = this.#proofOf(socket as TLSSocket, marks, address);
         if (connection.proof !== undefined) this.#connected(connection, socket);
         else {
@@ -352,7 +352,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
       socket.once("error", (error) => {
         if (downReasonOf(error) !== "untrusted") return;
         if (!this.#options.acceptsPlain) this.turned({ remote: address, why: "handshake-failed", error });
-        else if (connection.isKnown && !this.#isClosed) {
+        else if (connection.isKnown && connection.proof === undefined && !this.#isClosed) {
           // The other side does not encrypt, and that is allowed. For the core, the link stays the same.
           connection.isKnown = false;
           this.#connect(link, address, dialect, undefined);
@@ -361,10 +361,12 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
   }
 
-  /** The core has given up on a handshake that is complete now. The next dial to that address gets the connection. */
-  #handOver(connection: Connection): void {
-    const link = this.#isClosed ? undefined : this.#handshakes.takeNext(connection);
-    if (link === undefined) return;
+  /** A handshake is complete. If the core has given up on it, the next dial to that address gets the connection. */
+  #complete(connection: Connection): void {
+    // An overdue timer may give up on it right now.
+    if (!this.#isClosed && this.#held === undefined) this.#inputTime();
+    const link = this.#handshakes.complete(connection);
+    if (link === undefined || this.#isClosed) return;
     this.#connections.delete(connection.link);
     this.#connections.set(link, connection);
     connection.link = link;
@@ -522,7 +524,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#lives.stop(connection);
     this.#lingering.stop(connection);
     if (connection instanceof ClassicConnection) this.settled(connection);
-    if (this.#handshakes.has(connection)) this.#dialQueued(connection);
+    this.#dialQueued(connection);
     if (this.#connections.size === 0) this.#onEmpty?.();
   }
 

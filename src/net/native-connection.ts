@@ -160,9 +160,9 @@ export class NativeConnection extends Connection {
 
   /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
   #isUrgent({ type }: AnyMessage): boolean {
-    return type === "straight"
-      ? this.#streamWrites < streamWritesMin
-      : type === "direct" || type === "straight-receipt";
+    if (type !== "straight") return type === "direct" || type === "straight-receipt";
+    // After `unref`, the process may end before a later write.
+    return this.#streamWrites < streamWritesMin || this.isUnref;
   }
 
   end(): void {

@@ -5,22 +5,30 @@
  * side is slow or frozen. More handshakes would make a slow peer slower, until none ends in time and the whole network
  * does nothing else. So further dials wait, and take the connection over if the core has given up on the first one.
  */
-import type { Address } from "../core/address.js";
+import { isIP } from "node:net";
+import { type Address, splitAddress } from "../core/address.js";
 import type { LinkId } from "../core/effects.js";
 import type { Connection } from "./connection.js";
 
+interface Handshake {
+  readonly connection: Connection;
+  readonly queued: Set<LinkId>;
+  isComplete: boolean;
+}
+
 /** The dialed connections of one driver that are between TCP's handshake and the end of TLS'. */
 export class TlsHandshakes {
-  readonly #byAddress = new Map<Address, { readonly connection: Connection; readonly queued: Set<LinkId> }>();
+  readonly #byAddress = new Map<Address, Handshake>();
 
-  /** TCP has connected. */
+  /** TCP has connected. A name does not count: its next dial may reach another machine. */
   begin(connection: Connection): void {
     const { remote } = connection;
-    if (!this.#byAddress.has(remote)) this.#byAddress.set(remote, { connection, queued: new Set() });
+    if (this.#byAddress.has(remote) || isIP(splitAddress(remote).ip) === 0) return;
+    this.#byAddress.set(remote, { connection, queued: new Set(), isComplete: false });
   }
 
-  has(connection: Connection): boolean {
-    return this.#byAddress.get(connection.remote)?.connection === connection;
+  isUnderWay(connection: Connection): boolean {
+    return this.#of(connection)?.isComplete === false;
   }
 
   /** Lets a dial wait if a handshake with its address is under way. @returns whether it waits */
@@ -33,18 +41,25 @@ export class TlsHandshakes {
     for (const { queued } of this.#byAddress.values()) queued.delete(link);
   }
 
-  /** Removes the oldest dial that waits for this connection. */
-  takeNext(connection: Connection): LinkId | undefined {
-    const [link] = this.has(connection) ? this.#byAddress.get(connection.remote)!.queued : [];
-    if (link !== undefined) this.cancel(link);
+  /** A handshake is complete. @returns the waiting dial that takes it over, if the core has given up on it */
+  complete(connection: Connection): LinkId | undefined {
+    const handshake = this.#of(connection);
+    if (handshake === undefined) return undefined;
+    handshake.isComplete = true;
+    const [link] = connection.isKnown ? [] : handshake.queued;
+    handshake.queued.delete(link!);
     return link;
   }
 
   /** The handshake has ended, in whichever way. @returns the dials that still wait for it */
   end(connection: Connection): LinkId[] {
-    if (!this.has(connection)) return [];
-    const { queued } = this.#byAddress.get(connection.remote)!;
-    this.#byAddress.delete(connection.remote);
-    return [...queued];
+    const queued = this.#of(connection)?.queued;
+    if (queued !== undefined) this.#byAddress.delete(connection.remote);
+    return [...(queued ?? [])];
+  }
+
+  #of(connection: Connection): Handshake | undefined {
+    const handshake = this.#byAddress.get(connection.remote);
+    return handshake?.connection === connection ? handshake : undefined;
   }
 }

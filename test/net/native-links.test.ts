@@ -318,11 +318,13 @@ test("a batch whose receipt is awaited is written within the input, before the o
 });
 
 test.each([
-  [10, 20],
-  [0.1, 9],
-])("of twenty batches %f ms apart, %i have a write of their own", async (apartMs, expected) => {
+  [10, false, 20],
+  [0.1, false, 9],
+  [0.1, true, 20],
+])("of twenty batches %f ms apart (unref: %s), %i have a write of their own", async (apartMs, isUnref, expected) => {
   const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
+  if (isUnref) from.driver.unref();
   let at = performance.now() + 10;
   vi.spyOn(performance, "now").mockImplementation(() => at);
   const writes = countWrites();

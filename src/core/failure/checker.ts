@@ -216,9 +216,11 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** @returns the running check of this peer; undefined if a limit forbids a new one */
   #begin(now: number, record: PeerRecord, timeoutFactor = 1): Check | undefined {
     const timeoutMs = this.#config.checkTimeoutMs * Math.max(timeoutFactor, this.#sources.health.patience);
+    const redialAt = now + Math.ceil(timeoutMs / dialsMax);
     const known = this.all.find((check) => check.record.id === record.id);
     if (known !== undefined) {
       known.deadline = Math.min(known.deadline, now + timeoutMs);
+      if (known.redialAt !== never) known.redialAt = Math.min(known.redialAt, redialAt);
       this.setTimer();
       return known;
     }
@@ -236,7 +238,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       // A standing link answers without a handshake. That of a killed peer has ended, so its dial is refused at once.
       links: [this.io.dial(address, id)],
       state: "dialing",
-      redialAt: now + Math.ceil(timeoutMs / dialsMax),
+      redialAt,
       greetedAt: now,
       deadline: now + timeoutMs,
     };

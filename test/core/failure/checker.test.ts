@@ -91,13 +91,13 @@ describe("a check", () => {
     ["four times as long", false, 4],
     ["as long as others once a neighbor asks for it", true, 1],
   ])("of the sweep waits %s", (_name, isAsked, factor) => {
-    const { checker, io, accused, run } = scene();
+    const { checker, io, accused, dialed, run } = scene();
     io.timers.get("check-next-peer").set(1_000);
     run(1_000);
     io.timers.get("check-next-peer").clear();
     if (isAsked) checker.requested(1_000, record.id);
     run(1_000 + factor * directoryDefaults.checkTimeoutMs - 1);
-    expect(accused).toEqual([]);
+    expect([accused, dialed.length]).toEqual([[], 3]);
     run(1_000 + factor * directoryDefaults.checkTimeoutMs);
     expect(accused).toEqual(["silent"]);
   });

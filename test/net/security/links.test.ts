@@ -2,9 +2,10 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Address } from "../../../src/core/address.js";
 import type { DialectOptions } from "../../../src/net/dialect-options.js";
+import { NativeConnection } from "../../../src/net/native-connection.js";
 import { createIdentity } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
@@ -187,10 +188,10 @@ async function gateBefore(to: ToyOnStage) {
 }
 
 /** A dialer with a first dial whose handshake gets no answer. */
-async function slowHandshake() {
+async function slowHandshake(host = "127.0.0.1") {
   const [from, to] = [await trusted(), await trusted()];
   const gate = await gateBefore(to);
-  const dial = () => from.driver.call((core) => core.effects.dial(gate.address));
+  const dial = () => from.driver.call((core) => core.effects.dial(gate.address.replace("127.0.0.1", host) as Address));
   const close = (link: number) => from.driver.call((core) => core.effects.close(link));
   const first = dial();
   await until(() => gate.accepted.some(({ readableLength }) => readableLength > 0), "the handshake has begun");
@@ -233,4 +234,20 @@ test("a handshake that nobody wants any more ends its connection", async () => {
   gate.open();
   await until(() => to.core.told.includes("ended 1") && from.driver.connections === 0, "it has ended");
   expect(from.core.told).toEqual([]);
+});
+
+test("a link that the core closes as it comes up ends its connection", async () => {
+  const [from, to] = [await trusted(), await trusted()];
+  from.core.linkUp = (_now, link) => from.core.effects.close(link);
+  const end = vi.spyOn(NativeConnection.prototype, "close");
+  atEnd(() => end.mockRestore());
+  const link = from.driver.call((core) => core.effects.dial(to.address));
+  await until(() => to.core.told.length > 0, "the handshake is over");
+  expect(end.mock.contexts).toContainEqual(expect.objectContaining({ link, isInbound: false }));
+});
+
+test("dials to a name do not wait for each other, because it may stand for several machines", async () => {
+  const { gate, dial } = await slowHandshake("localhost");
+  dial();
+  await until(() => gate.accepted.length === 2, "both have connected");
 });
