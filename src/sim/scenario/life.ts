@@ -76,6 +76,8 @@ export class Life {
   readonly gaps = new Map<LifeKey, [first: number, last: number][]>();
   /** Messages given to the core. Some may still wait there. */
   published = 0;
+  /** The core is caught up a moment earlier, before it has told its last gaps. */
+  wasToldCaughtUp = false;
   /** How far its clock has jumped ahead. Messages seem that much older to it. */
   jumpedMs = 0;
   hasLeft = false;

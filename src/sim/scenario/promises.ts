@@ -148,12 +148,13 @@ export class Judge {
   }
 
   told(life: Life, event: PeerEvent): void {
-    if (event.type === "gap") {
+    if (event.type === "caught-up") life.wasToldCaughtUp = true;
+    else if (event.type === "gap") {
       const key = lifeKeyOf(event);
       entryOf(life.gaps, key, (): [number, number][] => []).push([event.first, event.last]);
       const origin = this.#world.lives.find(({ id, epoch }) => id === event.origin && epoch === event.epoch);
       // A newcomer reports what a neighbor has listed and never sends. It gives no number up.
-      const wasPromised = !life.core.isCaughtUp && this.#hasMisdeed("number-grabber");
+      const wasPromised = !life.wasToldCaughtUp && this.#hasMisdeed("number-grabber");
       if (origin !== undefined && event.last > origin.published && !wasPromised)
         this.#deceived(life, event, "gave up messages that were never published");
       if ([...(life.had.get(key) ?? [])].some((seq) => event.first <= seq && seq <= event.last)) {
