@@ -29,17 +29,6 @@ export class Routes {
   /** Delivers the messages of a batch. `arrivedAt`: when the batch came to the network, by this peer's clock. */
   deliver(batch: Batch, arrivedAt: number, isDirect = false): void {
     if (this.#byTopic.size + this.#broad.size === 0) return;
-    if (batch.topics.length === 1 && this.#broad.size === 0) {
-      const takers = this.#byTopic.get(batch.topics[0]!);
-      if (takers === undefined) return;
-      // The usual case: one topic with one subscriber.
-      if (takers.size === 1) {
-        const messages = messagesOf(batch, isDirect);
-        const taker = takers.values().next().value!;
-        for (let i = 0; i < messages.length; i++) taker.take(messages[i]!, arrivedAt);
-        return;
-      }
-    }
     const takersByTopic = batch.topics.map((topic) => this.#takersOf(topic));
     const takers = takersByTopic[0]!;
     if (takersByTopic.every((others) => areSame(others, takers))) {

@@ -60,8 +60,6 @@ export class NativeConnection extends Connection {
   isAwaited = false;
   /** Time of the last write, by `performance.now()`. */
   writtenAt = Number.NEGATIVE_INFINITY;
-  /** Unsent bytes in the socket after the last flush. Now there may be fewer. */
-  #queuedBytes = 0;
 
   constructor(
     owner: NativeOwner,
@@ -240,12 +238,11 @@ export class NativeConnection extends Connection {
       });
     }
     if (last > 0) socket.uncork();
-    this.#queuedBytes = socket.writableLength;
-    if (this.#queuedBytes > this.#limits.queueMaxBytes) this.#congest();
+    if (socket.writableLength > this.#limits.queueMaxBytes) this.#congest();
   }
 
   #congest(): void {
-    if (this.#queuedBytes > this.#limits.queueHardMaxBytes) {
+    if (this.socket.writableLength > this.#limits.queueHardMaxBytes) {
       this.#owner.turned({ remote: this.remote, why: "does-not-read" });
       this.doom("reset");
     } else if (!this.#isCongested) {

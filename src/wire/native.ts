@@ -237,8 +237,8 @@ export class NativeReader {
   }
 
   /**
-   * Keeps the bytes of an incomplete part. The buffer grows fourfold as bytes arrive. So a false length costs little
-   * memory, and a frame in many small pieces is copied only a few times.
+   * Keeps the bytes of an incomplete part. The buffer grows fivefold as bytes arrive. So a false length costs little
+   * memory, and the first TLS record of 16 KiB makes room for a full batch.
    */
   #hold(bytes: Uint8Array, start: number, end: number): void {
     if (this.#part === "skip") {
@@ -247,7 +247,7 @@ export class NativeReader {
     }
     const total = this.#heldBytes + end - start;
     if (total > this.#held.length) {
-      const larger = rawMemory(Math.min(this.#wanted, Math.max(4 * total, 1024)));
+      const larger = rawMemory(Math.min(this.#wanted, Math.max(5 * total, 1024)));
       larger.set(this.#held.subarray(0, this.#heldBytes));
       recycle(this.#held);
       this.#held = larger;
