@@ -661,7 +661,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /** Counts since the start. All are 0 if this peer is closed. */
   counters(): PeerCounters {
-    if (this.#isClosed) return { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
+    if (this.#isClosed) return { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
     return this.#runner.call((core) => core.counters);
   }
 

@@ -77,8 +77,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** A snapshot. */
-  get counters(): PeerCounters {
-    return { ...this.#parts.counters };
+  get counters(): Required<PeerCounters> {
+    const { counters, links, checker } = this.#parts;
+    return { ...counters, dials: links.dialCount, checks: checker.checkCount };
   }
 
   /** Whether this peer has no neighbor, and only seeds are left to ask. */
@@ -458,6 +459,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     switch (message.type) {
       case "gossip":
       case "repair":
+        if (message.type === "repair") parts.counters.repairs++;
         this.#take(now, neighbor, message);
         break;
       case "ihave":

@@ -171,6 +171,13 @@ export interface PeerCounters {
   readonly duplicates: number;
   /** Messages that were given up. */
   readonly gaps: number;
+  // A peer always has the next three. They are optional, so that test doubles written for 0.3 still compile.
+  /** Connections dialed to peers and seeds, also those that failed. Classic ones do not count. */
+  readonly dials?: number;
+  /** Checks begun of whether another peer is alive. The probes of neighbors do not count. */
+  readonly checks?: number;
+  /** Repair frames received: batches that this peer had to fetch. */
+  readonly repairs?: number;
 }
 
 /** A problem with the secret or the certificate of this program. It comes from the driver, not from a core. */

@@ -133,7 +133,7 @@ export class PeerParts {
   readonly self: PeerSelf & { readonly contact: { address: Address } };
   readonly signatures: Signatures;
   readonly config: PeerConfig;
-  readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
+  readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
   readonly states = new PeerStates(this);
   /** Undefined once the directory is known. */
   firstCopy: FirstCopy | undefined;

@@ -146,6 +146,9 @@ export class Metrics {
     this.#counter("hearsay_messages_published_total", "Published messages.", counted("published"));
     this.#counter("hearsay_messages_duplicate_total", "Payloads that arrived again.", counted("duplicates"));
     this.#counter("hearsay_messages_lost_total", "Lost messages.", counted("gaps"));
+    this.#counter("hearsay_dials_total", "Connections dialed.", counted("dials"));
+    this.#counter("hearsay_checks_total", "Checks begun of whether a peer is alive.", counted("checks"));
+    this.#counter("hearsay_repairs_total", "Repair frames received.", counted("repairs"));
     const sum = (name: string, help: string, of: (peer: PeerPages) => number) =>
       this.#gauge(name, help, () => subject.peers().reduce((total, peer) => total + of(peer), 0));
     sum("hearsay_neighbors", "Neighbors: peers with a direct link.", (peer) => peer.neighbors().length);
@@ -335,7 +338,7 @@ function refusalsOf(subject: Subject): () => [reason: string, count: number][] {
 function grown(subject: Subject, of: keyof PeerCounters): () => number {
   const latest = new Map<PeerPages["who"]["address"], number>();
   return () => {
-    for (const peer of subject.peers()) latest.set(`${peer.who.address} ${peer.who.id}`, peer.counters()[of]);
+    for (const peer of subject.peers()) latest.set(`${peer.who.address} ${peer.who.id}`, peer.counters()[of] ?? 0);
     return [...latest.values()].reduce((total, count) => total + count, 0);
   };
 }

@@ -79,10 +79,10 @@ export class NetworkSubject implements Subject {
 
   counters(): CountersAnswer {
     const network = this.#network;
-    const total = { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
+    const total = { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
     for (const pages of this.peers()) {
       const counters = pages.counters();
-      for (const name of ["delivered", "published", "duplicates", "gaps"] as const) total[name] += counters[name];
+      for (const name of Object.keys(total) as (keyof typeof total)[]) total[name] += counters[name] ?? 0;
     }
     const { messages, expected, delivered: happened, missing } = network.counts();
     return {

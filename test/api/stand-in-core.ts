@@ -33,7 +33,7 @@ export class CoreStandIn implements PeerRequests {
   state = { size: 0 } as PeerRequests["state"];
   isCaughtUp = true;
   isDirectoryKnown = true;
-  counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0 };
+  counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
 
   publish(_now: number, request: PublishRequest): void {
     this.requests.push(request);

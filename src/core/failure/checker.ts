@@ -93,6 +93,8 @@ const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "re
 
 /** Runs one peer's checks of other peers. */
 export class Checker extends Conversations<Check, CheckerEvent> {
+  /** Checks begun since the start. */
+  checkCount = 0;
   readonly #config: DirectoryConfig;
   readonly #hello: Hello;
   readonly #sources: CheckerSources;
@@ -295,6 +297,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       greetedAt: now,
       deadline: now + timeoutMs,
     };
+    this.checkCount++;
     this.begin(check);
     return check;
   }

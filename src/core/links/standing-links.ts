@@ -128,6 +128,8 @@ export function isChannel(link: LinkId): boolean {
 
 /** All native links of one peer. */
 export class StandingLinks {
+  /** Connections dialed since the start. A channel is no connection. */
+  dialCount = 0;
   /** Set by the core, before the first input. */
   owner!: LinkOwner;
   readonly #self: HelloSelf;
@@ -181,7 +183,9 @@ export class StandingLinks {
   /** Opens a link to the peer that waits at a relay. Undefined if the driver has no meetings. */
   meet(relay: Address, name: string): LinkId | undefined {
     const link = this.#effects.meetings?.dial(relay, name);
-    if (link !== undefined) this.#add(new Connection(link, relay, true), link);
+    if (link === undefined) return undefined;
+    this.dialCount++;
+    this.#add(new Connection(link, relay, true), link);
     return link;
   }
 
@@ -518,6 +522,7 @@ export class StandingLinks {
       this.owner.call(this.now, id);
       return link;
     }
+    this.dialCount++;
     const link = this.#effects.dial(address, "native");
     this.#add(new Connection(link, address, true), user ?? link).dialedFor = id;
     return link;

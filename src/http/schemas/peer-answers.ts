@@ -169,6 +169,9 @@ const peerCounters = z.object({
   published: count,
   duplicates: count.describe("payloads that arrived again"),
   gaps: count.describe("lost messages"),
+  dials: count.optional().describe("connections dialed; missing before release 0.4"),
+  checks: count.optional().describe("checks begun of whether a peer is alive; missing before release 0.4"),
+  repairs: count.optional().describe("repair frames received; missing before release 0.4"),
 });
 
 /** A number that other code in the peer's process has added. */
