@@ -21,6 +21,7 @@ import { now } from "./clock.js";
 import type { AnyMessage, Connection } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
+import { HandshakeDeadlines, Overload } from "./handshake-deadlines.js";
 import { endWith } from "./last-words.js";
 import { listen } from "./listen.js";
 import { lookupOthers } from "./lookup-others.js";
@@ -61,8 +62,11 @@ export class Driver<C extends Core<AnyMessage>, Event>
   readonly #connections = new Map<LinkId, Connection>();
   /** Undefined if only the classic dialect is spoken. */
   readonly #detection: ProtocolDetection | undefined;
-  /** Deadlines of classic connections, and of dials. */
+  /** Deadlines of classic connections, and of dials until TCP has connected. */
   readonly #lives: Deadlines<Connection>;
+  readonly #overload = new Overload();
+  /** Deadlines of dials from then on, until the end of the TLS handshake. */
+  readonly #securing: HandshakeDeadlines<Connection>;
   /** Native connections that the core has closed. */
   readonly #lingering: Deadlines<Connection>;
   /** Classic connections whose text may be complete. */
@@ -102,6 +106,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#owner = owner;
     this.#server = server;
     this.#lives = new Deadlines(options.connectionLifeMs ?? 10_000);
+    this.#securing = new HandshakeDeadlines(options.connectionLifeMs ?? 10_000, this.#overload);
     this.#settling = new Deadlines(options.settleMs ?? 150);
     this.#lingering = new Deadlines(options.lingerMs ?? 1_000);
     if (options.security !== undefined) {
@@ -109,14 +114,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
         links: () => (this.#isClosed ? [] : this.#connections.values()),
         renew: (connection, isLate) => this.#renew(connection, isLate),
       });
-      this.#tlsAcceptor = new TlsAcceptor(options.security, this);
+      this.#tlsAcceptor = new TlsAcceptor(options.security, this, this.#overload);
     }
     if (options.guessedIp !== undefined) {
       this.#ownIp = new OwnIp(options.guessedIp, options.host === "0.0.0.0", (ip, before) => this.#moved(ip, before));
     }
     if (dialects.includes("native")) {
       const { undecidedMax = 256, undecidedLifeMs = 3_000 } = options;
-      this.#detection = new ProtocolDetection(this, { undecidedMax, undecidedLifeMs });
+      this.#detection = new ProtocolDetection(this, { undecidedMax, undecidedLifeMs }, this.#overload);
     }
   }
 
@@ -416,7 +421,13 @@ export class Driver<C extends Core<AnyMessage>, Event>
       else this.#connected(connection, socket);
     } else {
       const { marks } = security;
-      if (met === undefined) socket.once("connect", () => this.#handshakes.begin(connection));
+      if (met !== undefined) this.#startSecuring(connection);
+      else {
+        socket.once("connect", () => {
+          this.#handshakes.begin(connection);
+          this.#startSecuring(connection);
+        });
+      }
       socket.once("secureConnect", () => {
         this.#complete(connection);
         connection.proof = this.#proofOf(socket as TLSSocket, marks, address);
@@ -440,6 +451,12 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
   }
 
+  #startSecuring(connection: Connection): void {
+    this.#lives.stop(connection);
+    this.#securing.start(connection, now());
+    this.#schedule();
+  }
+
   /** A handshake is complete. If the core has given up on it, the next dial to that address gets the connection. */
   #complete(connection: Connection): void {
     // An overdue timer may give up on it right now.
@@ -452,13 +469,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
     connection.isKnown = true;
   }
 
-  /** A handshake has ended. The dials that still wait for it make connections of their own. */
+  /** A handshake has ended. The first dial that still waits makes a connection, and the others wait for that one. */
   #dialQueued(connection: Connection): void {
     if (this.#held !== undefined) this.#held.push(() => this.#dialQueued(connection));
     else if (!this.#isClosed) {
-      for (const link of this.#handshakes.end(connection)) {
-        this.#connect(link, connection.remote, "native", this.#options.security);
-      }
+      const [link, ...others] = this.#handshakes.end(connection);
+      if (link === undefined) return;
+      this.#connect(link, connection.remote, "native", this.#options.security);
+      this.#handshakes.handOver(this.#connections.get(link)!, others);
     }
   }
 
@@ -525,6 +543,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (dialect === "meeting") this.#meetings.receive(socket, first);
     else if (dialect === "tls" && this.#tlsAcceptor !== undefined) {
       this.#tlsAcceptor.answer(socket, remote, first);
+      this.#schedule();
     } else if (dialect !== "tls" && dialects?.includes(dialect) && (!isPlain || acceptsPlain)) {
       this.#welcome(socket, remote, dialect).take(first);
     } else {
@@ -576,6 +595,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#isClosed || !connection.isKnown) return;
     if (connection instanceof NativeConnection) {
       this.#lives.stop(connection);
+      this.#securing.stop(connection);
       connection.open();
     }
     this.#core.linkUp(at, connection.link, connection.remote, connection.dialect);
@@ -612,6 +632,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   closed(connection: Connection): void {
     if (this.#connections.get(connection.link) === connection) this.#connections.delete(connection.link);
     this.#lives.stop(connection);
+    this.#securing.stop(connection);
     this.#lingering.stop(connection);
     if (connection instanceof ClassicConnection) this.settled(connection);
     this.#dialQueued(connection);
@@ -694,7 +715,12 @@ export class Driver<C extends Core<AnyMessage>, Event>
   }
 
   #nextWake(): number {
-    const end = Math.min(this.#lives.next, this.#detection?.next ?? Number.POSITIVE_INFINITY);
+    const end = Math.min(
+      this.#lives.next,
+      this.#securing.next,
+      this.#detection?.next ?? Number.POSITIVE_INFINITY,
+      this.#tlsAcceptor?.next ?? Number.POSITIVE_INFINITY,
+    );
     const next = Math.min(this.#core.nextWake, this.#settling.next, this.#lingering.next);
     return Math.min(next, Math.max(end, this.#patientUntil));
   }
@@ -713,6 +739,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #wake(): void {
     const at = now();
     const byMs = at - Math.max(this.#timerAt, this.#timerSetAt);
+    this.#overload.timerFired(at, byMs);
     if (byMs > lateMs) this.#patientUntil = at + lateMs;
     if (byMs > lateMs) this.#owner.late?.(byMs);
     this.#timerAt = Number.POSITIVE_INFINITY;
@@ -720,6 +747,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
     for (const connection of this.#settling.takeDue(at)) connection.quiet();
     if (this.#patientUntil <= at) {
       this.#detection?.expire(at);
+      this.#tlsAcceptor?.expire(at);
+      for (const connection of this.#securing.takeDue(at)) connection.expire();
       for (const connection of this.#lives.takeDue(at)) connection.expire();
     }
     for (const connection of this.#lingering.takeDue(at)) connection.expire();

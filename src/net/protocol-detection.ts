@@ -9,7 +9,7 @@ import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
 import type { Dialect } from "../core/effects.js";
 import { dialectBytes, dialectOf } from "../wire/dialect.js";
-import { Deadlines } from "./deadlines.js";
+import { HandshakeDeadlines, type Overload } from "./handshake-deadlines.js";
 import type { Turned } from "./refusals.js";
 
 /** A connection that has not shown its dialect yet. */
@@ -33,12 +33,16 @@ export interface DetectionOwner {
 export class ProtocolDetection {
   readonly #owner: DetectionOwner;
   readonly #most: number;
-  readonly #strangers: Deadlines<Stranger>;
+  readonly #strangers: HandshakeDeadlines<Stranger>;
 
-  constructor(owner: DetectionOwner, limits: { readonly undecidedMax: number; readonly undecidedLifeMs: number }) {
+  constructor(
+    owner: DetectionOwner,
+    limits: { readonly undecidedMax: number; readonly undecidedLifeMs: number },
+    overload: Overload,
+  ) {
     this.#owner = owner;
     this.#most = limits.undecidedMax;
-    this.#strangers = new Deadlines(limits.undecidedLifeMs);
+    this.#strangers = new HandshakeDeadlines(limits.undecidedLifeMs, overload);
   }
 
   get size(): number {

@@ -2,7 +2,7 @@
  * Writes X.509 certificates (RFC 5280) for Ed25519 keys (RFC 8410). Only a few fields vary, so this needs no library.
  * Tests read the result with OpenSSL.
  */
-import { createHash, createPublicKey, type KeyObject, sign } from "node:crypto";
+import { createHash, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
 import { pemOf } from "./pem.js";
 
 /** The content of a certificate. */
@@ -28,6 +28,15 @@ const authorityExtensions = bytes(
   "30 0f 06 03 55 1d 13 01 01 ff 04 05 30 03 01 01 ff 30 0e 06 03 55 1d 0f 01 01 ff 04 04 03 02 02 04",
 );
 
+const serialBytes = 16;
+const keyBytes = 32;
+const signatureBytes = 64;
+const serialHead = Buffer.concat([version3, Buffer.from([tags.integer, serialBytes])]);
+/** What precedes an Ed25519 key in a `SubjectPublicKeyInfo` (RFC 8410). */
+const keyHead = bytes("30 2a 30 05 06 03 2b 65 70 03 21 00");
+/** What follows the key of a peer: the algorithm, the three bytes that begin a bit string, and the signature. */
+const tailBytes = ed25519.length + 3 + signatureBytes;
+
 /** From 1970 to 9999: nothing expires, and a wrong clock locks no peer out. */
 const validity = der(
   tags.sequence,
@@ -38,10 +47,42 @@ const validity = der(
 /** Makes a certificate, in PEM. The same claims make the same bytes. */
 export function issueCertificate({ subject, publicKey, issuer, issuerKey, isAuthority }: CertificateClaims): string {
   const key = publicKey.export({ format: "der", type: "spki" });
-  const unsigned = der(
+  const unsigned = unsignedOf({ subject, issuer, isAuthority }, serialOf(key, issuerKey), key);
+  return pemOf("CERTIFICATE", signedOf(unsigned, sign(null, unsigned, issuerKey)).toString("base64"));
+}
+
+/**
+ * The public key in a certificate that {@link issueCertificate} has made for a peer, if this issuer has signed it.
+ * Undefined for any other bytes. It writes the certificate again and compares, which is quicker than OpenSSL's parser.
+ *
+ * @param raw - the certificate in DER
+ * @param subjectOf - the common name that belongs to a key
+ */
+export function certifiedKeyOf(
+  raw: Buffer,
+  issuer: { readonly name: string; readonly publicKey: KeyObject },
+  subjectOf: (key: Uint8Array) => string,
+): Uint8Array | undefined {
+  const signature = raw.subarray(-signatureBytes);
+  const key = raw.subarray(-tailBytes - keyBytes, -tailBytes);
+  const serialAt = raw.indexOf(serialHead) + serialHead.length;
+  const serial = raw.subarray(serialAt, serialAt + serialBytes);
+  const names = { subject: subjectOf(key), issuer: issuer.name, isAuthority: false };
+  const unsigned = unsignedOf(names, serial, Buffer.concat([keyHead, key]));
+  if (key.length !== keyBytes || !signedOf(unsigned, signature).equals(raw)) return undefined;
+  return verify(null, unsigned, issuer.publicKey, signature) ? key : undefined;
+}
+
+/** The `TBSCertificate`. `key` is a `SubjectPublicKeyInfo`. */
+function unsignedOf(
+  { subject, issuer, isAuthority }: Omit<CertificateClaims, "publicKey" | "issuerKey">,
+  serial: Buffer,
+  key: Buffer,
+): Buffer {
+  return der(
     tags.sequence,
     version3,
-    der(tags.integer, serialOf(key, issuerKey)),
+    der(tags.integer, serial),
     ed25519,
     nameOf(issuer),
     validity,
@@ -49,14 +90,16 @@ export function issueCertificate({ subject, publicKey, issuer, issuerKey, isAuth
     key,
     ...(isAuthority ? [der(extensions, der(tags.sequence, authorityExtensions))] : []),
   );
-  const signature = der(tags.bits, Buffer.from([0]), sign(null, unsigned, issuerKey));
-  return pemOf("CERTIFICATE", der(tags.sequence, unsigned, ed25519, signature).toString("base64"));
+}
+
+function signedOf(unsigned: Buffer, signature: Buffer): Buffer {
+  return der(tags.sequence, unsigned, ed25519, der(tags.bits, Buffer.from([0]), signature));
 }
 
 /** A positive number of 16 bytes, different for each key and issuer. */
 function serialOf(key: Buffer, issuerKey: KeyObject): Buffer {
   const issuer = createPublicKey(issuerKey).export({ format: "der", type: "spki" });
-  const serial = createHash("sha256").update(key).update(issuer).digest().subarray(0, 16);
+  const serial = createHash("sha256").update(key).update(issuer).digest().subarray(0, serialBytes);
   serial[0] = (serial[0]! & 0x7f) | 0x40;
   return serial;
 }

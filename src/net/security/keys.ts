@@ -36,6 +36,11 @@ export function idOfKey(key: KeyObject): PeerId {
 export function identityOf(privateKey: KeyObject): Identity {
   const { x } = privateKey.export({ format: "jwk" });
   const publicKey = new Uint8Array(Buffer.from(x!, "base64url"));
+  return { id: idOfKeyBytes(publicKey), publicKey, privateKey };
+}
+
+/** The id for the 32 bytes of a public key. */
+export function idOfKeyBytes(publicKey: Uint8Array): PeerId {
   const hash = createHash("sha256").update(publicKey).digest("hex");
-  return { id: parsePeerId(hash.slice(0, 2 * peerIdBytes))!, publicKey, privateKey };
+  return parsePeerId(hash.slice(0, 2 * peerIdBytes))!;
 }

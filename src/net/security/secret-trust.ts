@@ -7,8 +7,9 @@
  */
 import { createPublicKey, X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import { issueCertificate } from "./certificate.js";
-import { type Identity, idOfKey } from "./keys.js";
+import type { PeerId } from "../../core/identity.js";
+import { certifiedKeyOf, issueCertificate } from "./certificate.js";
+import { type Identity, idOfKey, idOfKeyBytes } from "./keys.js";
 import { type Authority, authorityName } from "./secret.js";
 import type { Credentials, Distrust, Proof, Trust } from "./security.js";
 
@@ -24,15 +25,24 @@ export function trustSecrets(identity: Identity, authorities: readonly Authority
 }
 
 function judge(socket: TLSSocket, authorities: readonly Authority[]): Proof | Distrust {
+  // Not `getPeerX509Certificate`: Node.js 20 never frees the rest of the chain, whose size a stranger chooses.
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };
+  for (const { mark, publicKey } of authorities) {
+    const key = certifiedKeyOf(raw, { name: authorityName(mark), publicKey }, idOfKeyBytes);
+    if (key !== undefined) return proofOf(mark, idOfKeyBytes(key));
+  }
+  // Another implementation may write its certificates in another way.
   const certificate = new X509Certificate(raw);
   const authority = authorities.find(({ publicKey }) => certificate.verify(publicKey));
   if (authority === undefined) return { why: "wrong-secret" };
   if (certificate.publicKey.asymmetricKeyType !== "ed25519") return { why: "bad-certificate" };
-  const id = idOfKey(certificate.publicKey);
+  return proofOf(authority.mark, idOfKey(certificate.publicKey));
+}
+
+function proofOf(mark: string, id: PeerId): Proof {
   return {
-    marks: [authority.mark],
+    marks: [mark],
     expiresAt: Number.POSITIVE_INFINITY,
     names: [],
     sign: (hello) => hello,
@@ -40,10 +50,7 @@ function judge(socket: TLSSocket, authorities: readonly Authority[]): Proof | Di
   };
 }
 
-function credentialsOf(
-  { id, privateKey }: Identity,
-  { mark, certificate, privateKey: issuerKey }: Authority,
-): Credentials {
+function credentialsOf({ id, privateKey }: Identity, { mark, privateKey: issuerKey }: Authority): Credentials {
   const own = issueCertificate({
     subject: id,
     publicKey: createPublicKey(privateKey),
@@ -51,5 +58,6 @@ function credentialsOf(
     issuerKey,
     isAuthority: false,
   });
-  return { key: privateKey.export({ format: "pem", type: "pkcs8" }) as string, cert: own, ca: certificate };
+  // With the authority in `ca`, TLS would send its certificate too, and both sides would check both chains.
+  return { key: privateKey.export({ format: "pem", type: "pkcs8" }) as string, cert: own, ca: [] };
 }

@@ -59,7 +59,8 @@ export interface Trust {
 export interface Credentials {
   readonly key: string;
   readonly cert: string;
-  readonly ca: string;
+  /** The authorities by which TLS checks the other side. An empty list means none, not those of the system. */
+  readonly ca: string | string[];
   /** See trust-anchors.ts. */
   readonly allowPartialTrustChain?: boolean;
 }
@@ -92,8 +93,6 @@ export interface SecurityOwner {
 export function isOver(expiresAt: number | undefined): boolean {
   return expiresAt !== undefined && expiresAt <= Date.now();
 }
-
-const handshakeTimeoutMs = 5_000;
 
 /** All handshakes of one peer or seed. */
 export class Security {
@@ -150,12 +149,11 @@ export class Security {
     return !isOver(expiresAt) && marks.every((mark) => this.marks.includes(mark));
   }
 
-  /** Makes a server for handshakes. Give it each socket as its `connection` event. */
+  /** Makes a server for handshakes. Give it each socket as its `connection` event, and limit its time. */
   listen({ secured, failed }: SecurityOwner): Server {
     const server = createServer({
       ...optionsOf(this.#trust),
       allowHalfOpen: true,
-      handshakeTimeout: handshakeTimeoutMs,
       requestCert: true,
       rejectUnauthorized: false,
     });
@@ -194,6 +192,8 @@ export class Security {
 }
 
 function optionsOf({ credentials }: Trust): SecureContextOptions {
+  // No `ecdhCurve`: it would replace the groups of the operator's OpenSSL policy, and a runtime's post-quantum group.
+  // Without a policy, Node.js 20 prefers X25519 by itself.
   // No session tickets: a resumed session would reuse what was proven earlier.
   return { ...credentials, minVersion: "TLSv1.3", secureOptions: constants.SSL_OP_NO_TICKET };
 }

@@ -4,14 +4,15 @@ import type { Server, TLSSocket } from "node:tls";
 import { type Address, splitAddress } from "../../core/address.js";
 import { distrustNotice } from "../../wire/native.js";
 import { now } from "../clock.js";
+import { HandshakeDeadlines, type Overload } from "../handshake-deadlines.js";
 import { endWith } from "../last-words.js";
 import type { Turned } from "../refusals.js";
 import { remoteAddress } from "../socket-address.js";
+import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.js";
 import type { Proof, Security } from "./security.js";
 
-/** Limit of failed handshakes a second, by IP. Each costs this process some milliseconds, but a stranger less. */
-const failuresMax = 20;
-const windowMs = 1_000;
+/** Time for the dialer's part of a handshake: one round trip, with room for retransmissions. */
+const handshakeTimeoutMs = 5_000;
 /** Limit of unfinished handshakes. Beyond it, the oldest is closed: a stranger can start one with a few bytes. */
 const unfinishedMax = 1_024;
 
@@ -44,35 +45,51 @@ export class TlsAcceptor {
   readonly #sockets = new Set<Socket>();
   /** Unfinished handshakes by {@link keyOf}, oldest first. */
   readonly #unproven = new Map<string, Unproven>();
-  /** Failed handshakes in this second, by IP. */
-  readonly #failures = new Map<string, number>();
-  #windowEnd = 0;
+  readonly #deadlines: HandshakeDeadlines<string>;
+  readonly #bans = new HandshakeBans();
 
-  constructor(security: Security, owner: TlsAcceptorOwner) {
+  constructor(security: Security, owner: TlsAcceptorOwner, overload: Overload) {
+    this.#deadlines = new HandshakeDeadlines(handshakeTimeoutMs, overload);
     this.#security = security;
     this.#owner = owner;
     this.#server = security.listen({
       secured: (socket) => this.#secured(socket),
-      failed: (socket, error) => this.#refuse(keyOf(socket), { why: "handshake-failed", error }),
+      failed: (socket, error) => this.#refuse(keyOf(socket), failureOf(error), { why: "handshake-failed", error }),
     });
+  }
+
+  /** When {@link expire} is due; `Infinity` if no handshake is under way. */
+  get next(): number {
+    return this.#deadlines.next;
+  }
+
+  /** Closes the handshakes whose time is over. */
+  expire(at: number): void {
+    for (const key of this.#deadlines.takeDue(at)) {
+      const socket = this.#unproven.get(key)?.socket;
+      this.#refuse(key, "abandoned", { why: "handshake-failed", error: new Error("TLS handshake timeout") });
+      socket?.destroy();
+    }
   }
 
   /** Takes a connection that begins with TLS. Closes it at once if too many handshakes from its IP have failed. */
   answer(socket: Socket, remote: Address, first: Uint8Array): void {
-    if (this.#failuresFrom(remote) >= failuresMax) {
+    if (this.#bans.isBanned(splitAddress(remote).ip, now())) {
       socket.destroy();
       return;
     }
     this.#sockets.add(socket);
     const key = keyOf(socket);
     this.#unproven.set(key, { socket, remote, marks: this.#security.marks });
+    this.#deadlines.start(key, now());
     socket.once("close", () => {
       this.#sockets.delete(socket);
-      this.#refuse(key, { why: "handshake-failed", error: new Error("it hung up during the handshake") });
+      if (this.#unproven.get(key)?.socket !== socket) return;
+      this.#refuse(key, "abandoned", { why: "handshake-failed", error: new Error("it hung up during the handshake") });
     });
     if (this.#unproven.size > unfinishedMax) {
       const [oldest, { socket: silent }] = this.#unproven.entries().next().value!;
-      this.#refuse(oldest, { why: "too-many-silent" });
+      this.#refuse(oldest, "rejected", { why: "too-many-silent" });
       silent.destroy();
     }
     // The server gets it like a new connection. Wrapping the socket by hand accepts any certificate on some runtimes.
@@ -95,31 +112,29 @@ export class TlsAcceptor {
     }
     const judged = this.#security.judge(socket, true, marks);
     if ("why" in judged) {
-      this.#refuse(key, judged);
+      this.#refuse(key, "rejected", judged);
       endWith(socket, distrustNotice());
     } else {
       this.#unproven.delete(key);
+      this.#deadlines.stop(key);
+      this.#bans.proven(splitAddress(remote).ip);
       this.#owner.proven(socket, remote, judged);
     }
   }
 
   /** Reports once why a handshake has failed, and counts it. */
-  #refuse(key: string, cause: Omit<Turned, "remote">): void {
+  #refuse(key: string, failure: HandshakeFailure, cause: Omit<Turned, "remote">): void {
     const remote = this.#unproven.get(key)?.remote;
     if (remote === undefined) return;
     this.#unproven.delete(key);
+    this.#deadlines.stop(key);
     this.#owner.turned({ remote, ...cause });
-    const count = this.#failuresFrom(remote) + 1;
-    this.#failures.set(splitAddress(remote).ip, count);
-    if (count === failuresMax) this.#owner.turned({ remote, why: "too-many-handshakes" });
-  }
-
-  #failuresFrom(remote: Address): number {
-    const at = now();
-    if (at >= this.#windowEnd) {
-      this.#failures.clear();
-      this.#windowEnd = at + windowMs;
+    if (this.#bans.failed(splitAddress(remote).ip, failure, now())) {
+      this.#owner.turned({ remote, why: "too-many-handshakes" });
     }
-    return this.#failures.get(splitAddress(remote).ip) ?? 0;
   }
+}
+
+function failureOf({ code }: NodeJS.ErrnoException): HandshakeFailure {
+  return code === "ECONNRESET" || code === "EPIPE" ? "abandoned" : "rejected";
 }

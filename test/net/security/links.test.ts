@@ -138,9 +138,9 @@ test("handshakes that fail are answered 20 times a second for each IP, and other
 });
 
 /** Begins a handshake as somebody else, and does not go on; resolves when connected. */
-function beginHandshake(port: number): Promise<Socket> {
+function beginHandshake(port: number, localAddress = "127.0.0.2"): Promise<Socket> {
   return new Promise((resolve) => {
-    const socket = connect({ host: "127.0.0.1", port, localAddress: "127.0.0.2" });
+    const socket = connect({ host: "127.0.0.1", port, localAddress });
     atEnd(() => socket.destroy());
     socket.on("error", () => {}).resume();
     socket.on("close", () => resolve(socket)).on("connect", () => resolve(socket));
@@ -250,4 +250,44 @@ test("dials to a name do not wait for each other, because it may stand for sever
   const { gate, dial } = await slowHandshake("localhost");
   dial();
   await until(() => gate.accepted.length === 2, "both have connected");
+});
+
+test("dials that have waited for a broken handshake follow one by one", async () => {
+  const { from, gate, dial } = await slowHandshake();
+  const waiting = [dial(), dial(), dial()];
+  gate.accepted.shift()!.destroy();
+  await until(() => gate.accepted.some(({ readableLength }) => readableLength > 0), "the next has begun");
+  expect([gate.accepted.length, from.driver.connections]).toEqual([1, 1]);
+  gate.open();
+  await until(() => from.core.told.length === 4, "all are up");
+  expect(from.core.told.slice(1)).toEqual(waiting.map((link) => `up ${link} native`));
+});
+
+test("hang-ups during the handshake ban an IP only if no member has connected from it", async () => {
+  const [from, to] = [await trusted(), await trusted()];
+  await linked(from, to);
+  const hangUps = async (ip: string) => {
+    const reports = () => to.turned.filter(({ remote }) => remote.startsWith(`${ip}:`)).map(({ why }) => why);
+    const sockets = await Promise.all(Array.from({ length: 40 }, () => beginHandshake(to.port, ip)));
+    // The acceptor has read all that came before this link.
+    const links = to.core.told.length;
+    await linked(from, to);
+    await until(() => to.core.told.length > links, "a later link is up");
+    for (const socket of sockets) socket.resetAndDestroy();
+    await until(() => reports().length >= 40, "all are reported");
+    return reports();
+  };
+  expect(await hangUps("127.0.0.1")).not.toContain("too-many-handshakes");
+  expect(await hangUps("127.0.0.2")).toContain("too-many-handshakes");
+});
+
+test("a process that was blocked beyond the limit of a handshake completes it", async () => {
+  const [from, to] = [await trusted([ours], { connectionLifeMs: 1_000 }), await trusted()];
+  const gate = await gateBefore(to);
+  const link = from.driver.call((core) => core.effects.dial(gate.address));
+  await until(() => gate.accepted.some(({ readableLength }) => readableLength > 0), "the handshake has begun");
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
+  gate.open();
+  await until(() => from.core.told.length > 0, "the core is told");
+  expect(from.core.told).toEqual([`up ${link} native`]);
 });
