@@ -4,12 +4,14 @@
  * It asks only while a page needs this. All pages share one round of questions, and rounds are some seconds apart. A
  * peer that has answered before sends only newer changes.
  */
+
 import { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { splitAddress } from "../core/address.js";
 import type { PeerId } from "../core/identity.js";
 import { now } from "../net/clock.js";
+import { sharedLookup } from "../net/shared-lookup.js";
 import { type ReportQuestion, shortId } from "../observe/peer-report.js";
 import { mergeChanges, type SeenChange } from "./changes.js";
 import { freshMs, Rounds, roundMaxMs } from "./rounds.js";
@@ -217,6 +219,6 @@ function portAt(address: string): Promise<OverviewPeer["port"]> {
     socket.setTimeout(tryMs, () => end("silent"));
     socket.once("connect", () => end("open"));
     socket.once("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "silent"));
-    socket.connect(port, ip);
+    socket.connect({ host: ip, port, lookup: sharedLookup() });
   });
 }

@@ -2,7 +2,7 @@
  * Finds out what is at an address, in more detail than a peer needs. It never asks to join, so the other side does
  * not take it for a member.
  */
-import { lookup } from "node:dns/promises";
+
 import { connect, isIP, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Address, canonicalIp, splitAddress } from "../core/address.js";
@@ -12,6 +12,7 @@ import { askerHello } from "./directory-query.js";
 import { endWith } from "./last-words.js";
 import { authorityName } from "./security/secret.js";
 import type { Proof, Security } from "./security/security.js";
+import { lookupAll, sharedLookup } from "./shared-lookup.js";
 
 /** How to introduce oneself. */
 export interface ProbeOptions {
@@ -60,7 +61,7 @@ export async function resolveName(name: string, timeoutMs: number): Promise<read
   const limit = new Promise<string>((resolve) => {
     timer = setTimeout(resolve, timeoutMs, "ETIMEDOUT");
   });
-  const found = lookup(name, { all: true }).then(
+  const found = lookupAll(name).then(
     (all) => [...new Set(all.flatMap(({ address }) => canonicalIp(address) ?? []))],
     (error: NodeJS.ErrnoException) => error.code ?? error.message,
   );
@@ -110,7 +111,7 @@ function attempt(
 ): Promise<Attempt> {
   const { ip: host, port } = splitAddress(address);
   return new Promise((resolve) => {
-    const socket = connect({ host, port, noDelay: true });
+    const socket = connect({ host, port, lookup: sharedLookup(), noDelay: true });
     let isConnected = false;
     let isOver = false;
     const end = (result: Attempt): void => {

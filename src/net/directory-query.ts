@@ -21,6 +21,7 @@ import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../w
 import { now } from "./clock.js";
 import { endWith } from "./last-words.js";
 import { distrustText, type Proof, type Security } from "./security/security.js";
+import { sharedLookup } from "./shared-lookup.js";
 import { downReasonOf } from "./socket-address.js";
 
 /** The address to ask, and how. */
@@ -85,7 +86,7 @@ function readPages(
   let theirs: Hello | undefined;
   let isSettled = false;
   return abortable(signal, ({ resolve, reject }) => {
-    const to = { host: ip, port, noDelay: true };
+    const to = { host: ip, port, lookup: sharedLookup(), noDelay: true };
     const marks = security?.marks ?? [];
     const socket = security?.dial(to) ?? connect(to);
     let isDistrusted = false;

@@ -5,9 +5,9 @@
  * system's resolver sorts the nearest address first, which is the caller's own. Without this file, each peer would dial
  * itself.
  */
-import { lookup } from "node:dns";
 import type { LookupFunction } from "node:net";
 import { type Random, sample } from "../core/random.js";
+import { sharedLookup } from "./shared-lookup.js";
 
 /**
  * A `lookup` for `socket.connect`. Its order is random: peers that start together must not all ask the same one.
@@ -20,17 +20,13 @@ export function lookupOthers(
   isOwn: (ip: string) => boolean,
   found: (ips: readonly string[]) => void,
 ): LookupFunction {
-  return (name, options, callback) => {
-    lookup(name, { ...options, all: true }, (error, all) => {
-      const others = error === null ? sample(random, all, all.length).filter(({ address }) => !isOwn(address)) : [];
-      const [first] = others;
-      if (first === undefined) {
-        callback(error ?? Object.assign(new Error(`${name} resolves only to this process`), { code: "ENOTFOUND" }), "");
-        return;
-      }
-      if (others.length > 1) found(others.map(({ address }) => address));
-      if (options.all) callback(null, others);
-      else callback(null, first.address, first.family);
-    });
-  };
+  return sharedLookup((all, name) => {
+    const others = sample(random, all, all.length).filter(({ address }) => !isOwn(address));
+    if (others.length === 0) {
+      throw Object.assign(new Error(`${name} resolves only to this process`), { code: "ENOTFOUND" });
+    }
+    // Outside of the lookup's promise, which would report an error of the core as a failed dial.
+    if (others.length > 1) queueMicrotask(() => found(others.map(({ address }) => address)));
+    return others;
+  });
 }

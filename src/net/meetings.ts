@@ -4,8 +4,10 @@
  * Both dial the relay, and send the name of their meeting. The relay joins the two sockets. From then on it only copies
  * bytes, and the two peers treat the result like any connection, with TLS of their own.
  */
+
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 import { meetingBytes, meetingNameOf, meetingPreamble } from "../wire/meeting.js";
+import { sharedLookup } from "./shared-lookup.js";
 
 /** A meeting is given up if its sockets have not come within this time. */
 const waitMs = 3_000;
@@ -73,7 +75,7 @@ export class Meetings {
    * @param done - gets the socket, which the caller then owns, or the error
    */
   visit(relay: TcpNetConnectOpts, name: string, speaksFirst: boolean, done: (result: Socket | Error) => void): void {
-    const socket = connect({ ...relay, allowHalfOpen: true }).setNoDelay(true);
+    const socket = connect({ ...relay, lookup: sharedLookup(), allowHalfOpen: true }).setNoDelay(true);
     let failure: Error = Object.assign(new Error("nobody came to the meeting"), { code: "ETIMEDOUT" });
     const timer = setTimeout(() => socket.destroy(), waitMs).unref();
     const ended = () => socket.destroy();

@@ -1,5 +1,5 @@
 /** A classic peer on a real port, with its log. */
-import { lookup } from "node:dns/promises";
+
 import { isIP } from "node:net";
 import type { ClassicPeerConfig } from "../api/defaults.js";
 import { warnOfTunables } from "../api/tunable-warnings.js";
@@ -12,6 +12,7 @@ import { Driver } from "../net/driver.js";
 import type { DriverOptions } from "../net/driver-options.js";
 import { ListenError } from "../net/errors.js";
 import { systemRandom } from "../net/random.js";
+import { lookupAll } from "../net/shared-lookup.js";
 import { isLocalIp } from "../net/socket-address.js";
 import { Journal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
@@ -148,7 +149,7 @@ export class ClassicPeer {
 async function resolved(name: string | undefined): Promise<string | undefined> {
   if (name === undefined || isIP(name) !== 0) return name;
   try {
-    return (await lookup(name, { family: 4 })).address;
+    return (await lookupAll(name, { family: 4 }))[0]!.address;
   } catch (error) {
     throw new ListenError("no-such-interface", `the name to advertise, ${name}, does not resolve`, error);
   }
