@@ -1,4 +1,6 @@
 /** `npm run -s bench -- <name>`: measures what the project claims. The exit code is 1 if a goal is missed. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { benchAsk } from "./ask.js";
 import { broadcastTable } from "./broadcast/rows.js";
@@ -10,6 +12,11 @@ import { everydayTable } from "./everyday/rows.js";
 import { everydaySystems } from "./everyday/systems.js";
 import { benchEveryday, type EverydayOptions } from "./everyday.js";
 import { table } from "./figures.js";
+import { defaultRates, type Kind, kinds, type Rates } from "./fleet/load.js";
+import { fleetTable } from "./fleet/rows.js";
+import { scenarioNames } from "./fleet/scenarios.js";
+import { fleetSystems, ownBuild } from "./fleet/systems.js";
+import { benchFleet, type FleetOptions, FleetRefusal } from "./fleet.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
 import { benchMaps, mapsTable } from "./maps.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
@@ -50,6 +57,21 @@ interface EverydayFlags extends Omit<EverydayOptions, "warmUpMs" | "measureMs" |
   readonly rivals: boolean;
   readonly warmUpSeconds: number;
   readonly seconds: number;
+}
+
+interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir" | "progress"> {
+  readonly json?: boolean;
+  readonly profile?: string;
+  readonly rivals: boolean;
+  readonly kinds: readonly Kind[];
+  readonly publishRate: number;
+  readonly liveRate: number;
+  readonly requestRate: number;
+  readonly seconds: number;
+  readonly warmUpSeconds: number;
+  readonly burstSeconds: number;
+  readonly burstWindow: number;
+  readonly batch: number;
 }
 
 interface AskFlags {
@@ -200,6 +222,60 @@ program
   });
 
 program
+  .command("fleet")
+  .description("many processes with a secret start together under load, beside NATS and a bare mesh with TLS (Linux)")
+  .option("--peers <list>", "numbers of processes", integers(4, 256), [16, 32, 64])
+  .option("--systems <list>", "what to measure", someOf("Systems", fleetSystems), [...fleetSystems])
+  .option(
+    "--scenarios <list>",
+    `what happens under the load: all, or some of ${scenarioNames.join(", ")}`,
+    (text) => (text === "all" ? scenarioNames : someOf("Scenarios", scenarioNames)(text)),
+    ["steady"],
+  )
+  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 3)
+  .option("--seconds <n>", "seconds of steady load, also after a restart of all or a burst", integer(1, 3_600), 30)
+  .option("--warm-up-seconds <n>", "seconds of load before a disturbance, and after a rollout", integer(1, 3_600), 10)
+  .option("--kinds <list>", "kinds of calls", someOf("Kinds", kinds), [...kinds])
+  .option("--publish-rate <n>", "broadcasts a second, of the whole fleet", integer(0, 10_000), defaultRates.publish)
+  .option("--live-rate <n>", "messages with retain: false a second", integer(0, 10_000), defaultRates.live)
+  .option("--request-rate <n>", "requests a second", integer(0, 10_000), defaultRates.request)
+  .option("--contacts <n>", "how many processes all name in their option peers", integer(1, 256), 3)
+  .option("--batch <n>", "processes that a rollout restarts at once", integer(1, 128), 1)
+  .option("--burst-seconds <n>", "length of the burst", integer(1, 3_600), 10)
+  .option("--burst-window <n>", "broadcasts, and requests, of a process under way in it", integer(1, 4_096), 16)
+  .option("--random-seed <n>", "chooses the moments and readers of the calls", integer(0, 2 ** 30), 1)
+  .addOption(
+    new Option("--build <dir>", "the built checkout or package that runs as hearsay")
+      .argParser(buildFolder)
+      .default(ownBuild, "this one"),
+  )
+  .option("--baseline <dir>", "another one, which runs beside it", buildFolder)
+  .option("--peer-options <json>", "further options of createPeer", jsonObject)
+  .option("--no-rivals", "leave out NATS, whose package would be installed first")
+  .option("--timeline", "after each turn, print its processor, work and latency for every 5 s on stderr")
+  .option("--json", "print one JSON object for each figure and system, with the value of each round")
+  .option("--profile <dir>", "write a CPU profile of each process to this folder")
+  .action(async (flags: FleetFlags) => {
+    const rateOf = (kind: Kind) => (flags.kinds.includes(kind) ? flags[`${kind}Rate`] : 0);
+    const rates: Rates = { publish: rateOf("publish"), live: rateOf("live"), request: rateOf("request") };
+    const script = {
+      measureMs: 1_000 * flags.seconds,
+      warmUpMs: 1_000 * flags.warmUpSeconds,
+      burstMs: 1_000 * flags.burstSeconds,
+      burstWindow: flags.burstWindow,
+      batch: flags.batch,
+    };
+    const systems = flags.systems.filter((name) => flags.rivals || name !== "nats");
+    try {
+      const measured = await benchFleet({ ...flags, systems, rates, script, profileDir: flags.profile, progress });
+      report(measured, fleetTable, flags.json);
+    } catch (error) {
+      if (!(error instanceof FleetRefusal)) throw error;
+      program.error(`error: ${error.message}`);
+    }
+  });
+
+program
   .command("ask")
   .description("how long a question takes between two processes, beside NATS and a bare socket")
   .option("--rounds <n>", "turns of each system, with 200 questions each", integer(1, 1_000), 20)
@@ -337,6 +413,22 @@ function someOf<Name extends string>(what: string, known: readonly Name[]): (tex
     if (unknown !== undefined) throw new InvalidArgumentError(`${what} are ${known.join(", ")}.`);
     return known.filter((name) => names.includes(name));
   };
+}
+
+function buildFolder(text: string): string {
+  if (existsSync(join(text, "lib/index.js"))) return text;
+  throw new InvalidArgumentError("It has no lib/index.js. Run npm run build there.");
+}
+
+function jsonObject(text: string): object {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (error) {
+    throw new InvalidArgumentError(`It is no JSON: ${(error as Error).message}.`);
+  }
+  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
+  throw new InvalidArgumentError("It must be a JSON object.");
 }
 
 function integers(min: number, max: number): (text: string) => number[] {

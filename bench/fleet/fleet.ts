@@ -1,0 +1,191 @@
+/** The processes of one system: starts, restarts and ends them, and notes what they use. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
+import { ended } from "../ending.js";
+import type { Setup } from "../everyday/systems.js";
+import { usageOf } from "../everyday/usage.js";
+import { type History, now } from "./history.js";
+import { indexesOf, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.js";
+import { Member, readingMarginMs } from "./member.js";
+import { connectionsOf, unlessGone } from "./sockets.js";
+
+/** What a fleet is made of. */
+export interface FleetPlan {
+  readonly setup: Setup;
+  readonly peers: number;
+  /** How many processes all name in `peers`: the first ones. */
+  readonly contacts: number;
+  readonly rates: Rates;
+  /** Chooses the moments and readers of the calls, which are the same for all systems. */
+  readonly randomSeed: number;
+  readonly profileDir?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The processor time of all processes so far, with the broker and those that have ended. */
+export interface Sample {
+  readonly at: number;
+  readonly cpuMs: number;
+}
+
+/** A fleet that hangs or loses a process. That is a result, and no error of the benchmark. */
+export class FleetFailure extends Error {}
+
+/** Limit for each wait. Release 0.3 needs a minute to join with 64 processes. */
+const waitMaxMs = 90_000;
+
+/** A fleet on loopback. Call {@link end} in any case. */
+export class Fleet {
+  readonly plan: FleetPlan;
+  /** All processes, in the order of their starts. */
+  readonly members: Member[] = [];
+  readonly #job: object;
+  readonly #server: ChildProcess | undefined;
+  readonly #cpuMs = new Map<ChildProcess, number>();
+  readonly #failure = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #aborted: Promise<never>;
+
+  /** @param ports - free ones: that of the broker, and one for each process */
+  constructor(plan: FleetPlan, [serverPort, ...ports]: readonly number[]) {
+    const { setup, peers, contacts, rates, randomSeed } = plan;
+    this.plan = plan;
+    const signal = AbortSignal.any([this.#failure.signal, ...(plan.signal ? [plan.signal] : [])]);
+    signal.throwIfAborted();
+    this.#signal = signal;
+    this.#aborted = new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+    this.#aborted.catch(() => {});
+    this.#job = {
+      ...{ client: setup.client, options: setup.options, serverPort, ports },
+      ...{ contacts, rates, randomSeed, requestTimeoutMs },
+      network: `fleet-${randomBytes(4).toString("hex")}`,
+      responders: respondersOf(peers),
+      topics: topicsOf(peers),
+    };
+    const [program, ...words] = setup.server?.(serverPort!) ?? [];
+    this.#server = program === undefined ? undefined : spawn(program, words, { stdio: "ignore" });
+    this.#server?.on("error", ({ message }) => this.#fail(message));
+    this.#server?.once("exit", (code, cause) => this.#fail(`${program} has ended with ${code ?? cause}`));
+    process.once("exit", this.#kill);
+  }
+
+  get running(): Member[] {
+    return this.members.filter(({ isRunning }) => isRunning);
+  }
+
+  get histories(): History[] {
+    return this.members.map(({ history }) => history);
+  }
+
+  /** The latest process with this index. */
+  at(index: number): Member {
+    return this.members.findLast(({ history }) => history.index === index)!;
+  }
+
+  /** Starts all processes, and waits until they have loaded their modules. */
+  async start(): Promise<void> {
+    const started = indexesOf(this.plan.peers).map((index) => this.#start(index));
+    await this.wait("the start", Promise.all(started));
+  }
+
+  /** Lets all processes connect at once, and waits until each knows all. */
+  async join(): Promise<void> {
+    await this.wait("the join", Promise.all(this.running.map((member) => member.join(this.plan.peers))));
+  }
+
+  /** Begins the load at all processes. */
+  load(): void {
+    const at = now();
+    for (const member of this.running) member.load(at);
+  }
+
+  /**
+   * Drains a process, and starts the next one at its port. That one waits until it knows `atLeast` processes.
+   *
+   * @returns the time from the new process's first dial until then
+   */
+  async restart(index: number, atLeast: number, options: { readonly isLoaded: boolean }): Promise<number> {
+    const old = this.at(index);
+    await this.wait(`the drain of process ${index}`, old.drain());
+    this.#readCpu(old.child);
+    await old.end(this.plan.profileDir !== undefined);
+    const member = await this.wait(`the start of process ${index}`, this.#start(index));
+    const begunAt = now();
+    await this.wait(`the join of the restarted process ${index}`, member.join(atLeast));
+    if (options.isLoaded) member.load(now() + readingMarginMs);
+    return now() - begunAt;
+  }
+
+  /** Reads the processor time, and asks for reports. It does not wait for them: a late one must not delay the plan. */
+  sample(): Sample {
+    const at = now();
+    for (const { child } of this.running) this.#readCpu(child);
+    if (this.#server !== undefined) this.#readCpu(this.#server);
+    void this.collect(at);
+    return { at, cpuMs: [...this.#cpuMs.values()].reduce((sum, ms) => sum + ms, 0) };
+  }
+
+  /** Brings the histories up to date. */
+  async collect(at = now()): Promise<void> {
+    const asked = this.running.filter(({ history }) => history.ending === undefined);
+    await Promise.all(asked.map((member) => member.collect(at)));
+  }
+
+  /** Memory and connections of each running process, without the broker. */
+  resources(): { residentMiB: number[]; links: number[] } {
+    const pids = this.running.map(({ child }) => child.pid!);
+    const residentMiB = pids.flatMap((pid) => unlessGone(() => usageOf(pid).residentBytes / 2 ** 20) ?? []);
+    return { residentMiB, links: connectionsOf(pids) };
+  }
+
+  /** @throws FleetFailure if the fleet fails meanwhile, or the work takes too long */
+  async wait<Result>(what: string, work: Promise<Result>): Promise<Result> {
+    const limit = setTimeout(() => this.#fail(`${what} takes more than ${waitMaxMs / 1_000} s`), waitMaxMs);
+    try {
+      return await Promise.race([this.#aborted, work]);
+    } finally {
+      clearTimeout(limit);
+    }
+  }
+
+  /** @throws FleetFailure if the fleet fails meanwhile */
+  async pause(ms: number): Promise<void> {
+    await pause(Math.max(0, ms), undefined, { signal: this.#signal }).catch(() => this.#aborted);
+  }
+
+  /** Ends all processes, and all waits. */
+  async end(): Promise<void> {
+    this.#fail("the fleet has ended");
+    const gently = this.plan.profileDir !== undefined;
+    await Promise.all(this.members.map((member) => member.end(gently)));
+    if (this.#server?.kill()) await ended(this.#server);
+    process.off("exit", this.#kill);
+  }
+
+  async #start(index: number): Promise<Member> {
+    this.#signal.throwIfAborted();
+    const { profileDir } = this.plan;
+    const serial = this.members.length;
+    const profile = ["--cpu-prof", `--cpu-prof-dir=${profileDir}`, `--cpu-prof-name=${serial}.cpuprofile`];
+    const member = new Member(index, profileDir === undefined ? [] : profile, (why) => this.#fail(why));
+    this.members.push(member);
+    await member.order("prepare", { ...this.#job, index, serial });
+    return member;
+  }
+
+  #readCpu(child: ChildProcess): void {
+    const usage = unlessGone(() => usageOf(child.pid!));
+    if (usage !== undefined) this.#cpuMs.set(child, usage.cpuMs);
+  }
+
+  #fail(why: string): void {
+    this.#failure.abort(new FleetFailure(why));
+  }
+
+  /** For a crash of the benchmark: a broker or a frozen process would not end by itself. */
+  readonly #kill = (): void => {
+    for (const { child } of this.members) child.kill("SIGKILL");
+    this.#server?.kill("SIGKILL");
+  };
+}

@@ -1,0 +1,108 @@
+/** One process of a fleet, as the benchmark sees it: gives orders to `worker.mjs`, and keeps its history. */
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { ended } from "../ending.js";
+import { type Call, type Counts, emptyHistory, type History, now } from "./history.js";
+
+interface Report {
+  readonly counts: Counts;
+  readonly calls: readonly Call[];
+  readonly deliveries: readonly [id: number, at: number][];
+}
+
+type Said = { readonly number: number; readonly result: never } | { readonly death: History["deaths"][number] };
+
+/** Nothing promises a message to a process that is just starting or ending. A second is far above a calm latency. */
+export const readingMarginMs = 1_000;
+
+/** A running worker. An order to one that has ended never resolves, so each wait needs a limit. */
+export class Member {
+  readonly history: History;
+  readonly child: ChildProcess;
+  /** False from the order to end on. */
+  isRunning = true;
+  readonly #answers = new Map<number, (result: never) => void>();
+  #orders = 0;
+
+  /** @param fail - is told if the process ends without an order */
+  constructor(index: number, execArgv: string[], fail: (why: string) => void) {
+    this.history = emptyHistory(index);
+    // The variables of a real network must not reach the fleet. Extra certificates slow each start by 0.1 s.
+    const isKept = (name: string) => !name.startsWith("HEARSAY_") && name !== "NODE_EXTRA_CA_CERTS";
+    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
+    const worker = new URL("./worker.mjs", import.meta.url);
+    this.child = fork(worker, { env, execArgv, stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    this.child.on("error", ({ message }) => this.isRunning && fail(`process ${index}: ${message}`));
+    this.child.once("exit", (code, signal) => {
+      if (this.isRunning) fail(`process ${index} has ended with ${code ?? signal}`);
+      this.isRunning = false;
+    });
+    this.child.on("message", (said: Said) => {
+      if ("death" in said) this.history.deaths.push(said.death);
+      else {
+        this.#answers.get(said.number)?.(said.result);
+        this.#answers.delete(said.number);
+      }
+    });
+  }
+
+  /** Resolves with the result of one of the worker's `orders`. */
+  order<Result = void>(order: string, value?: unknown): Promise<Result> {
+    const number = this.#orders++;
+    this.child.send({ number, order, value });
+    return new Promise((resolve) => this.#answers.set(number, resolve));
+  }
+
+  /** Connects, and waits until so many processes are known. */
+  async join(atLeast: number): Promise<void> {
+    const { id, present = [] } = await this.order<{ id?: string; present?: string[] }>("join", atLeast);
+    Object.assign(this.history, { id, present });
+  }
+
+  /** Begins its share of the load. */
+  load(readingFrom: number): void {
+    this.history.reading = { from: readingFrom, to: Infinity };
+    void this.order("load");
+  }
+
+  /** Brings the history up to date. */
+  async collect(at: number): Promise<void> {
+    this.#record(at, await this.order<Report>("report"));
+  }
+
+  /** Ends its load, and drains its client. The process stays until {@link end}. */
+  async drain(): Promise<void> {
+    const at = now();
+    this.history.reading = { ...this.history.reading, to: at - readingMarginMs };
+    this.history.ending = "drain";
+    const { reports, error } = await this.order<{ reports: Report[]; error?: string }>("drain");
+    for (const report of reports) this.#record(at, report);
+    Object.assign(this.history, { endedAt: now(), drainError: error });
+  }
+
+  /** Kills or freezes the process. */
+  signal(signal: "SIGKILL" | "SIGSTOP"): void {
+    const at = now();
+    const reading = { ...this.history.reading, to: at - readingMarginMs };
+    Object.assign(this.history, { reading, endedAt: at, ending: "signal" });
+    this.isRunning = false;
+    this.child.kill(signal);
+  }
+
+  /** Ends the process, also a frozen one. `gently`: it gets time to write a profile. */
+  async end(gently: boolean): Promise<void> {
+    const { child } = this;
+    this.isRunning = false;
+    if (gently) return ended(child);
+    if (child.kill("SIGKILL")) await once(child, "exit");
+  }
+
+  #record(at: number, { counts, calls, deliveries }: Report): void {
+    const { history } = this;
+    history.samples.push({ at, counts });
+    for (const call of calls) history.calls.push(call);
+    for (const [id, arrivedAt] of deliveries) {
+      if (!history.arrivals.has(id)) history.arrivals.set(id, arrivedAt);
+    }
+  }
+}

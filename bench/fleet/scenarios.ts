@@ -1,0 +1,143 @@
+/** What happens to a fleet while it carries its load. */
+import type { Fleet, Sample } from "./fleet.js";
+import { now } from "./history.js";
+import { indexesOf } from "./load.js";
+import { knownDeadAfterMs } from "./outcomes.js";
+import type { FleetSystem } from "./systems.js";
+
+/** The times and sizes of the scenarios. */
+export interface Script {
+  /** The load of `steady`, and that after a restart of all or a burst. */
+  readonly measureMs: number;
+  /** The load before a disturbance, and after a rollout. */
+  readonly warmUpMs: number;
+  readonly burstMs: number;
+  /** Pairs of a broadcast and a request that each process has under way in a burst. */
+  readonly burstWindow: number;
+  /** Processes that a rollout restarts at once. */
+  readonly batch: number;
+}
+
+/** What a scenario notes while it runs. What it has noted still counts if the fleet fails. */
+export interface Notes {
+  /** The start of the load that is judged. */
+  loadFrom?: Sample;
+  /** The start of its last ten seconds. */
+  lateFrom?: Sample;
+  /** From when on the fleet should become calm. */
+  quietFrom?: number;
+  burst?: readonly [from: Sample, to: Sample];
+  restartMs?: number;
+  slowestRejoinMs?: number;
+  knownDeadMs?: number;
+}
+
+type Scenario = (fleet: Fleet, script: Script, notes: Notes) => Promise<void>;
+
+/** The first and the last so many milliseconds of a load are reported apart. */
+export const edgeMs = 10_000;
+/** Five times what a frozen process should take. */
+const deathMaxMs = 30_000;
+
+/** The scenarios. Each begins when the load does. */
+export const scenarios = {
+  steady: (fleet, script, notes) => runOut(fleet, script.measureMs, notes),
+  rollout: rollout("contacts-last"),
+  "rollout-contacts-first": rollout("contacts-first"),
+  restart: restartAll,
+  burst,
+  kill: death("SIGKILL", "calm"),
+  freeze: death("SIGSTOP", "calm"),
+  "kill-in-rollout": death("SIGKILL", "rollout"),
+  "freeze-in-rollout": death("SIGSTOP", "rollout"),
+} satisfies Record<string, Scenario>;
+
+export type ScenarioName = keyof typeof scenarios;
+/** The names of all scenarios. */
+export const scenarioNames = Object.keys(scenarios) as ScenarioName[];
+
+/** Whether the scenario kills or freezes a process. Calls to that one fail rightly. */
+export function hasVictim(scenario: ScenarioName): boolean {
+  return scenario.startsWith("kill") || scenario.startsWith("freeze");
+}
+
+/** The mesh does not dial again, and only Hearsay reports deaths. */
+export function canPlay(system: FleetSystem, scenario: ScenarioName): boolean {
+  if (system === "mesh") return scenario === "steady" || scenario === "burst";
+  return system !== "nats" || !hasVictim(scenario);
+}
+
+/** Lets the load run undisturbed to its end. */
+async function runOut(fleet: Fleet, forMs: number, notes: Notes): Promise<void> {
+  notes.quietFrom = now();
+  const endAt = notes.quietFrom + forMs;
+  await fleet.pause(forMs - edgeMs);
+  notes.lateFrom = fleet.sample();
+  // A timer may fire a millisecond early, and the last second must be whole.
+  while (now() < endAt) await fleet.pause(endAt - now());
+}
+
+function rollout(order: "contacts-first" | "contacts-last"): Scenario {
+  return async (fleet, script, notes) => {
+    const { peers } = fleet.plan;
+    const indexes = order === "contacts-first" ? indexesOf(peers) : indexesOf(peers).reverse();
+    await fleet.pause(script.warmUpMs);
+    const begunAt = now();
+    while (indexes.length > 0) await restartBatch(fleet, indexes.splice(0, script.batch), peers, notes);
+    notes.restartMs = now() - begunAt;
+    await runOut(fleet, script.warmUpMs, notes);
+  };
+}
+
+async function restartBatch(fleet: Fleet, indexes: readonly number[], atLeast: number, notes: Notes): Promise<void> {
+  const joinsMs = await Promise.all(indexes.map((index) => fleet.restart(index, atLeast, { isLoaded: true })));
+  notes.slowestRejoinMs = Math.max(notes.slowestRejoinMs ?? 0, ...joinsMs);
+}
+
+/** All drain at once, and each starts again as soon as it has ended. Only the load after that is judged. */
+async function restartAll(fleet: Fleet, script: Script, notes: Notes): Promise<void> {
+  const { peers } = fleet.plan;
+  await fleet.pause(script.warmUpMs);
+  const begunAt = now();
+  const joinsMs = await Promise.all(indexesOf(peers).map((index) => fleet.restart(index, peers, { isLoaded: false })));
+  notes.restartMs = now() - begunAt;
+  notes.slowestRejoinMs = Math.max(...joinsMs);
+  notes.loadFrom = fleet.sample();
+  fleet.load();
+  await runOut(fleet, script.measureMs, notes);
+}
+
+async function burst(fleet: Fleet, script: Script, notes: Notes): Promise<void> {
+  await fleet.pause(script.warmUpMs);
+  const from = fleet.sample();
+  const until = now() + script.burstMs;
+  for (const member of fleet.running) void member.order("burst", { until, window: script.burstWindow });
+  await fleet.pause(until - now());
+  notes.burst = [from, fleet.sample()];
+  await runOut(fleet, script.measureMs, notes);
+}
+
+/** The victim is the last process. A rollout goes round the others for as long as the death is not known to all. */
+function death(signal: "SIGKILL" | "SIGSTOP", setting: "calm" | "rollout"): Scenario {
+  return async (fleet, script, notes) => {
+    const others = fleet.plan.peers - 1;
+    const victim = fleet.at(others);
+    let restarts = 0;
+    const restartNext = () => {
+      const indexes = indexesOf(script.batch).map(() => others - 1 - (restarts++ % others));
+      return restartBatch(fleet, indexes, others, notes);
+    };
+    const knownAfterMs = () => knownDeadAfterMs(fleet.histories, victim.history);
+
+    await fleet.pause(script.warmUpMs);
+    // So that the fleet has seen departures and joins already.
+    if (setting === "rollout") for (let batch = 0; batch < 3; batch++) await restartNext();
+    await fleet.wait("the victim's report", victim.collect(now()));
+    victim.signal(signal);
+    const limitAt = now() + deathMaxMs;
+    while (knownAfterMs() === Infinity && now() < limitAt) {
+      await (setting === "rollout" ? restartNext() : fleet.pause(100));
+    }
+    notes.knownDeadMs = knownAfterMs();
+  };
+}

@@ -1,0 +1,66 @@
+/** One turn: starts the fleet of a system, plays one scenario, and ends the fleet. */
+import { setTimeout as pause } from "node:timers/promises";
+import { freePorts } from "../everyday/turn.js";
+import { Fleet, FleetFailure, type FleetPlan } from "./fleet.js";
+import { now } from "./history.js";
+import { type Measured, measuredOf, type TurnNotes } from "./measured.js";
+import { outcomesOf } from "./outcomes.js";
+import { type ScenarioName, type Script, scenarios } from "./scenarios.js";
+import { Timeline } from "./timeline.js";
+
+/** What a turn does. */
+export interface Turn extends FleetPlan {
+  readonly scenario: ScenarioName;
+  readonly script: Script;
+  /** Gets the table of the turn's course. */
+  readonly onTimeline?: ((table: string) => void) | undefined;
+}
+
+/** What has not arrived so long after the last call has settled is missing. The same as a request's timeout. */
+const arrivalMaxMs = 10_000;
+/** How long a failed fleet gets for its last reports. */
+const lastReportMaxMs = 5_000;
+
+/** A fleet that hangs or loses a process gives a result with `gaveUp`. Rejects if the turn's signal aborts. */
+export async function runTurn(turn: Turn): Promise<Measured> {
+  const fleet = new Fleet(turn, await freePorts(turn.peers + 1));
+  const timeline = turn.onTimeline && new Timeline(fleet);
+  const notes: TurnNotes = {};
+  const endMeasurement = () => {
+    const sample = fleet.sample();
+    notes.joinTo ??= sample;
+    notes.loadTo = sample;
+    notes.resources = fleet.resources();
+    timeline?.stop(sample);
+  };
+  try {
+    await fleet.start();
+    notes.joinFrom = fleet.sample();
+    timeline?.stepFrom(notes.joinFrom);
+    await fleet.join();
+    notes.joinTo = notes.loadFrom = fleet.sample();
+    timeline?.stepFrom(notes.loadFrom);
+    fleet.load();
+    await scenarios[turn.scenario](fleet, turn.script, notes);
+    endMeasurement();
+    await endLoad(fleet);
+  } catch (error) {
+    if (notes.loadTo === undefined) endMeasurement();
+    if (!(error instanceof FleetFailure)) throw error;
+    notes.gaveUp = error.message;
+    await Promise.race([fleet.collect(), pause(lastReportMaxMs, undefined, { ref: false })]);
+  } finally {
+    await fleet.end();
+  }
+  if (timeline) turn.onTimeline?.(timeline.table(notes.joinTo!.at));
+  return measuredOf(turn.peers, fleet.histories, notes);
+}
+
+/** Waits for the open calls, and for the messages on their way. */
+async function endLoad(fleet: Fleet): Promise<void> {
+  await fleet.wait("the end of the load", Promise.all(fleet.running.map((member) => member.order("endLoad"))));
+  for (const limitAt = now() + arrivalMaxMs; ; await fleet.pause(500)) {
+    await fleet.wait("the last report", fleet.collect());
+    if (now() >= limitAt || outcomesOf(fleet.histories).every(({ missing }) => missing === 0)) return;
+  }
+}

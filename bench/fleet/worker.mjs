@@ -1,0 +1,134 @@
+// One process of a fleet: makes its share of the load with the client of a system, on the orders of `member.ts`.
+import { Socket } from "node:net";
+import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
+import { seededRandom } from "../../dist/core/random.js";
+import { burstId, decode, encode } from "./payload.mjs";
+
+/** The same clock in all processes of a machine. */
+const now = () => Number(process.hrtime.bigint()) / 1e6;
+/** Ids of each process. At 10,000 calls a second, they last for a day. */
+const idsMax = 2 ** 30;
+/** How much longer than a request's timeout the end waits for open calls, so that the timeout is the reported cause. */
+const settleMarginMs = 2_000;
+
+let job;
+let connect;
+let client;
+let nextId;
+let isLoading = false;
+/** Counts since the start. */
+const counts = { dials: 0, suspicions: 0, burstCalls: 0, burstFailures: 0 };
+/** What the next report brings. */
+const calls = [];
+const deliveries = [];
+/** Calls that have not settled, with their promises. */
+const open = new Map();
+
+// For clients that do not count their dials. `tls.connect` comes here too, and no diagnostics channel of Node.js 20 has it.
+const connectSocket = Socket.prototype.connect;
+Socket.prototype.connect = function (...words) {
+  counts.dials++;
+  return connectSocket.apply(this, words);
+};
+
+/** A generator for each purpose, so that the order of events changes no draw. */
+function randomFor(purpose) {
+  return seededRandom(seededRandom(job.randomSeed).below(2 ** 31) + 8 * job.serial + purpose);
+}
+
+function heard(payload) {
+  const { id, sender } = decode(payload);
+  if (id !== burstId && sender !== job.index) deliveries.push([id, now()]);
+}
+
+function settle(call, error) {
+  if (open.delete(call)) calls.push({ ...call, settledAt: now(), error });
+}
+
+function begin(kind, to) {
+  const call = { id: nextId++, kind, to, at: now() };
+  const made = (async () => client[kind](encode(call.id, job.index), to))();
+  const settled = made.then(
+    () => settle(call),
+    (error) => settle(call, String(error.code ?? error.name)),
+  );
+  open.set(call, settled);
+}
+
+/** A Poisson process that waits for no answer, so that a slow system gets the same load as a quick one. */
+async function callAtRandom(kind, fleetPerS, random) {
+  const size = job.ports.length;
+  const meanGapMs = (1_000 * size) / fleetPerS;
+  for (let due = now(); ; ) {
+    due -= meanGapMs * Math.log(1 - random.below(2 ** 30) / 2 ** 30);
+    await pause(Math.max(0, due - now()));
+    if (!isLoading) return;
+    begin(kind, (job.index + 1 + random.below(size - 1)) % size);
+  }
+}
+
+/** Only Hearsay acknowledges a message. So a request paces each one, or the others would only fill their queues. */
+async function callAtFullSpeed(until) {
+  while (now() < until) {
+    const pair = ["publish", "request"].map(async (kind) => client[kind](encode(burstId, job.index)));
+    for (const { status } of await Promise.allSettled(pair)) {
+      counts[status === "fulfilled" ? "burstCalls" : "burstFailures"]++;
+    }
+    // A call that a peer answers itself may never leave the microtasks.
+    await turn();
+  }
+}
+
+async function endLoad() {
+  isLoading = false;
+  await Promise.race([Promise.all(open.values()), pause(job.requestTimeoutMs + settleMarginMs)]);
+  for (const call of open.keys()) settle(call, "unsettled");
+}
+
+const orders = {
+  async prepare(given) {
+    job = given;
+    nextId = job.serial * idsMax;
+    connect = await (await import(job.client)).prepare(job);
+    counts.dials = 0;
+  },
+  async join(atLeast) {
+    client = await connect({
+      heard,
+      suspected: () => counts.suspicions++,
+      died: (id) => process.send({ death: { id, at: now() } }),
+      random: randomFor(0),
+    });
+    return (await client.ready(atLeast)) ?? {};
+  },
+  load() {
+    isLoading = true;
+    for (const [place, [kind, perS]] of Object.entries(job.rates).entries()) {
+      if (perS > 0) void callAtRandom(kind, perS, randomFor(1 + place));
+    }
+  },
+  burst({ until, window }) {
+    for (let lane = 0; lane < window; lane++) void callAtFullSpeed(until);
+  },
+  endLoad,
+  async drain() {
+    // A closed peer has no counters.
+    const atClose = orders.report();
+    const settled = endLoad();
+    const error = await client.drain(settled).then(
+      () => undefined,
+      (cause) => String(cause.code ?? cause.name),
+    );
+    await settled;
+    return { reports: [atClose, { ...orders.report(), counts: atClose.counts }], error };
+  },
+  report() {
+    const { dials = counts.dials, checks, repairs } = client?.counters?.() ?? {};
+    return { counts: { ...counts, dials, checks, repairs }, calls: calls.splice(0), deliveries: deliveries.splice(0) };
+  },
+};
+
+process.on("disconnect", () => process.exit());
+process.on("message", async ({ number, order, value }) => {
+  process.send({ number, result: await orders[order](value) });
+});
