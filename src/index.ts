@@ -12,7 +12,7 @@ export type {
   WorkOptions,
 } from "./api/call-options.js";
 export type { Job, Question, QuestionHandler, Reply, Responder, Worker } from "./api/calls/question.js";
-export type { PeerTopics } from "./api/calls/survey.js";
+export type { PeerTopics, TopicsSurvey } from "./api/calls/survey.js";
 export {
   type ClassicPeerConfig,
   classicPeerDefaults,

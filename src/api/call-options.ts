@@ -58,7 +58,7 @@ export interface DispatchOptions extends NoteOptions {
 
 /** Options of a question to all peers about their topics. */
 export interface SurveyOptions {
-  /** Peers that don't answer within this many milliseconds are left out. Default: 1,000. */
+  /** The longest wait for other peers, in milliseconds. Default: 1,000. */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait with an `AbortError`. */
   readonly signal?: AbortSignal | undefined;

@@ -11,13 +11,16 @@ import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { listenedEvents } from "../core/peer-events.js";
+import type { FindOptions } from "./call-options.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
+import { findPeers, type SurveySources } from "./calls/survey.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
 import { Interceptors } from "./interceptors.js";
 import { Listeners } from "./listeners.js";
 import { isPart, PartJoiner } from "./parts.js";
+import type { NativePeerState } from "./peer-choice.js";
 import { Publications } from "./publications.js";
 import { type RequestEvent, Requests } from "./requests.js";
 import { onlookers, Routes } from "./routes.js";
@@ -132,13 +135,27 @@ export class PeerInbox {
     this.events.isolated = runner.isolated;
     this.sender.start(maxPayloadBytes);
     this.maps.start(runner);
-    this.caller = new Caller({ ...shared, ownOffers: () => this.server.list() });
+    const table = runner.call((core) => core.topics);
     this.server = new Server({
       ...shared,
+      table,
       changed: () => this.caller.providers.outdate(),
       subscribes: (topic) => this.#inOrder.isWanted(topic) || this.#inAnyOrder.isWanted(topic),
       topics: () => this.topics(),
     });
+    this.caller = new Caller({ ...shared, topics: table, ownOffers: this.server });
+    table.onChange = () => this.caller.providers.outdate();
+  }
+
+  /** See {@link findPeers}. */
+  findPeers(peers: () => NativePeerState[], options: FindOptions): Promise<NativePeerState[]> {
+    const sources: SurveySources = {
+      schedule: this.#schedule,
+      requests: this.requests,
+      can: (abilities) => this.server.can(abilities),
+      whenEnded: (listener) => this.whenEnded(listener),
+    };
+    return findPeers(sources, peers, options);
   }
 
   /** What this peer does with each topic. */
@@ -188,7 +205,9 @@ export class PeerInbox {
     else if (isOfRequests(event)) this.requests.notify(event);
     else if (event.type === "entry") this.maps.changed(event.entry);
     else if (event.type !== "state-known") {
-      if ("peer" in event || event.type === "joined") this.caller.providers.outdate();
+      if (event.type === "dead" && event.peer.id !== undefined) {
+        this.caller.providers.died(event.peer.id, event.peer.epoch);
+      }
       if (event.type === "dead" || event.type === "leave") {
         const { id, epoch } = event.peer;
         if (id !== undefined) this.#schedule.soon(() => this.server.peerEnded(id, epoch, event.type === "leave"));

@@ -42,7 +42,7 @@ export class LastWork {
     const { server, caller, listeners } = this.#inbox;
     const calls = (): number => server.runs.calls + caller.open;
     server.withdraw("draining");
-    await this.#settle(() => server.offers.areKnown, watchersMaxMs, watchersMaxMs);
+    await this.#settle(() => server.isWithdrawalKnown, watchersMaxMs, watchersMaxMs);
     // Until then the handlers may need what listeners keep up to date.
     await this.#settle(() => calls() === 0, Number.POSITIVE_INFINITY);
     listeners.end();

@@ -40,7 +40,7 @@ import {
 import { AnswerStream } from "./calls/answer-stream.js";
 import { requestTimeoutMs } from "./calls/caller.js";
 import type { QuestionHandler, Worker } from "./calls/question.js";
-import { findPeers, type PeerTopics, topicsOf } from "./calls/survey.js";
+import { type TopicsSurvey, topicsOf } from "./calls/survey.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
@@ -326,27 +326,29 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * The living peers that subscribe to a topic, answer it, or work on it, this one included. It asks them, so the list
-   * is up to date. Peers of release 0.2 are left out.
+   * The living peers that subscribe to a topic, answer it, or work on it, this one included. It waits for changes that
+   * are on their way, so the list is up to date. Peers of release 0.2 are left out.
    *
    * ```ts
    * const readers = await peer.findPeers({ subscribes: "orders" });
    * ```
    *
-   * @throws HearsayError as a rejection: `bad-topic`, `bad-option`, `aborted`, `closed`
+   * @throws HearsayError as a rejection: `bad-topic`, `bad-option`, `aborted`, `closed`; `timeout` if the list may lack
+   *   a peer
    */
   async findPeers(options: FindOptions): Promise<NativePeerState[]> {
     checkNames(options, findOptions);
     this.#mustBeOpen();
-    return findPeers(this.#inbox.requests, this.#present().filter(isWanted(options.where)), options);
+    const isListed = isWanted(options.where);
+    return this.#inbox.findPeers(() => this.#present().filter(isListed), options);
   }
 
   /**
-   * Asks all living peers, this one included, what they do with each topic. Peers of release 0.2 are left out.
+   * Asks all living peers, this one included, what they do with each topic. `missing` has those without an answer.
    *
    * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
    */
-  async topics(options: TopicsOptions = {}): Promise<PeerTopics[]> {
+  async topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
     checkNames(options, surveyOptions);
     this.#mustBeOpen();
     return topicsOf(this.#inbox.requests, this.#present(), options);
@@ -519,10 +521,16 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     const { interests } = filter;
     return this.#runner.call((core, now) => {
       const { straight } = core;
-      for (const topic of interests) straight.subscribed(now, topic);
+      let { isExact } = filter;
+      for (const topic of interests) straight.subscribed(now, topic, isExact);
       const interest: ReaderInterest = {
         end() {
-          for (const topic of interests) straight.unsubscribed(topic);
+          for (const topic of interests) straight.unsubscribed(topic, isExact);
+        },
+        markApproximate() {
+          interest.end();
+          isExact = false;
+          for (const topic of interests) straight.subscribed(now, topic, isExact);
         },
         tellAll: (done) => this.#runner.call((_core, later) => straight.tellAll(later, done)),
       };

@@ -24,6 +24,7 @@ export type PeerRequests = Pick<
   | "setTags"
   | "state"
   | "straight"
+  | "topics"
 >;
 
 /** A shared map, as its file sees it. Deleted keys have entries too. */

@@ -13,7 +13,7 @@ import { abortError, HearsayError } from "./errors.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { isExpired } from "./message-note.js";
 import type { ReceivedMessage } from "./received-message.js";
-import type { Reader as TopicReader } from "./routes.js";
+import { onlookers, type Reader as TopicReader } from "./routes.js";
 import type { TopicFilter, TopicMatch } from "./topic-filter.js";
 import { onAbort } from "./waiting.js";
 
@@ -105,6 +105,8 @@ export interface SubscriptionRequest extends BufferLimits {
 /** The part of a subscription or listener in the interest of its peer. */
 export interface ReaderInterest {
   end(): void;
+  /** From now on, `findPeers` asks this peer before it lists it. Only in the turn in which the reader has begun. */
+  markApproximate(): void;
   /** Calls back when all living peers know it. */
   tellAll(done: () => void): void;
 }
@@ -274,3 +276,9 @@ export class LiveSubscription implements Subscription, TopicReader {
 }
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
+
+/** Makes a subscription one of the {@link onlookers}, in the turn in which it has begun. */
+export function markOnlooker(subscription: object): void {
+  onlookers.add(subscription);
+  if (subscription instanceof LiveSubscription) subscription.request.interest.markApproximate();
+}

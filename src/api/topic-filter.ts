@@ -22,6 +22,8 @@ export class TopicFilter {
   readonly prefixes = new Set<string>();
   /** Whether there is one topic or prefix, and nothing more to compare. */
   readonly isSimple: boolean;
+  /** Whether {@link interests} stand for no other topics than the filter. */
+  readonly isExact: boolean;
   readonly #patterns: ((topic: string) => boolean)[] = [];
 
   /** @throws HearsayError `bad-topic` */
@@ -38,6 +40,7 @@ export class TopicFilter {
         this.#patterns.push((topic) => topic.startsWith(prefix));
       } else this.topics.add(name);
     }
+    this.isExact = match === "prefix" || (this.prefixes.size === 0 && !names.some((name) => name.endsWith("*")));
     this.isSimple = names.length === 1 && (match !== "glob" || this.prefixes.size === 0);
   }
 

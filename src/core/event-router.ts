@@ -38,7 +38,7 @@ export class EventRouter {
     const parts = this.#parts;
     this.drain(now);
     if (!parts.firstCopy?.isWhole(parts.overlay.searchingSince)) return;
-    this.#joined(false);
+    this.#joined(now, false);
     this.drain(now);
   }
 
@@ -193,10 +193,10 @@ export class EventRouter {
         parts.publisher.alone(now);
         parts.state.alone(now);
         parts.catchUp.alone(now);
-        if (parts.firstCopy !== undefined) this.#joined(true);
+        if (parts.firstCopy !== undefined) this.#joined(now, true);
         break;
       case "joined":
-        if (!parts.holdsAll) this.#joined(event.alone);
+        if (!parts.holdsAll) this.#joined(now, event.alone);
         break;
       case "join-ended":
         parts.effects.notify({ type: "joined", alone: event.isAlone && !parts.classic.knowsPeers });
@@ -262,12 +262,14 @@ export class EventRouter {
         parts.state.moved(now, event.record.id);
         this.#findWay(now, event);
         parts.direct.resume(now, event.record);
+        parts.topics.checkNeighbors(now);
         break;
       case "changed":
         this.#stir(now);
         parts.overlay.stir(now);
         parts.straight.moved(now);
         parts.state.moved(now, event.record.id);
+        parts.topics.memberChanged(now, event.record.id);
         this.#avoidRelay(event);
         if (event.change === "dead") parts.direct.ended(now, event.record, "dead");
         else if (event.change === "leave") parts.direct.ended(now, event.record, "left");
@@ -277,6 +279,7 @@ export class EventRouter {
         break;
       case "distrusted":
         parts.suspicion.clear();
+        parts.topics.distrusted(now);
         parts.straight.moved(now);
         break;
       case "differs":
@@ -287,6 +290,14 @@ export class EventRouter {
         parts.directory.compared(now, record, theirs, parts.comparison.isOfNeighbor(theirs, parts.directory.changedAt));
         break;
       }
+
+      // Who serves what
+      case "topics-changed":
+        parts.straight.topicsChanged(now, event.id);
+        break;
+      case "mixed-changed":
+        parts.straight.mixedChanged(now);
+        break;
 
       // Shared maps
       case "entry":
@@ -372,6 +383,7 @@ export class EventRouter {
     parts.neighbors.splice(neighbor.slot, 0, neighbor);
     this.#addressFailure = "";
     parts.firstCopy?.neighborUp(neighbor);
+    parts.topics.neighborUp(neighbor, parts.firstCopy !== undefined);
     parts.keepalive.neighborUp(now, neighbor);
     parts.broadcast.neighborUp(neighbor);
     parts.straight.moved(now);
@@ -380,6 +392,7 @@ export class EventRouter {
     parts.effects.notify({ type: "link", neighbor: parts.keepalive.stateOf(neighbor) });
     parts.publisher.neighborUp(now);
     parts.directory.neighborUp(now, neighbor);
+    parts.topics.checkNeighbors(now);
     parts.state.neighborUp(now, neighbor);
     const goesFirst = parts.inventory.isNew || !parts.state.isKnown || parts.self.contact.id < neighbor.contact.id;
     parts.comparison.neighborUp(now, neighbor, goesFirst);
@@ -401,6 +414,8 @@ export class EventRouter {
     parts.serve.neighborDown(neighbor);
     parts.watermarks.neighborDown(now, neighbor, reason === "silent");
     parts.comparison.neighborDown(neighbor);
+    parts.topics.neighborDown(now, neighbor);
+    parts.topics.checkNeighbors(now);
     parts.state.neighborDown(now, neighbor);
     parts.effects.notify({ type: "unlink", neighbor: state, reason });
     parts.publisher.neighborDown(now, neighbor);
@@ -444,9 +459,10 @@ export class EventRouter {
     if (parts.stillness.stir(now)) parts.checker.stirred(now);
   }
 
-  #joined(isAlone: boolean): void {
+  #joined(now: number, isAlone: boolean): void {
     const parts = this.#parts;
     parts.firstCopy = undefined;
+    parts.topics.joined(now);
     // Through the outbox: the application first learns what else has ended with the search, such as catching up.
     parts.outbox.put({ type: "join-ended", isAlone });
   }

@@ -430,10 +430,76 @@ export interface News {
   readonly accusations: readonly Accusation[];
 }
 
-/** The sets that neighbors compare: the directory by peer, the kept messages by origin, and the shared state by key. */
-export type SetName = "directory" | "messages" | "entries";
-/** All sets. */
-export const setNames = ["directory", "messages", "entries"] as const;
+/** What a process does with a topic, in the order of the numbers on the wire. */
+export const topicRoles = ["subscribes", "answers", "works"] as const;
+/** One of {@link topicRoles}. */
+export type TopicRole = (typeof topicRoles)[number];
+
+/** One line in the table of topics. */
+export interface TopicEntry {
+  readonly role: TopicRole;
+  readonly topic: string;
+  /** 0 removes the entry. Otherwise the concurrency of a worker, or see `topics/topic-set.ts`. */
+  readonly value: number;
+}
+
+/** One step in the log of a process: see `topics/topic-table.ts`. */
+export interface TopicPage {
+  readonly id: PeerId;
+  readonly epoch: number;
+  /** Counts the pages of this process, from 1. */
+  readonly version: number;
+  /** Whether it replaces all earlier pages. */
+  readonly isSnapshot: boolean;
+  /** Whether it completes a change. A large one has several pages, and counts only as a whole. */
+  readonly isLast: boolean;
+  /** Whether a neighbor of this process lacks {@link topicsCapability}. */
+  readonly hasLegacyNeighbor: boolean;
+  readonly entries: readonly TopicEntry[];
+  /** The signature of the process, if the network has a secret. */
+  readonly proof?: Uint8Array | undefined;
+}
+
+/**
+ * What a poll is for, in the order of the numbers on the wire:
+ * - `read`: the poller wants the last changes of all peers.
+ * - `write`: all peers must have the poller's last changes.
+ * - `drain`: like `write`, and their direct messages to the poller must have arrived.
+ */
+export const pollKinds = ["read", "write", "drain"] as const;
+/** One of {@link pollKinds}. */
+export type PollKind = (typeof pollKinds)[number];
+
+/** Asks all peers for an ack. Each passes it on to its neighbors. */
+export interface Poll {
+  /** 48 random bits. */
+  readonly nonce: number;
+  readonly kind: PollKind;
+  /** The poller, and the version of its log. */
+  readonly id: PeerId;
+  readonly version: number;
+}
+
+/** The answer to a {@link Poll}. It goes back the way that the poll came. */
+export interface PollAck {
+  readonly nonce: number;
+  /** The peer that answers, and the version of its log. */
+  readonly id: PeerId;
+  readonly version: number;
+}
+
+/** News of the table of topics. */
+export interface TopicNews {
+  readonly type: "topics";
+  readonly pages: readonly TopicPage[];
+  readonly polls: readonly Poll[];
+  readonly acks: readonly PollAck[];
+}
+
+/** The sets that neighbors compare: the directory and the topics by peer, kept messages by origin, and maps by key. */
+export const setNames = ["directory", "messages", "entries", "topics"] as const;
+/** One of {@link setNames}. */
+export type SetName = (typeof setNames)[number];
 
 /** The sum over one of the sender's sets. The receiver answers only if its own sum differs. */
 export interface Summary {
@@ -476,7 +542,7 @@ export interface VersionsOf {
   readonly versions: readonly VersionOf[];
 }
 
-/** Asks what the receiver has of these ids. The answer is `news`, `inventory` or `entries`. */
+/** Asks what the receiver has of these ids. The answer is `news`, `inventory`, `entries` or `topics`. */
 export interface Ask {
   readonly type: "ask";
   readonly set: SetName;
@@ -568,6 +634,7 @@ export type Message =
   | VersionsOf
   | Ask
   | News
+  | TopicNews
   | ProbeRequest
   | DirectoryRequest
   | DirectoryPage;
@@ -582,5 +649,8 @@ export const straightCapability = 16;
 export const relayCapability = 64;
 /** The bit in the hello of a peer that can't be dialed. Seeds name other peers first. */
 export const undialableBit = 128;
+/** The capability bit of a peer that understands {@link TopicNews}, and compares the set `topics`. */
+export const topicsCapability = 256;
 /** The capability bits that a peer names to its neighbors. */
-export const peerCapabilities = copiesCapability | historyCapability | straightCapability | relayCapability;
+export const peerCapabilities =
+  copiesCapability | historyCapability | straightCapability | relayCapability | topicsCapability;

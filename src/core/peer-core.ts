@@ -38,6 +38,7 @@ import type { EntryRequest } from "./state/replica.js";
 import type { SharedState } from "./state/state.js";
 import type { StoreLimit } from "./state/store.js";
 import type { StraightWay } from "./straight/straight.js";
+import type { Topics } from "./topics/topics.js";
 import { relaysOf } from "./undialable.js";
 
 /** A part that owns links. */
@@ -48,6 +49,24 @@ interface LinkUser {
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void;
 }
+
+/** The part of the table of topics that the API uses. */
+export type TopicsOfCore = Pick<
+  Topics,
+  | "announce"
+  | "count"
+  | "isLegacy"
+  | "isMixed"
+  | "isRelearning"
+  | "of"
+  | "onChange"
+  | "ownEntries"
+  | "poll"
+  | "refreshOnce"
+  | "revision"
+  | "setWorker"
+  | "withdraw"
+>;
 
 /** Limit for messages that wait for their publisher's record. If it is reached, all are dropped, and repaired later. */
 const earlyMaxBytes = 4_194_304;
@@ -163,6 +182,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
   get straight(): Pick<StraightWay, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
     return this.#parts.straight;
+  }
+
+  /** Who serves what. The methods that take the time are inputs, but emit nothing. */
+  get topics(): TopicsOfCore {
+    return this.#parts.topics;
   }
 
   /** The time limits of the API. Setting one is an input, but emits nothing. */
@@ -345,6 +369,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.broadcast.congested(neighbor, isCongested);
     this.#parts.serve.congested(now, neighbor, isCongested);
     this.#parts.comparison.congested(neighbor, isCongested);
+    this.#parts.topics.congested(now, neighbor, isCongested);
     this.#parts.effects.notify({
       type: "slow",
       neighbor: this.#parts.keepalive.stateOf(neighbor),
@@ -492,6 +517,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         if (this.#early.size > 0) {
           this.#takeEarly(now, [...message.records, ...message.ended.map(({ record }) => record)]);
         }
+        break;
+      case "topics":
+        if (!parts.topics.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "entries":
       case "copy":

@@ -47,6 +47,7 @@ import { SharedState, type StateEvent } from "./state/state.js";
 import { type StraightEvent, StraightWay } from "./straight/straight.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
 import { Timers } from "./timers.js";
+import { Topics, type TopicsEvent } from "./topics/topics.js";
 import { isUndialable } from "./undialable.js";
 
 /** The outside world of a peer. */
@@ -85,6 +86,7 @@ export type PartEvent =
   | ComparisonEvent
   | DirectEvent
   | StateEvent
+  | TopicsEvent
   | InventoryEvent
   | CatchUpEvent
   | StraightEvent
@@ -117,6 +119,7 @@ export class PeerParts {
   readonly serve: Serve;
   readonly gaps: Gaps;
   readonly directory: Directory;
+  readonly topics: Topics;
   readonly direct: DirectMessages;
   readonly state: SharedState;
   readonly suspicion: Suspicion;
@@ -226,7 +229,22 @@ export class PeerParts {
       },
       io,
     );
-    const sets = { directory: this.directory, messages: this.inventory, entries: this.state };
+    const isDirectoryKnown = () => this.isDirectoryKnown;
+    this.topics = new Topics(
+      self,
+      config.directory,
+      {
+        directory: this.directory,
+        signatures,
+        pace: this.promptPace,
+        patience: () => health.patience,
+        neighbors,
+        isDirectoryKnown,
+        isSendingTo: (id) => this.direct.isSendingTo(id),
+      },
+      io,
+    );
+    const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
     this.suspicion = new Suspicion(
       { id: contact.id, signatures },
@@ -263,7 +281,8 @@ export class PeerParts {
         members,
         neighbors,
         isSuspect: (id) => members.statusOf(id) === "suspect",
-        isDirectoryKnown: () => this.isDirectoryKnown,
+        isDirectoryKnown,
+        topics: this.topics,
         sendDirect: (now, request) => this.direct.send(now, request),
       },
       io,

@@ -5,11 +5,11 @@
  * The driver makes the signatures: see `net/security/`. `peer.ts` has batches checked as they arrive.
  */
 import type { Batch } from "./batch.js";
-import type { Direct, Entry } from "./message.js";
+import type { Direct, Entry, TopicPage } from "./message.js";
 import type { Accusation, PeerRecord } from "./record.js";
 
 /** What others pass on in a peer's name. */
-export type Statement = PeerRecord | Accusation | Batch | Direct | Entry;
+export type Statement = PeerRecord | Accusation | Batch | Direct | Entry | TopicPage;
 
 /**
  * The result of a check. `ignored`: the statement may be true but lacks proof, for example if its origin has no secret

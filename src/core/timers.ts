@@ -38,6 +38,11 @@ const timerNames = [
   "call-stranger",
   "send-news", // IDLE: once for each pulse
 
+  // topics/
+  "write-topics",
+  "poll-peers",
+  "send-topics",
+
   // direct/
   "retry-direct-messages",
 

@@ -49,7 +49,11 @@ class Pair {
         tell: (now, to, ids) => news.tellOf(now, to, ids),
       };
       const messages: ComparedSet = { versions: noVersions, isOver: () => true, tell: () => 0 };
-      return new Comparison(2_000, { directory, messages, entries: messages }, { ...io, emit: () => {} });
+      return new Comparison(
+        2_000,
+        { directory, messages, entries: messages, topics: { ...messages, versionsFor: () => undefined } },
+        { ...io, emit: () => {} },
+      );
     };
     this.#sides = [side(0), side(1)];
   }

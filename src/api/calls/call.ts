@@ -111,6 +111,7 @@ export abstract class Call<Result> implements Asked {
 
   protected send(provider: Provider, content: Content): void {
     this.provider = provider;
+    provider.wasCalled = true;
     this.#token = this.sources.requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, this);
   }
 

@@ -20,7 +20,7 @@ import { type ProviderSources, Providers } from "./providers.js";
 import { Request, type RequesterSources } from "./requester.js";
 
 /** What the caller needs of its peer. */
-export interface CallerSources extends Pick<CallSources, "clockMs">, Omit<ProviderSources, "changed"> {
+export interface CallerSources extends Pick<CallSources, "clockMs">, Omit<ProviderSources, "changed" | "isWaiting"> {
   readonly id: PeerId;
   readonly counts: TopicCounts;
   readonly maxPayloadBytes: number;
@@ -49,7 +49,11 @@ export class Caller {
 
   constructor(sources: CallerSources) {
     const { id, schedule, requests, clockMs } = sources;
-    this.providers = new Providers({ ...sources, changed: () => this.#goOn() });
+    this.providers = new Providers({
+      ...sources,
+      isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
+      changed: () => this.#goOn(),
+    });
     const random = seededRandom(Number.parseInt(id.slice(-8), 16));
     this.#sources = {
       schedule,

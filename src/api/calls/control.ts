@@ -8,16 +8,16 @@ export const controlTopic = "hearsay/calls";
 /** A question on {@link controlTopic}. */
 export type Control =
   /**
-   * Answered with {@link OfferList} as soon as that has another version than this one. `isFirst`: the asker waits for no
-   * call at this peer. It may have taken this peer for dead, and then could not cancel them.
+   * Only in a mixed network. Answered with {@link OfferList} as soon as that has another version than this one.
+   * `isFirst`: release 0.3 says so in place of a `cancel` without a number.
    */
   | { readonly type: "offers"; readonly version: number; readonly isFirst: boolean }
   /** Answered with a number as soon as the worker has room for so many jobs of the asker. */
   | { readonly type: "room"; readonly topic: string }
   /** Answered with the next piece of a stream. */
   | { readonly type: "next"; readonly call: number }
-  /** The asker has given up a request or job. */
-  | { readonly type: "cancel"; readonly call: number }
+  /** The asker has given up a request or job; without a number, all of them. */
+  | { readonly type: "cancel"; readonly call?: number }
   /** Answered with whether the peer subscribes to, answers or works on all of the given topics. */
   | ({ readonly type: "find" } & Abilities)
   /** Answered with a list of `TopicState`. */

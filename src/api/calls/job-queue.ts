@@ -78,7 +78,7 @@ export class JobQueue {
   goOn(): void {
     const { providers } = this.#sources;
     if (this.#lines.size === 0 || !providers.prepare()) return;
-    const workers = [...providers.all].filter(({ works, peer }) => works.has(this.#topic) && peer.status === "alive");
+    const workers = providers.workers(this.#topic).filter(({ peer }) => peer.status === "alive");
     const lines = [...this.#lines.values()].sort((a, b) => a.jobs.items[0]!.number - b.jobs.items[0]!.number);
     for (const { failedAt, jobs } of lines) {
       // A broken worker always has a free slot, and would use up all attempts.
@@ -116,7 +116,7 @@ export class JobQueue {
     for (const worker of workers) {
       const { open, room } = this.#slotsOf(worker);
       const { turn } = worker;
-      const load = open / worker.works.get(this.#topic)!;
+      const load = open / worker.concurrency(this.#topic);
       if (room <= 0 || load >= 1) continue;
       if (best === undefined || load < best.load || (load === best.load && turn < best.turn))
         best = { worker, load, turn };
@@ -127,7 +127,7 @@ export class JobQueue {
   #slotsOf(worker: Provider): Slots {
     let slots = this.#slots.get(worker);
     if (slots === undefined) {
-      slots = { open: 0, room: worker.works.get(this.#topic) ?? 0, hasTicket: false };
+      slots = { open: 0, room: worker.concurrency(this.#topic), hasTicket: false };
       this.#slots.set(worker, slots);
     }
     return slots;
@@ -135,12 +135,12 @@ export class JobQueue {
 
   #addRoom(worker: Provider, more: number): void {
     const slots = this.#slotsOf(worker);
-    slots.room = Math.max(0, Math.min(slots.room + more, (worker.works.get(this.#topic) ?? 0) - slots.open));
+    slots.room = Math.max(0, Math.min(slots.room + more, worker.concurrency(this.#topic) - slots.open));
   }
 
   #askForRoom(worker: Provider): void {
     const slots = this.#slotsOf(worker);
-    if (slots.hasTicket || slots.open >= worker.works.get(this.#topic)!) return;
+    if (slots.hasTicket || slots.open >= worker.concurrency(this.#topic)) return;
     slots.hasTicket = true;
     const { requests, schedule } = this.#sources;
     const ended = (): void => {

@@ -1,22 +1,23 @@
-/**
- * The peers that may take this peer's requests and jobs, and what each of them offers. From the first request on, this
- * peer keeps one question open at each of them: see `own-offers.ts`.
- */
+/** The peers that may take this peer's requests and jobs. The table of topics says what each of them offers. */
 import type { PeerId } from "../../core/identity.js";
-import { Interest } from "../../core/straight/interest.js";
+import type { TopicsOfCore } from "../../core/peer-core.js";
+import { setRecent } from "../../core/recent.js";
+import type { TopicSet } from "../../core/topics/topic-set.js";
 import type { NativePeerState } from "../peer-choice.js";
 import type { Requests } from "../requests.js";
 import type { Schedule } from "../schedule.js";
-import { contentOf, isOfferList, type OfferList, readControl } from "./control.js";
+import { contentOf } from "./control.js";
+import { OfferWatch } from "./legacy/offer-watch.js";
 
-/** The first calls wait this long for the offers of all peers, so that they don't all go to the quickest one. */
+/** The longest wait of the first calls for the offers of others. */
 const startMaxMs = 1_000;
-/** `no-responder` waits this long for a peer to confirm its offers. */
-const checkMaxMs = 250;
-/** The pause before a question that has failed is asked again. */
-const againMs = 1_000;
 /** Limit for tables by topic. There may be a topic for each user. */
 const topicsMax = 1_000;
+/** A notice that all calls were given up is kept this long for a peer that can't be reached. */
+const cancelMaxMs = 30_000;
+
+/** What a process offers. */
+export type Offers = Pick<TopicSet, "match">;
 
 /** One process that is alive or suspect. */
 export class Provider {
@@ -25,34 +26,36 @@ export class Provider {
   busy = 0;
   /** When it last got a job, as a count of {@link Providers.turns}. */
   turn = 0;
-  /** By topic: its concurrency. */
-  works: ReadonlyMap<string, number> = new Map();
-  /** 0 until it has told its offers. */
-  version = 0;
-  /** Whether it can't tell them, as a peer of release 0.2. It may answer any topic that it has not refused. */
-  isMute = false;
+  /** Whether it was ever sent a call. */
+  wasCalled = false;
+  /** Undefined until they are known. */
+  offers: Offers | undefined;
+  /** Only in a mixed network. */
+  watch: OfferWatch | undefined;
+  /** Topics that it has refused while it {@link isMute}. */
   readonly refused = new Set<string>();
-  /** Whether callers without a responder should wait for its offers. */
-  isAwaited = true;
-  wasAsked = false;
-  /** The token of the open question. */
-  asking: number | undefined;
-  #answers = new Interest();
 
   constructor(peer: NativePeerState) {
     this.peer = peer;
   }
 
-  answers(topic: string): boolean {
-    return this.isMute || this.#answers.hasAny([topic]);
+  /** See {@link OfferWatch.isMute}. */
+  get isMute(): boolean {
+    return this.watch?.isMute === true;
   }
 
-  told({ version, answers, works }: OfferList): void {
-    this.version = version;
-    this.isAwaited = this.isMute = false;
-    this.works = new Map(works);
-    this.#answers = new Interest();
-    this.#answers.change({ type: "interest", version, isNew: true, isLast: true, added: answers, removed: [] });
+  /** Whether callers without a responder should wait for its offers. */
+  get isAwaited(): boolean {
+    return this.peer.status === "alive" && (this.watch?.isAwaited ?? this.offers === undefined);
+  }
+
+  answers(topic: string): boolean {
+    return this.isMute || (this.offers?.match("answers", topic) ?? 0) > 0;
+  }
+
+  /** How many jobs of a topic it does at a time; 0 if it has no worker. */
+  concurrency(topic: string): number {
+    return this.offers?.match("works", topic) ?? 0;
   }
 }
 
@@ -60,7 +63,10 @@ export class Provider {
 export interface ProviderSources {
   readonly schedule: Schedule;
   readonly requests: Requests;
-  ownOffers(): Omit<OfferList, "version">;
+  readonly topics: TopicsOfCore;
+  readonly ownOffers: Offers;
+  /** Whether calls wait for a provider. */
+  isWaiting(): boolean;
   /** Calls that wait may go on. */
   changed(): void;
 }
@@ -71,49 +77,68 @@ export class Providers {
   turns = 0;
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
-  readonly #responders = new Map<string, readonly Provider[]>();
-  readonly #refreshSoon: () => void;
+  /** The epochs of dead processes that were called. One that returns may still work on calls that have failed here. */
+  readonly #abandoned = new Map<PeerId, number>();
+  readonly #byTopic = {
+    answers: new Map<string, readonly Provider[]>(),
+    works: new Map<string, readonly Provider[]>(),
+  };
+  readonly #goOnSoon: () => void;
   #phase: "unused" | "joining" | "starting" | "running" = "unused";
-  #isStale = true;
+  /** The revision of the table that the providers stand for; -1 if something else has changed. */
+  #revision = -1;
+  #isFresh = false;
 
   constructor(sources: ProviderSources) {
     this.#sources = sources;
-    this.#refreshSoon = sources.schedule.once(() => {
-      if (this.#isStale) this.#refresh();
+    this.#goOnSoon = sources.schedule.once(() => {
+      this.prepare();
       sources.changed();
     });
   }
 
-  get all(): Iterable<Provider> {
-    return this.#byId.values();
-  }
-
   /** Whether a peer that seems alive has yet to tell its offers. */
   get isAwaiting(): boolean {
-    return [...this.all].some(({ isAwaited, peer }) => isAwaited && peer.status === "alive");
+    return this.#sources.topics.isRelearning || [...this.#byId.values()].some(({ isAwaited }) => isAwaited);
   }
 
   /** Brings the list up to date. @returns whether calls can be placed */
   prepare(): boolean {
     if (this.#phase === "unused") this.#phase = "joining";
-    if (this.#isStale) this.#refresh();
+    // Through the runner: after a long stop, an overdue timer of the core first drops what is too old.
+    const peers = this.#sources.schedule.runner.call((core) => {
+      if (core.topics.revision === this.#revision || !core.isDirectoryKnown) return undefined;
+      this.#revision = core.topics.revision;
+      return core.peers() as readonly NativePeerState[];
+    });
+    if (peers !== undefined) this.#refresh(peers);
     return this.#phase === "running";
   }
 
   /** The directory or an offer has changed. The core may call this. */
   outdate(): void {
-    this.#isStale = true;
-    if (this.#phase !== "unused") this.#refreshSoon();
+    this.#revision = -1;
+    if (this.#phase === "unused") return;
+    const { isWaiting, topics } = this.#sources;
+    if (isWaiting() || topics.isMixed || this.#abandoned.size > 0) this.#goOnSoon();
+  }
+
+  /** A process counts as dead. If it comes back, it is a new provider. The core calls this. */
+  died(id: PeerId, epoch: number): void {
+    const provider = this.#byId.get(id);
+    if (provider?.peer.epoch !== epoch) return;
+    this.#byId.delete(id);
+    if (provider.wasCalled && !provider.isMute) setRecent(this.#abandoned, id, epoch, topicsMax);
   }
 
   /** Those that may answer a topic. */
   responders(topic: string): readonly Provider[] {
-    const known = this.#responders.get(topic);
-    if (known !== undefined) return known;
-    if (this.#responders.size >= topicsMax) this.#responders.clear();
-    const responders = [...this.all].filter((provider) => provider.answers(topic));
-    this.#responders.set(topic, responders);
-    return responders;
+    return this.#byTopic.answers.get(topic) ?? this.#find("answers", topic, (one) => one.answers(topic));
+  }
+
+  /** Those that have a worker for a topic. */
+  workers(topic: string): readonly Provider[] {
+    return this.#byTopic.works.get(topic) ?? this.#find("works", topic, (one) => one.concurrency(topic) > 0);
   }
 
   /** A provider has no responder for a topic. */
@@ -122,80 +147,78 @@ export class Providers {
     if (isMute) refused.add(topic);
   }
 
-  /** Asks all for their offers again, because a change may be on its way. See {@link isAwaiting}. */
-  check(): void {
-    // With overlapping rounds, some answer would always be missing.
-    if (this.isAwaiting) return;
-    const checked = [...this.all].filter(({ isAwaited, isMute, peer }) => !isAwaited && !isMute && !peer.isSelf);
-    const tokens = checked.map((provider) => {
-      provider.isAwaited = true;
-      return this.#ask(provider, 0);
-    });
-    if (checked.length === 0) return;
-    this.#sources.schedule.after(checkMaxMs, () => {
-      for (const [index, provider] of checked.entries()) provider.isAwaited &&= provider.asking !== tokens[index];
-      this.#sources.changed();
-    });
+  /** Calls back when the offers have come that were made before this call, or when {@link isAwaiting} covers them. */
+  check(end: () => void): void {
+    const { schedule } = this.#sources;
+    const ended = (): void => {
+      // With overlapping rounds, some answer would always be missing.
+      if (this.prepare() && !this.isAwaiting) for (const { watch } of this.#byId.values()) watch?.check();
+      end();
+    };
+    schedule.runner.call(({ topics }, now) => topics.poll(now, "read", () => schedule.soon(ended)));
   }
 
-  #refresh(): void {
-    this.#isStale = false;
-    const { schedule, requests, ownOffers } = this.#sources;
-    const peers = schedule.runner.call((core) => (core.isDirectoryKnown ? core.peers() : undefined));
-    if (peers === undefined) return;
+  #find(role: "answers" | "works", topic: string, matches: (one: Provider) => boolean): readonly Provider[] {
+    const known = this.#byTopic[role];
+    if (known.size >= topicsMax) known.clear();
+    const found = [...this.#byId.values()].filter(matches);
+    known.set(topic, found);
+    return found;
+  }
+
+  #refresh(peers: readonly NativePeerState[]): void {
+    const { topics, ownOffers } = this.#sources;
     const before = new Map(this.#byId);
     this.#byId.clear();
-    this.#responders.clear();
-    for (const peer of peers as readonly NativePeerState[]) {
+    this.#byTopic.answers.clear();
+    this.#byTopic.works.clear();
+    for (const peer of peers) {
       if (peer.id === undefined || peer.isObserver || (peer.status !== "alive" && peer.status !== "suspect")) continue;
       const known = before.get(peer.id);
       const provider = known?.peer.epoch === peer.epoch && before.delete(peer.id) ? known : new Provider(peer);
       provider.peer = peer;
       this.#byId.set(peer.id, provider);
-      if (peer.isSelf) provider.told({ version: 1, ...ownOffers() });
-      else if (provider.asking === undefined && !provider.isMute) this.#ask(provider, provider.version);
+      if (this.#abandoned.size > 0) this.#cancelAbandoned(peer);
+      if (!peer.isSelf) this.#watch(provider);
+      provider.offers = peer.isSelf ? ownOffers : (provider.watch?.offers ?? topics.of(peer.id, peer.epoch));
     }
-    for (const { asking } of before.values()) if (asking !== undefined) requests.forget(asking);
-    if (this.#phase === "joining") {
-      this.#phase = "starting";
-      schedule.after(startMaxMs, () => {
-        this.#phase = "running";
-        this.#sources.changed();
-      });
-    }
-    if (!this.isAwaiting) this.#phase = "running";
+    for (const { watch } of before.values()) watch?.end();
+    if (this.#phase === "joining") this.#start();
+    if (this.#phase === "starting" && this.#isFresh && !(topics.isMixed && this.isAwaiting)) this.#phase = "running";
   }
 
-  #ask(provider: Provider, version: number): number {
-    const { schedule, requests } = this.#sources;
-    if (provider.asking !== undefined) requests.forget(provider.asking);
-    const ended = (): void => {
-      provider.asking = undefined;
-      this.outdate();
-    };
-    const mute = (): void => {
-      provider.isMute = true;
-      provider.isAwaited = false;
-    };
-    const content = contentOf({ type: "offers", version, isFirst: !provider.wasAsked });
-    provider.wasAsked = true;
-    provider.asking = requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, {
-      answered(payload) {
-        const list = readControl(payload);
-        if (isOfferList(list)) provider.told(list);
-        else mute();
-        ended();
-      },
-      missing: (reason) => {
-        // If it comes back, it is a new provider.
-        if (reason === "dead" && this.#byId.get(provider.peer.id) === provider) this.#byId.delete(provider.peer.id);
-        // A responder for `*` of release 0.2 may throw. Later failures mean that the answer was not delivered.
-        if (reason === "no-handler" || (reason === "failed" && provider.version === 0)) mute();
-        provider.isAwaited = false;
-        schedule.soon(() => schedule.after(reason === "failed" ? 0 : againMs, ended));
-        if (provider.isMute) ended();
-      },
+  /** The first calls wait for the latest offers, so that they don't all go to the peer that was quickest. */
+  #start(): void {
+    const { schedule } = this.#sources;
+    this.#phase = "starting";
+    schedule.runner.call(({ topics }, now) =>
+      topics.refreshOnce(now, () => {
+        this.#isFresh = true;
+        this.outdate();
+      }),
+    );
+    schedule.after(startMaxMs, () => {
+      this.#phase = "running";
+      this.#sources.changed();
     });
-    return provider.asking;
+  }
+
+  /** Before any new call goes there: the notice ends all calls of this peer. */
+  #cancelAbandoned({ id, epoch }: NativePeerState): void {
+    const isBack = this.#abandoned.get(id) === epoch;
+    this.#abandoned.delete(id);
+    const ignored = { answered() {}, missing() {} };
+    if (isBack) this.#sources.requests.question(id, contentOf({ type: "cancel" }), cancelMaxMs, ignored);
+  }
+
+  #watch(provider: Provider): void {
+    const { schedule, requests, topics } = this.#sources;
+    if (topics.isMixed) {
+      provider.watch ??= new OfferWatch(provider.peer.id, { schedule, requests, outdate: () => this.outdate() });
+      provider.watch.renew();
+    } else {
+      provider.watch?.end();
+      provider.watch = undefined;
+    }
   }
 }

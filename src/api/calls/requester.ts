@@ -36,7 +36,8 @@ export class Request extends Call<Answer | AnswerStream> {
   #tried: Provider[] | undefined;
   /** Why the last attempt has failed, if that says more than `no-responder`. */
   #error: HearsayError | undefined;
-  #hasChecked = false;
+  /** Before `no-responder`, it waits for the offers that are on their way. */
+  #check: "due" | "running" | "done" = "due";
 
   constructor(request: RequestArguments, sources: RequesterSources) {
     super(request, sources);
@@ -63,10 +64,14 @@ export class Request extends Call<Answer | AnswerStream> {
       this.send(provider, { topic, payload, note: writeNote(note) });
       return;
     }
-    if (isPrepared && !this.#hasChecked) providers.check();
-    // The offers that the start has asked for are fresh.
-    this.#hasChecked = true;
-    if (!isPrepared || providers.isAwaiting) parked.add(this);
+    if (isPrepared && this.#check === "due") {
+      this.#check = "running";
+      providers.check(() => {
+        this.#check = "done";
+        if (parked.delete(this)) this.place();
+      });
+    }
+    if (this.#check !== "done" || providers.isAwaiting) parked.add(this);
     else this.fail(this.#error ?? new HearsayError("no-responder", `no living peer answers ${JSON.stringify(topic)}`));
   }
 

@@ -1,13 +1,17 @@
 /** The answering side of a peer: its responders and workers, and which of them gets a question. */
 import type { Batch } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
+import type { TopicRole } from "../../core/message.js";
+import type { TopicsOfCore } from "../../core/peer-core.js";
+import { workersMax } from "../../core/topics/own-topics.js";
+import { exact } from "../../core/topics/topic-set.js";
 import { closedError, HearsayError } from "../errors.js";
 import { json } from "../payload.js";
 import type { Schedule } from "../schedule.js";
-import { isBroad, isWantedTopic } from "../topic.js";
+import { isBroad } from "../topic.js";
 import type { TopicState } from "../topic-counts.js";
 import { type Abilities, type Control, controlTopic, type OfferList, readControl } from "./control.js";
-import { OwnOffers } from "./own-offers.js";
+import { OwnOffers } from "./legacy/own-offers.js";
 import { LiveQuestion, type QuestionHandler, type Worker } from "./question.js";
 import { type Handler, type RunSources, Runs } from "./runs.js";
 import { WorkerSlots } from "./worker-slots.js";
@@ -16,6 +20,7 @@ import { WorkerSlots } from "./worker-slots.js";
 export interface ServerSources extends RunSources {
   readonly id: PeerId;
   readonly schedule: Schedule;
+  readonly table: TopicsOfCore;
   /** The responders or workers have changed. */
   changed(): void;
   subscribes(topic: string): boolean;
@@ -25,7 +30,7 @@ export interface ServerSources extends RunSources {
 /** The responders and workers of one peer. */
 export class Server {
   readonly runs: Runs;
-  readonly offers: OwnOffers;
+  readonly #offers: OwnOffers;
   readonly #sources: ServerSources;
   readonly #responders = new Map<string, Handler>();
   readonly #workers = new Map<string, WorkerSlots>();
@@ -34,14 +39,29 @@ export class Server {
   readonly #own: LiveQuestion[] = [];
   /** `draining`: it takes no requests and jobs of other peers. `closing`: nor their questions. */
   #phase: "open" | "draining" | "closing" = "open";
+  #isPolling = false;
 
   constructor(sources: ServerSources) {
     this.#sources = sources;
     this.runs = new Runs(sources);
-    this.offers = new OwnOffers(
-      () => (this.#phase === "open" ? this.list() : { answers: [], works: [] }),
+    this.#offers = new OwnOffers(
+      () => ({
+        answers: sources.table.ownEntries("answers").map(({ topic }) => topic),
+        works: sources.table.ownEntries("works").map(({ topic, value }) => [topic, value]),
+      }),
       (question, list) => this.#answer(question, list),
     );
+  }
+
+  /** After {@link withdraw}: whether all callers know of that, and their earlier calls have come. */
+  get isWithdrawalKnown(): boolean {
+    return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.isLegacy(id));
+  }
+
+  /** What this peer takes from itself, as the table of topics would say it. */
+  match(role: TopicRole, topic: string): number {
+    if (role === "works") return this.#workers.get(topic)?.concurrency ?? 0;
+    return this.#responderOf(topic)?.kind === "answer" ? exact : 0;
   }
 
   /** Number of questions and jobs that were taken, and have no reply yet. */
@@ -65,6 +85,9 @@ export class Server {
   /** Does jobs of a topic. @returns a function that ends it */
   work(topic: string, handle: Worker, concurrency: number): () => void {
     if (isBroad(topic)) throw new HearsayError("bad-topic", "the topic of a worker can't end with *");
+    if (this.#workers.size >= workersMax) {
+      throw new HearsayError("busy", `this peer has ${workersMax} workers, which is the limit: end some first`);
+    }
     const grant = (ticket: LiveQuestion, slots: number): void => this.#answer(ticket, slots);
     const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule, grant);
     const remove = this.#add(this.#workers, worker, "works");
@@ -77,9 +100,18 @@ export class Server {
   /** Takes less from other peers from now on, and tells them. */
   withdraw(phase: "draining" | "closing"): void {
     if (this.#phase === "closing") return;
-    const wasOffering = this.#phase === "open" && Object.values(this.list()).some(({ length }) => length > 0);
+    const { table, schedule } = this.#sources;
     this.#phase = phase;
-    if (wasOffering) this.offers.changed();
+    if (schedule.isEnded || !table.withdraw()) return;
+    this.#offers.changed();
+    this.#isPolling = phase === "draining";
+    const known = (): void => {
+      this.#isPolling = false;
+    };
+    schedule.runner.call((_core, now) => {
+      table.announce(now);
+      if (this.#isPolling) table.poll(now, "drain", known);
+    });
   }
 
   /** Questions have come. The handlers run when the core has finished. */
@@ -94,7 +126,7 @@ export class Server {
 
   /** A process has died or left. Not for code that the core has called. */
   peerEnded(id: PeerId, epoch: number, hasLeft: boolean): void {
-    this.offers.forget(id, epoch, !hasLeft);
+    this.#offers.forget(id, epoch, !hasLeft);
     for (const worker of this.#workers.values()) worker.forget(id);
     if (this.runs.size === 0) return;
     const reason = new HearsayError("gone", `the caller has ${hasLeft ? "left" : "died"}`);
@@ -123,15 +155,19 @@ export class Server {
       const advice = `end that ${kind === "work" ? "worker" : "responder"} first`;
       throw new HearsayError("bad-option", `this peer already ${what} on ${JSON.stringify(topic)}: ${advice}`);
     }
-    const changed = (): void => {
-      if (this.#sources.schedule.isEnded) return;
-      if (this.#phase === "open") this.offers.changed();
+    const changed = (step: 1 | -1): void => {
+      const { table, schedule } = this.#sources;
+      if (schedule.isEnded || kind === "internal") return;
+      if (handler instanceof WorkerSlots) table.setWorker(topic, step === 1 ? handler.concurrency : 0);
+      else table.count("answers", topic, step);
+      schedule.runner.call((_core, now) => table.announce(now));
+      if (this.#phase === "open") this.#offers.changed();
       this.#sources.changed();
     };
     handlers.set(topic, handler);
-    changed();
+    changed(1);
     return () => {
-      if (handlers.get(topic) === handler && handlers.delete(topic)) changed();
+      if (handlers.get(topic) === handler && handlers.delete(topic)) changed(-1);
     };
   }
 
@@ -161,7 +197,7 @@ export class Server {
     switch (control.type) {
       case "offers":
         if (control.isFirst) this.runs.cancel(question);
-        this.offers.asked(question, control.version);
+        this.#offers.asked(question, control.version);
         break;
       case "room":
         if (this.#workers.has(control.topic)) this.#workers.get(control.topic)!.wait(question);
@@ -197,9 +233,10 @@ export class Server {
 
   /** The responder of exactly this topic, or else the one with the longest matching beginning. */
   #responderOf(topic: string): Handler | undefined {
-    const exact = this.#responders.get(topic);
-    if (exact !== undefined) return exact;
-    const fitting = [...this.#responders.keys()].filter((wanted) => isWantedTopic(wanted, topic));
-    return this.#responders.get(fitting.sort((a, b) => b.length - a.length)[0] ?? topic);
+    let responder = this.#responders.get(topic);
+    for (let length = topic.length; responder === undefined && length >= 0; length--) {
+      responder = this.#responders.get(`${topic.slice(0, length)}*`);
+    }
+    return responder;
   }
 }

@@ -1,12 +1,15 @@
-/** Asks all peers what they do with topics. */
-import type { PeerState } from "../../core/record.js";
-import { type FindOptions, type SurveyOptions, type TopicsOptions, timeLimit } from "../call-options.js";
-import { HearsayError } from "../errors.js";
+/** Finds out what peers do with topics: from the table of topics, and by a question where that does not say enough. */
+import { topicRoles } from "../../core/message.js";
+import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
+import { type FindOptions, type TopicsOptions, timeLimit } from "../call-options.js";
+import { closedError, HearsayError } from "../errors.js";
 import type { NativePeerState } from "../peer-choice.js";
-import type { Requests } from "../requests.js";
+import type { MissingAnswer, Requests } from "../requests.js";
+import type { Schedule } from "../schedule.js";
 import { checkTopic } from "../topic.js";
 import { noCounts, type TopicState } from "../topic-counts.js";
-import { type Control, contentOf, readControl } from "./control.js";
+import { abortable } from "../waiting.js";
+import { type Abilities, contentOf, readControl } from "./control.js";
 
 /** What one peer does with topics. */
 export interface PeerTopics {
@@ -15,45 +18,101 @@ export interface PeerTopics {
   readonly topics: readonly TopicState[];
 }
 
-const surveyTimeoutMs = 1_000;
+/** The result of `Peer.topics`: one element for each peer that has answered. */
+export type TopicsSurvey = PeerTopics[] & {
+  /** The peers that have not. It is always set, and not enumerable. */
+  readonly missing?: readonly MissingAnswer[];
+};
 
-/** Those of the peers that have the abilities. */
-export async function findPeers(
-  requests: Requests,
-  peers: NativePeerState[],
-  options: FindOptions,
-): Promise<NativePeerState[]> {
-  const { subscribes, answers, works } = options;
-  for (const topic of [subscribes, answers, works]) if (topic !== undefined) checkTopic(topic);
-  const said = await survey(requests, peers, { type: "find", subscribes, answers, works }, options);
-  return peers.filter((peer) => said.get(peer) === true);
+/** What a survey needs of its peer. */
+export interface SurveySources {
+  readonly schedule: Schedule;
+  readonly requests: Requests;
+  /** Whether this peer itself has the abilities. */
+  can(abilities: Abilities): boolean;
+  /** Calls back when the peer has ended. @returns a function that ends the wait */
+  whenEnded(listener: () => void): () => void;
 }
 
-/** The topics of those peers that tell them. */
+const surveyTimeoutMs = 1_000;
+
+/** Those of the peers that have the abilities. `peers` is read when the table is up to date. */
+export async function findPeers(
+  sources: SurveySources,
+  peers: () => NativePeerState[],
+  options: FindOptions,
+): Promise<NativePeerState[]> {
+  const { schedule, requests } = sources;
+  const { subscribes, answers, works, signal, timeoutMs = surveyTimeoutMs } = options;
+  const abilities = { subscribes, answers, works };
+  for (const topic of [subscribes, answers, works]) if (topic !== undefined) checkTopic(topic);
+  const deadline = schedule.now + timeLimit(timeoutMs);
+  await abortable(signal, ({ resolve, reject }) => {
+    schedule.runner.call(({ topics }, now) => topics.poll(now, "read", () => resolve()));
+    const stops = [schedule.after(timeoutMs / 2, resolve), sources.whenEnded(() => reject(closedError()))];
+    return () => {
+      for (const stop of stops) stop();
+    };
+  });
+  if (schedule.isEnded) throw closedError();
+  const table = schedule.runner.call(({ topics }) => topics);
+  if (table.isRelearning)
+    throw new HearsayError("timeout", "this peer was away for long, and does not know all peers yet");
+  const verdicts = new Map(
+    peers().map((peer): [NativePeerState, Verdict] => {
+      if (peer.isSelf) return [peer, sources.can(abilities) ? "yes" : "no"];
+      return [peer, verdictOf(table.of(peer.id, peer.epoch), abilities)];
+    }),
+  );
+  const asked = [...verdicts].flatMap(([peer, verdict]) =>
+    verdict === "likely" || verdict === "unknown" || (table.isMixed && !peer.isSelf) ? [peer] : [],
+  );
+  const how = { timeoutMs: Math.max(1, deadline - schedule.now), signal };
+  const said = await requests.ask(asked, contentOf({ type: "find", ...abilities }), how);
+  for (const { peer, payload } of said.answers) {
+    verdicts.set(peer as NativePeerState, readControl(payload) === true ? "yes" : "no");
+  }
+  for (const { peer, reason } of said.missing) {
+    if (reason !== "timeout") verdicts.delete(peer as NativePeerState);
+    else if (verdicts.get(peer as NativePeerState) === "unknown" && peer.status === "alive") {
+      throw new HearsayError("timeout", `${peer.address} has not told its topics within ${timeoutMs} ms`);
+    }
+  }
+  return [...verdicts].flatMap(([peer, verdict]) => (verdict === "yes" || verdict === "likely" ? [peer] : []));
+}
+
+/** `likely`: an entry matches that may stand for more topics than its peer uses. */
+type Verdict = "yes" | "no" | "likely" | "unknown";
+
+function verdictOf(topics: TopicSet | undefined, abilities: Abilities): Verdict {
+  if (topics === undefined) return "unknown";
+  let verdict: Verdict = "yes";
+  for (const role of topicRoles) {
+    const topic = abilities[role];
+    const value = topic === undefined ? undefined : topics.match(role, topic);
+    if (value === 0) return "no";
+    if (value === approximate && role !== "works") verdict = "likely";
+  }
+  return verdict;
+}
+
+/** The topics of each peer with their counters. These change with every message, so they are asked for. */
 export async function topicsOf(
   requests: Requests,
   peers: NativePeerState[],
-  options: TopicsOptions,
-): Promise<PeerTopics[]> {
-  const { limit } = options;
+  { limit, timeoutMs = surveyTimeoutMs, signal }: TopicsOptions,
+): Promise<TopicsSurvey> {
   if (limit !== undefined && !(Number.isInteger(limit) && limit > 0)) {
     throw new HearsayError("bad-option", `limit must be an integer of at least 1, not ${limit}`);
   }
-  const said = await survey(requests, peers, { type: "topics", limit }, options);
-  return peers.flatMap((peer) => {
+  const how = { timeoutMs: timeLimit(timeoutMs), signal };
+  const { answers, missing } = await requests.ask(peers, contentOf({ type: "topics", limit }), how);
+  const said = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
+  const survey = peers.flatMap((peer) => {
     const topics = said.get(peer);
     return Array.isArray(topics) ? { peer, topics: topics.filter(isTopicState) } : [];
   });
-}
-
-async function survey(
-  requests: Requests,
-  peers: readonly NativePeerState[],
-  control: Control,
-  { timeoutMs = surveyTimeoutMs, signal }: SurveyOptions,
-): Promise<Map<PeerState, unknown>> {
-  const { answers } = await requests.ask(peers, contentOf(control), { timeoutMs: timeLimit(timeoutMs), signal });
-  return new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
+  return Object.defineProperty(survey, "missing", { value: missing });
 }
 
 const fields = Object.entries(noCounts(""));

@@ -156,6 +156,12 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     this.#questions.delete(token);
   }
 
+  /** Whether messages or questions for a peer are unconfirmed. */
+  isSendingTo(id: PeerId): boolean {
+    const record = this.#sources.members.get(id);
+    return record !== undefined && (this.#outboxes.get(keyOf(record))?.requests.count ?? 0) > 0;
+  }
+
   /** A peer has died, left or restarted. */
   ended(now: number, ended: PeerProcess, reason: "dead" | "left"): void {
     const { id } = ended;

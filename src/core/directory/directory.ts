@@ -108,7 +108,7 @@ export class Directory implements ComparedSet {
   }
 
   /** The entries. Read only. */
-  get table(): Members & Pick<DirectoryTable, "records" | "sinceOf" | "statusOf"> {
+  get table(): Members & Pick<DirectoryTable, "isRelearning" | "records" | "sinceOf" | "statusOf"> {
     return this.#table;
   }
 
@@ -130,6 +130,16 @@ export class Directory implements ComparedSet {
   /** See {@link ComparedSet}. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     return this.#news.tellOf(now, neighbor, ids);
+  }
+
+  /** See {@link NewsSpreader.holdMs}. */
+  get holdMs(): number {
+    return this.#news.holdMs;
+  }
+
+  /** Sends the news that is being collected. */
+  flushNews(now: number): void {
+    this.#news.flush(now);
   }
 
   start(now: number): void {

@@ -18,6 +18,10 @@ interface Rumor<Word> {
 
 /** Size limit for a message of news. The wire allows 65,536 bytes. */
 const messageMaxBytes = 32_768;
+/** `newsHoldMs` is the pause in a network of this size. */
+const holdPeers = 32;
+/** A refutation must cross the network within its grace, even if each hop holds it back. */
+const holdFactorMax = 4;
 const accusationBytes = 44 + proofBytes;
 
 /** Sends one peer's news, and the directory entries that comparisons ask for. */
@@ -38,6 +42,14 @@ export class NewsSpreader {
     this.#neighbors = neighbors;
     this.#io = io;
     this.#timer = io.timers.add("send-news", (now) => this.flush(now));
+  }
+
+  /**
+   * The pause between two sends while news keeps coming. Every peer passes every piece of news on, so the pause grows
+   * with the network: all together then send about as many frames as a small one.
+   */
+  get holdMs(): number {
+    return Math.ceil(this.#holdMs * Math.min(holdFactorMax, this.#table.present / holdPeers));
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */

@@ -77,6 +77,11 @@ export class DirectoryTable implements Members {
     return this.#records.size - this.#ended;
   }
 
+  /** Whether peers that were known before {@link distrust} are neither back nor dead. */
+  get isRelearning(): boolean {
+    return this.#doubtful.size > 0;
+  }
+
   /** See {@link Members}. */
   get summary(): Summary {
     const { lower, upper, count } = this.versions;

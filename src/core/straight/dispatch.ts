@@ -146,7 +146,7 @@ export class Dispatch {
       if (!isRetained) this.detour(now, reader, parcel);
       return;
     }
-    const isDue = reader === asked || !isRetained || reader.reads(batch.topics);
+    const isDue = reader === asked || !isRetained || reader.reads(batch.topics, true);
     if (reader.add(now, parcel, isDue)) this.#holdTimer.setBy(now + holdMs);
     if (reader.queue.bytes >= backlogBytes && !this.#behind.has(reader)) this.#behind.set(reader, now);
     if (reader.link === undefined) this.#partners.connect(now, reader);
@@ -209,15 +209,15 @@ export class Dispatch {
   /** A peer that reads the batch is written to anyway. An observer may leave at any moment, so it comes last. */
   #whomToAsk(readers: readonly Partner[], { topics }: Batch, isRetained: boolean): Partner | undefined {
     const isAble = (one: Partner): boolean =>
-      one.isPresent &&
-      one.reach === "fine" &&
-      one.link?.isCongested === false &&
-      (isRetained || one.interest !== undefined);
+      one.isPresent && one.reach === "fine" && one.link?.isCongested === false && (isRetained || one.isInterestKnown);
     const quickest = this.#quickest !== undefined && isAble(this.#quickest) ? this.#quickest : undefined;
-    if (quickest?.reads(topics)) return quickest;
+    if (quickest?.reads(topics, isRetained)) return quickest;
     const able = readers.filter((one) => isAble(one) && !this.#sources.isObserver(one));
     return (
-      able.find((one) => one.reads(topics)) ?? (isRetained ? quickest : undefined) ?? able[0] ?? readers.find(isAble)
+      able.find((one) => one.reads(topics, isRetained)) ??
+      (isRetained ? quickest : undefined) ??
+      able[0] ??
+      readers.find(isAble)
     );
   }
 }

@@ -6,12 +6,13 @@
  */
 import { type Batch, lastOfBatch, unretainedSeqMin } from "../batch.js";
 import type { PeerProcess } from "../direct/outbox.js";
+import { Interest, type OwnInterest } from "../legacy/interest.js";
 import type { StandingLink, StandingLinks } from "../links/standing-links.js";
 import type { Dropped, InterestPage, Straight, StraightReceipt } from "../message.js";
 import type { Gap } from "../peer-events.js";
 import { hashOf } from "../sync/versions.js";
 import { never } from "../timers.js";
-import { Interest, type OwnInterest } from "./interest.js";
+import type { TopicSet } from "../topics/topic-set.js";
 import { type Parcel, parcelBytesOf, SendQueue } from "./send-queue.js";
 
 /**
@@ -26,6 +27,12 @@ export type Reach = "fine" | "stalled" | "unreachable" | "legacy";
 export interface PartnerSources {
   readonly links: Pick<StandingLinks, "sendStraight">;
   readonly interest: OwnInterest;
+  /** What the table says of a process. Undefined until that has come. */
+  topicsOf(process: PeerProcess): TopicSet | undefined;
+  /** Whether a process must be asked for its interest, because the table may not have it. */
+  isLegacy(process: PeerProcess): boolean;
+  /** Whether the table is as new as the first unretained batch of this peer. */
+  isTableFresh(): boolean;
   /** Something is due at a later time: see {@link Partner.waitingSince} and {@link Partner.owesSince}. */
   waits(now: number): void;
   confirmed(now: number, parcel: Parcel, by: Partner): void;
@@ -55,7 +62,7 @@ export class Partner {
   /** Whether it is alive or suspect, or a neighbor, and when it last was. */
   isPresent = true;
   presentAt = 0;
-  /** Undefined until it has told its interest. */
+  /** What it has told on the link. Undefined unless the table could not serve: see `legacy/interest.ts`. */
   interest: Interest | undefined = undefined;
   /** Whether it is told the changes of this peer's interest, and the version that it has confirmed. */
   isWatching = false;
@@ -78,12 +85,16 @@ export class Partner {
   dialAt = 0;
   readonly #sources: PartnerSources;
   #isAsking = false;
+  /** Whether it has been sent a retained parcel. Only then it knows that this peer may hold one for it. */
+  #knowsPublisher = false;
   #interestVersion = 0;
   #outdatedBelow = 0;
   #newInterest: Interest | undefined;
   /** Parcels up to this number are not held, and the last number that was added. */
   #dueUpTo = 0;
   #lastNumber = 0;
+  /** The last parcel that was added while its subscriptions were unknown. */
+  #unsureUpTo = 0;
   /** The last parcel behind which it was asked for a receipt. */
   #askedUpTo = 0;
   /** The last parcel that came from it, and the bytes since the last receipt. */
@@ -120,9 +131,39 @@ export class Partner {
     return this.isWatching && this.confirmedVersion < this.#sources.interest.version;
   }
 
-  /** Whether it may subscribe to one of these topics. */
-  reads(topics: readonly string[]): boolean {
-    return this.#interestVersion < this.#outdatedBelow || (this.interest?.hasAny(topics) ?? true);
+  /** Whether its subscriptions are known. */
+  get isInterestKnown(): boolean {
+    if (this.interest !== undefined) return true;
+    const sources = this.#sources;
+    return sources.isTableFresh() && sources.topicsOf(this.process) !== undefined && !sources.isLegacy(this.process);
+  }
+
+  /** Whether a dial would be of use. It is not while the table has yet to say whether the partner reads a parcel. */
+  get needsLink(): boolean {
+    if (!this.isAwaited) return false;
+    return this.#isAsking || this.#lacksInterest || this.queue.first?.isRetained !== false || this.isInterestKnown;
+  }
+
+  /** Whether it may subscribe to one of these topics. `isRetained`: a wrong "no" would only delay the batch. */
+  reads(topics: readonly string[], isRetained = false): boolean {
+    if (this.#interestVersion < this.#outdatedBelow || this.interest?.hasAny(topics)) return true;
+    const known = this.#sources.topicsOf(this.process);
+    if (known !== undefined)
+      for (let i = 0; i < topics.length; i++) if (known.match("subscribes", topics[i]!)) return true;
+    return !(this.isInterestKnown || (isRetained && known !== undefined));
+  }
+
+  /** More is known of its subscriptions. Parcels that have waited for that are written or dropped. */
+  interestChanged(now: number): void {
+    if (this.#unsureUpTo > 0 && this.isInterestKnown) this.#dropUnwanted(now);
+    this.release(now);
+  }
+
+  #dropUnwanted(now: number): void {
+    const isUnwanted = ({ isRetained, batch, number }: Parcel): boolean =>
+      !isRetained && number <= this.#unsureUpTo && !this.reads(batch.topics);
+    for (const parcel of this.queue.takeUnwritten(isUnwanted)) this.#sources.unwanted(now, parcel);
+    this.#unsureUpTo = 0;
   }
 
   /** Uses this link from now on, and writes on it all that is unconfirmed. */
@@ -162,13 +203,16 @@ export class Partner {
   /** Adds a parcel. Unless `isDue`, it is held. @returns whether it is held */
   add(now: number, parcel: Parcel, isDue: boolean): boolean {
     const { queue } = this;
-    if (this.interest === undefined) this.askForInterest(now);
+    if (this.interest === undefined && this.#sources.isLegacy(this.process)) this.askForInterest(now);
+    if (!parcel.isRetained && !this.isInterestKnown) this.#unsureUpTo = parcel.number;
+    const mayHold = !isDue && this.#knowsPublisher;
+    this.#knowsPublisher ||= parcel.isRetained;
     // Receipts are lazy, so under steady traffic the queue is never empty.
     if (this.reach === "fine" && queue.bytes < 2 * receiptBytes) this.isLagging = false;
     queue.add(parcel);
     this.#lastNumber = parcel.number;
     while (queue.bytes > queueMaxBytes && queue.size > 1) this.#dropFirst();
-    if (!isDue && queue.bytes - queue.writtenBytes < heldMaxBytes) return true;
+    if (mayHold && queue.bytes - queue.writtenBytes < heldMaxBytes) return true;
     this.release(now);
     return false;
   }
@@ -193,7 +237,7 @@ export class Partner {
       const parcel = queue.next;
       if (parcel === undefined || parcel.number > this.#dueUpTo) return;
       const { number, batch, isRetained, audience, isAwaited, asked } = parcel;
-      if (!isRetained && this.interest === undefined) return;
+      if (!isRetained && number <= this.#unsureUpTo) return;
       queue.advance();
       // One millisecond less, because clocks count whole milliseconds: no message may seem older than it is.
       const ageMs = Math.max(0, now - parcel.publishedAt - 1);
@@ -254,21 +298,16 @@ export class Partner {
     if (page.isNew) this.#newInterest = new Interest();
     (this.#newInterest ?? this.interest)?.change(page);
     if (!page.isLast) return;
-    const isFirst = this.interest === undefined;
     const isAnswer = this.#isAsking && this.#newInterest !== undefined;
     this.interest = this.#newInterest ?? this.interest;
     this.#newInterest = undefined;
     this.#interestVersion = page.version;
-    if (isFirst) {
-      const unwanted = this.queue.takeUnwritten(({ isRetained, batch }) => !isRetained && !this.reads(batch.topics));
-      for (const parcel of unwanted) this.#sources.unwanted(now, parcel);
-    }
+    this.interestChanged(now);
     if (isAnswer) {
       this.#isAsking = false;
       this.#progressed(now);
     }
     // The receipt follows the held parcels, so it also says that nothing is held any more.
-    this.release(now);
     this.sendReceipt("nothing");
   }
 
@@ -292,6 +331,20 @@ export class Partner {
     this.isWatching = true;
     if (this.link !== undefined) for (const page of pages) this.#sources.links.sendStraight(this.link, page);
     if (this.#lacksInterest) this.wait(now);
+  }
+
+  /** Asks for the parcels that it holds. An interest without changes does that: the receipt comes behind them. */
+  askForHeld(version: number): void {
+    if (this.link === undefined) return;
+    const page: InterestPage = { type: "interest", version, isNew: false, isLast: true, added: [], removed: [] };
+    this.#sources.links.sendStraight(this.link, page);
+  }
+
+  /** The table serves again, so the two stop telling each other their interests. */
+  forgetInterest(): void {
+    this.interest = undefined;
+    this.isWatching = this.#isAsking = false;
+    this.#outdatedBelow = 0;
   }
 
   /** A parcel has come. @returns false if it had come before */

@@ -128,7 +128,7 @@ export class Partners extends Conversations<Dial> {
     if (partner.link !== undefined || partner.reach === "legacy") return;
     const standing = this.#sources.links.to(id, epoch);
     if (standing !== undefined) partner.attach(now, standing);
-    else if (!partner.isPresent || !partner.isAwaited || this.all.some((dial) => dial.partner === partner)) return;
+    else if (!partner.isPresent || !partner.needsLink || this.all.some((dial) => dial.partner === partner)) return;
     else if (now < this.#dialAtOf(partner) || this.all.length >= dialsMax) {
       this.#undialed.add(partner);
       if (this.all.length < dialsMax) this.timer.setBy(this.#dialAtOf(partner));
@@ -250,7 +250,7 @@ export class Partners extends Conversations<Dial> {
     partner.reach = "fine";
     partner.dials = partner.dialAt = 0;
     partner.waitingSince = Number.POSITIVE_INFINITY;
-    // It may have subscribed to more while it took this peer for dead.
+    // It may have subscribed to more while it took this peer for dead. The table finds that out by itself.
     if (partner.interest !== undefined) partner.askForInterest(now);
     if (partner.isAwaited) partner.wait(now);
     partner.write(now);

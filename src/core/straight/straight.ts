@@ -10,14 +10,15 @@ import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
 import type { PeerId } from "../identity.js";
+import { OwnInterest } from "../legacy/interest.js";
 import type { StandingLink } from "../links/standing-links.js";
 import type { Direct, Hello, Straight, StraightMessage } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { Gap, PeerSelf } from "../peer-events.js";
 import type { Timer } from "../timers.js";
+import type { Topics } from "../topics/topics.js";
 import { type DetourSources, Detours } from "./detours.js";
 import { Dispatch, holdMs } from "./dispatch.js";
-import { OwnInterest } from "./interest.js";
 import type { Partner } from "./partner.js";
 import { Partners, type PartnersSources } from "./partners.js";
 import { type Parcel, parcelBytesOf } from "./send-queue.js";
@@ -39,6 +40,7 @@ export type StraightEvent =
 export interface StraightSources
   extends Pick<PartnersSources, "links" | "members" | "neighbors">,
     Pick<DetourSources, "sendDirect"> {
+  readonly topics: Topics;
   isSuspect(id: PeerId): boolean;
   isDirectoryKnown(): boolean;
 }
@@ -79,6 +81,7 @@ export class StraightWay {
   readonly #untold: (() => void)[] = [];
   readonly #early = new Map<StandingLink, StraightMessage[]>();
   #earlyBytes = 0;
+  #hasUsedTable = false;
   #hasLeft = false;
 
   constructor(self: PeerSelf, config: PeerConfig, sources: StraightSources, io: PartIo<StraightEvent>) {
@@ -91,6 +94,9 @@ export class StraightWay {
       {
         ...sources,
         interest: this.#interest,
+        topicsOf: ({ id, epoch }) => sources.topics.of(id, epoch),
+        isLegacy: ({ id }) => sources.topics.isLegacy(id),
+        isTableFresh: () => sources.topics.isFresh,
         waits: (now) => this.#checkBy(now + receiptDelayMs),
         confirmed: (now, parcel, by) => this.#dispatch.received(now, parcel, by),
         unwanted: (_now, parcel) => this.#dispatch.unwanted(parcel),
@@ -157,10 +163,27 @@ export class StraightWay {
 
   /** Sends a batch to the peers that subscribe to it. @returns their number, with those whose interest is unknown */
   publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
+    if (!this.#hasUsedTable) this.#refreshTable(now);
     const readers = this.#dispatch.send(now, batch, false, isAwaited);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
     if (this.#dispatch.confirmed.length > 0) this.#checkTimer.setBy(now);
     return readers;
+  }
+
+  #refreshTable(now: number): void {
+    this.#hasUsedTable = true;
+    this.#sources.topics.refreshOnce(now, (then) => {
+      for (const partner of this.partners.known()) this.#interestChanged(then, partner);
+    });
+  }
+
+  #interestChanged(now: number, partner: Partner): void {
+    if (partner.queue.next === undefined) return;
+    if (partner.interest === undefined && this.#sources.topics.isLegacy(partner.process.id))
+      partner.askForInterest(now);
+    partner.interestChanged(now);
+    this.partners.connect(now, partner);
+    if (this.#dispatch.confirmed.length > 0) this.#checkTimer.setBy(now);
   }
 
   /** See {@link Detours.ended}. */
@@ -192,25 +215,33 @@ export class StraightWay {
 
   // Reading
 
-  /** A subscription has begun. `*` stands for all topics. */
-  subscribed(now: number, topic: string): void {
+  /** A subscription has begun. `*` stands for all topics. `isExact`: it reads all that `topic` stands for. */
+  subscribed(now: number, topic: string, isExact = true): void {
+    const { topics } = this.#sources;
+    topics.count("subscribes", topic, 1, isExact);
+    topics.announce(now);
     if (this.#interest.count(topic, 1)) this.#interestTimer.setBy(now);
   }
 
   /** A subscription has ended. This is no input: others are told when the next batch comes. */
-  unsubscribed(topic: string): void {
+  unsubscribed(topic: string, isExact = true): void {
+    this.#sources.topics.count("subscribes", topic, -1, isExact);
     this.#interest.count(topic, -1);
   }
 
   /** Calls back when all living peers know this peer's interest, or send it everything. */
   tellAll(now: number, end: () => void): void {
-    this.#untold.push(end);
-    this.#checkTimer.setBy(now);
+    this.#sources.topics.poll(now, "write", (then) => {
+      this.#untold.push(end);
+      this.#checkTimer.setBy(then);
+    });
   }
 
   /** Calls back when the batches have come that publishers hold for this peer. */
   collectHeld(now: number, end: (now: number) => void): void {
-    const publishers = [...this.partners.known()].filter(({ isWatching, link }) => isWatching && link !== undefined);
+    const publishers = [...this.partners.known()].filter(
+      ({ isWatching, retainedSeq, link }) => (isWatching || retainedSeq > 0) && link !== undefined,
+    );
     this.#beginRound(now, publishers, now + collectMaxMs, end);
   }
 
@@ -232,7 +263,10 @@ export class StraightWay {
     switch (message.type) {
       case "straight":
         this.#take(now, standing, partner, message);
-        if (this.#interest.hasChanged) this.#interestTimer.setBy(now + holdMs);
+        if (this.#interest.hasChanged) {
+          this.#interestTimer.setBy(now + holdMs);
+          this.#sources.topics.announce(now + holdMs);
+        }
         partner.confirm(now, message.heard);
         break;
       case "straight-receipt":
@@ -291,6 +325,23 @@ export class StraightWay {
     if (this.partners.size + this.#early.size > 0) this.#checkTimer.setBy(now);
   }
 
+  /** The table has new topics of a peer. */
+  topicsChanged(now: number, id: PeerId): void {
+    const record = this.#sources.members.get(id);
+    const partner = record === undefined ? undefined : this.partners.find(record);
+    if (partner !== undefined) this.#interestChanged(now, partner);
+  }
+
+  /** A peer of an older release has come, or the last one has gone. */
+  mixedChanged(now: number): void {
+    const { topics } = this.#sources;
+    for (const partner of this.partners.known()) {
+      if (!topics.isLegacy(partner.process.id)) partner.forgetInterest();
+      this.#interestChanged(now, partner);
+    }
+    this.#checkTimer.setBy(now);
+  }
+
   /** This process was stopped or blocked. Receipts may wait unread. */
   wasAway(now: number): void {
     for (const partner of this.partners.known()) if (partner.waitingSince < now) partner.waitingSince = now;
@@ -339,16 +390,16 @@ export class StraightWay {
       partner.tellInterest(now, pages);
       this.partners.connect(now, partner);
     }
+    const { version } = this.#interest;
+    const awaited = new Set(this.#rounds.flatMap((round) => (round.version === version ? round.partners : [])));
+    for (const partner of awaited) if (!partner.isWatching) partner.askForHeld(version);
   }
 
-  /** One round serves all that wait. A peer that is still joining does not know whom to tell. */
+  /** Tells the peers that a poll does not reach. One round serves all that wait. */
   #tellUntold(now: number): void {
-    if (!this.#sources.isDirectoryKnown()) {
-      this.#checkBy(now + 1);
-      return;
-    }
+    const { topics } = this.#sources;
     const ends = this.#untold.splice(0);
-    const partners = this.partners.present(now);
+    const partners = this.partners.present(now).filter((one) => topics.isLegacy(one.process.id));
     for (const partner of partners) if (!partner.isWatching) partner.tellInterest(now, this.#interest.whole());
     this.#beginRound(now, partners, Number.POSITIVE_INFINITY, () => {
       for (const end of ends) end();
@@ -377,13 +428,18 @@ export class StraightWay {
     if (this.#rounds.length === 0) return;
     for (const round of this.#rounds.splice(0)) {
       // A suspect stays in the round: it may be cleared while others are still awaited.
-      round.partners = round.partners.filter((one) => one.isPresent && !isTold(one, round.version));
+      round.partners = round.partners.filter((one) => this.#isAwaited(one, round));
       if (!round.partners.some((one) => this.#seemsAlive(one)) || now >= round.deadline) round.end(now);
       else {
         this.#rounds.push(round);
         this.#checkBy(round.deadline);
       }
     }
+  }
+
+  /** A round without a deadline tells the interest. It is over for a partner that the table serves again. */
+  #isAwaited(partner: Partner, { version, deadline }: Round): boolean {
+    return partner.isPresent && !isTold(partner, version) && (partner.isWatching || Number.isFinite(deadline));
   }
 
   /** A peer without neighbors buries nobody, so its suspects may stay forever. */
@@ -431,6 +487,7 @@ export class StraightWay {
     this.#giveUp(now, partner);
     const { version } = this.#interest;
     if (partner.isWatching && !isTold(partner, version)) this.#detours.warn(now, partner, version);
+    // The answer shows when a link works again.
     partner.askForInterest(now);
     this.partners.connect(now, partner);
   }

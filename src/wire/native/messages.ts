@@ -45,6 +45,7 @@ import {
   u32,
   varint,
 } from "./fields.js";
+import { poll, pollAck, topicPage } from "./topic-fields.js";
 
 /** The message of a type. */
 export type MessageOf<Type extends Message["type"]> = Extract<Message, { readonly type: Type }>;
@@ -139,6 +140,11 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
     records: list(peerRecord, listMax),
     ended: list(ended, listMax),
     accusations: list(accusation, listMax),
+  }),
+  topics: plain("topics", 160, {
+    pages: list(topicPage, listMax),
+    polls: list(poll, listMax),
+    acks: list(pollAck, listMax),
   }),
   summary: plain("summary", 49, { set, lower: u32, upper: u32, count: varint }),
   sums: plain("sums", 50, { set, parts: list(prefixSums, prefixesMax) }),

@@ -7,6 +7,7 @@ import { encodeBatch, ReceivedBatch, sealedBatch } from "./batch.js";
 import { ByteWriter } from "./byte-writer.js";
 import { unsignedAccusation, unsignedRecord } from "./directory-fields.js";
 import { directFields, record, unsignedEntry } from "./fields.js";
+import { unsignedTopicPage } from "./topic-fields.js";
 
 const unsignedDirect = record(directFields);
 
@@ -60,6 +61,10 @@ function bytesOf(statement: Exclude<Statement, Batch>): Uint8Array {
   } else if ("key" in statement) {
     to.text("hearsay entry");
     unsignedEntry.write(to, statement);
+  } else if ("entries" in statement) {
+    to.text("hearsay topics");
+    unsignedTopicPage.write(to, statement);
+    return Buffer.concat(to.take());
   } else if ("batch" in statement) {
     to.text("hearsay direct");
     unsignedDirect.write(to, statement);

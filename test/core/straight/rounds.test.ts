@@ -24,6 +24,8 @@ test("a peer without neighbors waits again for a suspect that is cleared while i
     isSuspect: (id) => suspects.includes(id),
     isDirectoryKnown: () => true,
     sendDirect() {},
+    // A mixed network, in which no poll is of use.
+    topics: { isLegacy: () => true, of: () => undefined, poll: (now, _kind, end) => end(now) },
   } satisfies ConstructorParameters<typeof StraightWay>[2];
   const straight = new StraightWay(self, config, sources, io);
   const told = vi.fn();

@@ -64,6 +64,8 @@ test.each(["killed", "frozen"])("the job of a %s worker goes to another the mome
       return attempt === 1 ? new Promise(() => {}) : "";
     });
   }
+  // Links to both workers stand, so the job needs no dial.
+  await world.until(peers[0].ask("load"));
   const job = peers[0].dispatch("t");
   await world.until(world.sleep(500));
   const first = world.members[runs[0]!.place]!;

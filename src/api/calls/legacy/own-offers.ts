@@ -1,10 +1,10 @@
 /**
- * Tells other peers which requests and jobs this peer takes. Each of them keeps one question open, which is answered at
- * the next change. So a peer that makes no requests costs nothing.
+ * Tells callers which requests and jobs this peer takes, in a network with peers of release 0.3. Each caller keeps one
+ * question open, which is answered at the next change: see `offer-watch.ts`.
  */
-import type { PeerId } from "../../core/identity.js";
-import type { OfferList } from "./control.js";
-import type { LiveQuestion } from "./question.js";
+import type { PeerId } from "../../../core/identity.js";
+import type { OfferList } from "../control.js";
+import type { LiveQuestion } from "../question.js";
 
 /** The offers of one peer, and the peers that watch them. */
 export class OwnOffers {
@@ -19,9 +19,13 @@ export class OwnOffers {
     this.#reply = reply;
   }
 
-  /** Whether all watchers know the last change. Messages keep their order, so their earlier requests have come too. */
-  get areKnown(): boolean {
-    return [...this.#watchers.values()].every((question) => question !== undefined);
+  /**
+   * Whether all watchers know the last change. Messages keep their order, so their earlier requests have come too.
+   *
+   * @param isWatching - false for a caller that reads the table of topics again, and asks no further questions
+   */
+  areKnown(isWatching: (id: PeerId) => boolean): boolean {
+    return [...this.#watchers].every(([id, question]) => question !== undefined || !isWatching(id));
   }
 
   /** A peer knows this version, and asks for the next. */

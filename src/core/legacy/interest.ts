@@ -1,4 +1,8 @@
-/** A peer's interest: the topics that it subscribes to. `config/*` stands for all that begin so, and `*` for all. */
+/**
+ * A peer's interest: the topics that it subscribes to. `config/*` stands for all that begin so, and `*` for all.
+ *
+ * Release 0.3 tells it on the link to each publisher. While such a peer is in the network, all do: see `topics/`.
+ */
 import { type InterestPage, interestPageMax } from "../message.js";
 
 /** A peer with more topics than this tells `*` in their place, until half of them are left. */

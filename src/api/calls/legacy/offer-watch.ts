@@ -1,0 +1,99 @@
+/**
+ * Asks a peer what it offers, in a network with peers of release 0.2 or 0.3. These pass no table of topics on, so a
+ * caller keeps one question open at every peer. `own-offers.ts` answers it at the next change.
+ */
+import type { PeerId } from "../../../core/identity.js";
+import type { TopicEntry } from "../../../core/message.js";
+import { exact, TopicSet } from "../../../core/topics/topic-set.js";
+import type { Requests } from "../../requests.js";
+import type { Schedule } from "../../schedule.js";
+import { contentOf, isOfferList, type OfferList, readControl } from "../control.js";
+
+/** The pause before a question that has failed is asked again. */
+const againMs = 1_000;
+/** `no-responder` waits this long for a peer to confirm its offers. */
+const checkMaxMs = 250;
+
+/** What a watch needs of its peer. */
+export interface WatchSources {
+  readonly schedule: Schedule;
+  readonly requests: Requests;
+  /** The offers have changed, or the next question is due. The core may call this. */
+  outdate(): void;
+}
+
+/** The offers of one process. */
+export class OfferWatch {
+  /** Undefined until it has told them. */
+  offers: TopicSet | undefined;
+  /** Whether it can't tell them, as a peer of release 0.2. It may answer any topic that it has not refused. */
+  isMute = false;
+  /** Whether callers without a responder should wait for its offers. */
+  isAwaited = true;
+  readonly #id: PeerId;
+  readonly #sources: WatchSources;
+  #version = 0;
+  /** The token of the open question. */
+  #asking: number | undefined;
+
+  constructor(id: PeerId, sources: WatchSources) {
+    this.#id = id;
+    this.#sources = sources;
+  }
+
+  /** Opens the next question, unless one is open. */
+  renew(): void {
+    if (this.#asking === undefined && !this.isMute) this.#ask(this.#version);
+  }
+
+  /** Asks for the offers again, because a change may be on its way. */
+  check(): void {
+    if (this.isAwaited || this.isMute) return;
+    this.isAwaited = true;
+    const token = this.#ask(0);
+    this.#sources.schedule.after(checkMaxMs, () => {
+      if (this.#asking !== token) return;
+      this.isAwaited = false;
+      this.#sources.outdate();
+    });
+  }
+
+  end(): void {
+    if (this.#asking !== undefined) this.#sources.requests.forget(this.#asking);
+  }
+
+  #ask(version: number): number {
+    const { schedule, requests, outdate } = this.#sources;
+    this.end();
+    const ended = (): void => {
+      this.#asking = undefined;
+      outdate();
+    };
+    const content = contentOf({ type: "offers", version, isFirst: false });
+    this.#asking = requests.question(this.#id, content, Number.POSITIVE_INFINITY, {
+      answered: (payload) => {
+        const list = readControl(payload);
+        if (isOfferList(list)) this.#told(list);
+        else this.isMute = true;
+        this.isAwaited = false;
+        ended();
+      },
+      missing: (reason) => {
+        // A responder for `*` of release 0.2 may throw. Later failures mean that the answer was not delivered.
+        if (reason === "no-handler" || (reason === "failed" && this.#version === 0)) this.isMute = true;
+        this.isAwaited = false;
+        schedule.soon(() => schedule.after(reason === "failed" ? 0 : againMs, ended));
+        if (this.isMute) ended();
+      },
+    });
+    return this.#asking;
+  }
+
+  #told({ version, answers, works }: OfferList): void {
+    this.#version = version;
+    this.offers = new TopicSet([
+      ...answers.map((topic): TopicEntry => ({ role: "answers", topic, value: exact })),
+      ...works.map(([topic, value]): TopicEntry => ({ role: "works", topic, value })),
+    ]);
+  }
+}

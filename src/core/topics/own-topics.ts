@@ -1,0 +1,167 @@
+/** What this process does with topics, as entries for the other peers. */
+import { type TopicEntry, type TopicRole, topicRoles } from "../message.js";
+import { approximate, exact } from "./topic-set.js";
+
+/** More subscriptions or responders than this are told by their beginnings. Each peer pays some 200 bytes for one. */
+export const toldMax = 16_384;
+/** Limit for the workers of one process. A dispatcher needs the concurrency of each, so they can't be shortened. */
+export const workersMax = 131_072;
+
+/** How many subscriptions or responders of each kind an entry stands for. */
+interface Uses {
+  exact: number;
+  approximate: number;
+}
+
+/** The subscriptions or the responders of this process. */
+class Patterns {
+  readonly #uses = new Map<string, Uses>();
+  /** Topics are told up to this length. While that shortens none, `#told` is `#uses`. */
+  #length = Number.POSITIVE_INFINITY;
+  #told = this.#uses;
+
+  get size(): number {
+    return this.#told.size;
+  }
+
+  topics(): Iterable<string> {
+    return this.#told.keys();
+  }
+
+  valueOf(told: string): number {
+    const uses = this.#told.get(told);
+    return uses === undefined ? 0 : uses.exact > 0 ? exact : approximate;
+  }
+
+  /** @returns the entry that has changed, if any */
+  count(topic: string, step: 1 | -1, isExact: boolean): string | undefined {
+    const told = shortened(topic, this.#length);
+    const before = this.valueOf(told);
+    add(this.#uses, topic, step, isExact);
+    if (this.#told !== this.#uses) add(this.#told, told, step, isExact && told === topic);
+    return this.valueOf(told) === before ? undefined : told;
+  }
+
+  /** Shortens the topics if there are too many, or tells them whole again. @returns whether it has done either */
+  fit(): boolean {
+    const isShortened = this.#told !== this.#uses;
+    // Half of the limit lies between the two steps, so that a single topic never switches back and forth.
+    if (isShortened && this.#uses.size <= toldMax / 2) this.#shorten(Number.POSITIVE_INFINITY);
+    else if (this.#told.size > toldMax) this.#shorten(this.#longestFit());
+    else return false;
+    return true;
+  }
+
+  /** Bisection. The length 0 always fits, and no topic has more than 255 characters. */
+  #longestFit(): number {
+    let fits = 0;
+    for (let tooLong = Math.min(this.#length, 255); tooLong - fits > 1; ) {
+      const length = (fits + tooLong) >> 1;
+      const told = new Set<string>();
+      for (const topic of this.#uses.keys()) if (told.add(shortened(topic, length)).size > toldMax / 2) break;
+      if (told.size > toldMax / 2) tooLong = length;
+      else fits = length;
+    }
+    return fits;
+  }
+
+  #shorten(length: number): void {
+    this.#length = length;
+    this.#told = Number.isFinite(length) ? new Map() : this.#uses;
+    if (this.#told === this.#uses) return;
+    for (const [topic, uses] of this.#uses) {
+      const told = shortened(topic, length);
+      add(this.#told, told, uses.exact, told === topic);
+      add(this.#told, told, uses.approximate, false);
+    }
+  }
+}
+
+function add(all: Map<string, Uses>, topic: string, count: number, isExact: boolean): void {
+  const uses = all.get(topic) ?? { exact: 0, approximate: 0 };
+  uses[isExact ? "exact" : "approximate"] += count;
+  if (uses.exact + uses.approximate > 0) all.set(topic, uses);
+  else all.delete(topic);
+}
+
+function shortened(topic: string, length: number): string {
+  // Half of a surrogate pair can't be sent.
+  return topic.length <= length ? topic : `${topic.slice(0, length).replace(/\p{Surrogate}$/u, "")}*`;
+}
+
+/** The topics of this process, and the changes that were not told yet. */
+export class OwnTopics {
+  readonly #patterns = { subscribes: new Patterns(), answers: new Patterns() };
+  readonly #workers = new Map<string, number>();
+  readonly #changed = { subscribes: new Set<string>(), answers: new Set<string>(), works: new Set<string>() };
+  #isWithdrawn = false;
+  #needsSnapshot = true;
+
+  /** Number of entries. */
+  get size(): number {
+    return this.#patterns.subscribes.size + this.#patterns.answers.size + this.#workers.size;
+  }
+
+  get hasChanged(): boolean {
+    const { subscribes, answers, works } = this.#changed;
+    return this.#needsSnapshot || subscribes.size + answers.size + works.size > 0;
+  }
+
+  /** A subscription or responder has begun (1) or ended (-1). */
+  count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact: boolean): void {
+    const told = this.#patterns[role].count(topic, step, isExact);
+    if (told !== undefined && this.#isTold(role)) this.#changed[role].add(told);
+  }
+
+  /** The concurrency 0 ends a worker. */
+  setWorker(topic: string, concurrency: number): void {
+    if (concurrency === 0) this.#workers.delete(topic);
+    else this.#workers.set(topic, concurrency);
+    if (this.#isTold("works")) this.#changed.works.add(topic);
+  }
+
+  /** From now on, others are told of no responder or worker. @returns whether that changes anything */
+  withdraw(): boolean {
+    const wasServing = !this.#isWithdrawn && this.#patterns.answers.size + this.#workers.size > 0;
+    this.#isWithdrawn = true;
+    this.#needsSnapshot ||= wasServing;
+    return wasServing;
+  }
+
+  /** All entries of some roles. */
+  entries(roles: readonly TopicRole[] = topicRoles): TopicEntry[] {
+    this.#fit();
+    return roles
+      .filter((role) => this.#isTold(role))
+      .flatMap((role) =>
+        this.#entriesOf(role, role === "works" ? this.#workers.keys() : this.#patterns[role].topics()),
+      );
+  }
+
+  /** The changes since the last call. Undefined if only all {@link entries} describe them. */
+  takeChanges(): TopicEntry[] | undefined {
+    this.#fit();
+    const changed = this.#changed;
+    const changes = this.#needsSnapshot
+      ? undefined
+      : topicRoles.flatMap((role) => this.#entriesOf(role, changed[role]));
+    this.#needsSnapshot = false;
+    for (const role of topicRoles) changed[role].clear();
+    return changes;
+  }
+
+  #fit(): void {
+    for (const patterns of Object.values(this.#patterns)) if (patterns.fit()) this.#needsSnapshot = true;
+  }
+
+  #isTold(role: TopicRole): boolean {
+    return role === "subscribes" || !this.#isWithdrawn;
+  }
+
+  #entriesOf(role: TopicRole, topics: Iterable<string>): TopicEntry[] {
+    return Array.from(topics, (topic) => {
+      const value = role === "works" ? (this.#workers.get(topic) ?? 0) : this.#patterns[role].valueOf(topic);
+      return { role, topic, value };
+    });
+  }
+}

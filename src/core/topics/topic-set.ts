@@ -1,0 +1,72 @@
+/** What one process does with topics, built from its pages. `config/*` stands for all topics that begin so. */
+import type { TopicEntry, TopicRole } from "../message.js";
+
+/** The value of an entry that may stand for more topics than its process uses: a glob, or a shortened topic. */
+export const approximate = 1;
+/** The value of all other subscriptions and responders. The value of a worker is its concurrency. */
+export const exact = 2;
+
+/** Up to this many entries are scanned. Most processes have fewer, and every peer would hold an index for each. */
+export const scannedMax = 16;
+
+/** The topics of one role. */
+class RoleIndex {
+  readonly values = new Map<string, number>();
+  /** The lengths of the prefixes that were ever added. There are at most 255. */
+  readonly prefixLengths: number[] = [];
+}
+
+/** The entries of one process. */
+export class TopicSet {
+  /** Changes that are not in the index yet. A peer that never looks a topic up never builds the index. */
+  #unindexed: (readonly TopicEntry[])[];
+  #index: Record<TopicRole, RoleIndex> | undefined;
+
+  constructor(entries: readonly TopicEntry[]) {
+    this.#unindexed = [entries];
+  }
+
+  /** Applies changes. The value 0 removes an entry. */
+  change(entries: readonly TopicEntry[]): void {
+    this.#unindexed.push(entries);
+  }
+
+  /** The highest value among the entries that match a topic; 0 if none does. Workers have no patterns. */
+  match(role: TopicRole, topic: string): number {
+    const few = this.#index === undefined && this.#unindexed.length === 1 ? this.#unindexed[0]! : undefined;
+    if (few !== undefined && few.length <= scannedMax) return scan(few, role, topic);
+    const { values, prefixLengths } = this.#indexed()[role];
+    let value = values.get(topic) ?? 0;
+    for (const length of prefixLengths) value = Math.max(value, values.get(`${topic.slice(0, length)}*`) ?? 0);
+    return value;
+  }
+
+  #indexed(): Record<TopicRole, RoleIndex> {
+    this.#index ??= { subscribes: new RoleIndex(), answers: new RoleIndex(), works: new RoleIndex() };
+    if (this.#unindexed.length === 0) return this.#index;
+    for (const { role, topic, value } of this.#unindexed.splice(0).flat()) {
+      const { values, prefixLengths } = this.#index[role];
+      if (value === 0) values.delete(topic);
+      else values.set(topic, value);
+      const length = topic.length - 1;
+      if (isPattern(role, topic) && !prefixLengths.includes(length)) prefixLengths.push(length);
+    }
+    return this.#index;
+  }
+}
+
+function isPattern(role: TopicRole, topic: string): boolean {
+  return role !== "works" && topic.endsWith("*");
+}
+
+function scan(entries: readonly TopicEntry[], role: TopicRole, topic: string): number {
+  let value = 0;
+  for (let i = 0; i < entries.length; i++) {
+    const entry = entries[i]!;
+    if (entry.role !== role || entry.value <= value) continue;
+    if (entry.topic === topic || (isPattern(role, entry.topic) && topic.startsWith(entry.topic.slice(0, -1)))) {
+      value = entry.value;
+    }
+  }
+  return value;
+}

@@ -1,0 +1,368 @@
+/**
+ * Who serves what. Each process writes what it subscribes to, answers and works on into a log, and gossip brings all
+ * logs to all peers. Requests, jobs, `retain: false` and `findPeers` read them, so none of these dials a bystander.
+ *
+ * New pages flood the overlay like the news of the directory, and comparisons find what gets lost. `polls.ts` serves
+ * those that must know that gossip has arrived.
+ */
+import type { DirectoryConfig } from "../config.js";
+import type { Directory } from "../directory/directory.js";
+import { isObserver } from "../directory/observer.js";
+import { isCapable, type Neighbor, type PeerId } from "../identity.js";
+import {
+  type PollKind,
+  type TopicEntry,
+  type TopicNews,
+  type TopicPage,
+  type TopicRole,
+  topicsCapability,
+} from "../message.js";
+import { type Pace, Throttle } from "../pace.js";
+import type { PartIo } from "../part.js";
+import type { PeerSelf } from "../peer-events.js";
+import type { Signatures } from "../signatures.js";
+import type { ComparedSet } from "../sync/comparison.js";
+import type { ComparedVersions } from "../sync/versions.js";
+import { never, type Timer } from "../timers.js";
+import { OwnTopics } from "./own-topics.js";
+import { Polls } from "./polls.js";
+import { entryBytes, TopicFeed } from "./topic-feed.js";
+import { scannedMax, type TopicSet } from "./topic-set.js";
+import { pageWeight, TopicTable } from "./topic-table.js";
+
+/** Events of the table of topics. */
+export type TopicsEvent =
+  | { readonly type: "topics-changed"; readonly id: PeerId }
+  /** See {@link Topics.isMixed}. */
+  | { readonly type: "mixed-changed" };
+
+/** What the table needs of the other parts. */
+export interface TopicsSources {
+  readonly directory: Pick<Directory, "table" | "flushNews" | "holdMs">;
+  readonly signatures: Signatures;
+  /** Round trips to the neighbors. */
+  readonly pace: Pace;
+  patience(): number;
+  neighbors(): readonly Neighbor[];
+  isDirectoryKnown(): boolean;
+  isSendingTo(id: PeerId): boolean;
+}
+
+const pageMaxBytes = 32_768;
+/** Changes that are written at once after a quiet time. An application makes its subscriptions in a few steps. */
+const changesBurst = 10;
+/** Every peer checks the signature of every page. So the pause between later pages grows by this for each peer. */
+const pausePerPeerMs = 4;
+/** The first page waits this long after the join, so that it has what the application sets up first. */
+const firstPageMs = 20;
+/** Gossip among near peers arrives within this time, also if some of them hold it back or collect garbage. */
+const spreadMinMs = 250;
+/** A peer says for this much longer that it has a neighbor of an older release: that one may be changing neighbors. */
+const legacyLingerMs = 10_000;
+
+/** One peer's table of topics. */
+export class Topics implements ComparedSet {
+  /** Grows with each change of the table or the directory. What is derived from them is valid while it stays. */
+  revision = 0;
+  /** Called after each such change, within the core's input. */
+  onChange: () => void = () => {};
+  /** Whether {@link refreshOnce} has ended. */
+  isFresh = false;
+  #firstUsers: ((now: number) => void)[] | undefined;
+  readonly #self: PeerSelf;
+  readonly #config: DirectoryConfig;
+  readonly #sources: TopicsSources;
+  readonly #members: Directory["table"];
+  readonly #io: PartIo<TopicsEvent>;
+  readonly #own = new OwnTopics();
+  readonly #table: TopicTable;
+  readonly #feed: TopicFeed;
+  readonly #polls: Polls;
+  readonly #throttle = new Throttle(changesBurst);
+  readonly #writeTimer: Timer;
+  /** Polls that wait for the directory. */
+  readonly #early: [PollKind, (now: number) => void][] = [];
+  #legacyUntil = -never;
+  #wasMixed = false;
+  #endsSincePrune = 0;
+
+  constructor(self: PeerSelf, config: DirectoryConfig, sources: TopicsSources, io: PartIo<TopicsEvent>) {
+    this.#self = self;
+    this.#config = config;
+    this.#sources = sources;
+    this.#members = sources.directory.table;
+    this.#io = io;
+    this.#table = new TopicTable(this.#members);
+    this.#feed = new TopicFeed(this.#table, () => sources.directory.holdMs, io);
+    this.#writeTimer = io.timers.add("write-topics", (now) => this.#write(now));
+    io.timers.add("send-topics", (now) => {
+      // A page counts only behind the record of its process.
+      sources.directory.flushNews(now);
+      this.#feed.flush(now);
+    });
+    this.#polls = new Polls(
+      {
+        self: self.contact.id,
+        members: this.#members,
+        feed: this.#feed,
+        targets: () => this.#others().filter((id) => !this.isLegacy(id)),
+        hasNeighbors: () => sources.neighbors().length > 0,
+        versionOf: (id) => this.#table.get(id)?.version ?? 0,
+        writeChanges: (now) => this.#write(now),
+        isSendingTo: sources.isSendingTo,
+        spreadMs: () => this.#spreadMs,
+        pauseMs: () => this.#pauseMs,
+      },
+      io,
+    );
+  }
+
+  // Reading
+
+  /** The topics of a process. Undefined while they have not come. */
+  of(id: PeerId, epoch: number): TopicSet | undefined {
+    const log = this.#table.get(id);
+    return log?.epoch === epoch ? log.topics : undefined;
+  }
+
+  /** Whether a peer of an older release is in the network. Peers then ask each other directly, as that release does. */
+  get isMixed(): boolean {
+    return this.#table.isMixed;
+  }
+
+  /** Whether a peer must be asked and told directly. A tool of an older release does not make a network mixed. */
+  isLegacy(id: PeerId): boolean {
+    if (this.#table.isMixed || this.#config.directory !== "full") return true;
+    return this.#table.get(id) === undefined && isObserver(this.#members.get(id) ?? { tags: {} });
+  }
+
+  /** Whether this peer has dropped its directory after a long absence, and some peers have not come back into it. */
+  get isRelearning(): boolean {
+    return this.#members.isRelearning;
+  }
+
+  /** Calls back when a poll has its acks. Not before the directory is known: until then nobody would be waited for. */
+  poll(now: number, kind: PollKind, end: (now: number) => void): void {
+    if (this.#sources.isDirectoryKnown()) this.#polls.begin(now, kind, end);
+    else this.#early.push([kind, end]);
+  }
+
+  /**
+   * Before the table is first used: calls back when it has what others set up a moment ago. Programs that start a
+   * responder and its caller in one go rely on that. A fleet that starts together is spared the polls.
+   */
+  refreshOnce(now: number, end: (now: number) => void): void {
+    if (this.#firstUsers === undefined && !this.isFresh) {
+      this.#firstUsers = [];
+      if (!this.#polls.isCalm(now)) this.isFresh = true;
+      else {
+        this.poll(now, "read", (then) => {
+          this.isFresh = true;
+          for (const one of this.#firstUsers!.splice(0)) one(then);
+        });
+      }
+    }
+    if (this.isFresh) end(now);
+    else this.#firstUsers!.push(end);
+  }
+
+  // Writing
+
+  /** A subscription or responder has begun (1) or ended (-1). This is no input: see {@link announce}. */
+  count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact = true): void {
+    this.#own.count(role, topic, step, isExact);
+  }
+
+  /** A worker has begun, or (0) ended. This is no input: see {@link announce}. */
+  setWorker(topic: string, concurrency: number): void {
+    this.#own.setWorker(topic, concurrency);
+  }
+
+  /** See {@link OwnTopics.withdraw}. This is no input: see {@link announce}. */
+  withdraw(): boolean {
+    return this.#own.withdraw();
+  }
+
+  /** The entries of this process, as others are told them. */
+  ownEntries(role: TopicRole): TopicEntry[] {
+    return this.#own.entries([role]);
+  }
+
+  /** Tells the network soon what has changed here. */
+  announce(now: number): void {
+    if (this.#own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
+  }
+
+  // Inputs
+
+  joined(now: number): void {
+    this.#writeTimer.setBy(now + firstPageMs);
+    for (const [kind, end] of this.#early.splice(0)) this.#polls.begin(now, kind, end);
+    this.#changed(now);
+  }
+
+  /** `isJoining`: this peer asks for all logs. They come behind the records, and before the ack of its first probe. */
+  neighborUp(neighbor: Neighbor, isJoining: boolean): void {
+    this.#feed.neighborUp(neighbor);
+    if (!isJoining || this.versionsFor(neighbor) === undefined) return;
+    this.#io.send(neighbor.link, { type: "summary", set: "topics", lower: 0, upper: 0, count: 0 });
+  }
+
+  neighborDown(now: number, neighbor: Neighbor): void {
+    this.#feed.neighborDown(neighbor);
+    this.#polls.review(now);
+  }
+
+  congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
+    this.#feed.congested(now, neighbor, isCongested);
+  }
+
+  /** The neighbors have changed, or one of their records has. */
+  checkNeighbors(now: number): void {
+    const isLegacy = (neighbor: Neighbor): boolean => {
+      const record = isCapable(neighbor, topicsCapability) ? undefined : this.#members.get(neighbor.contact.id);
+      return record !== undefined && !isObserver(record);
+    };
+    if (this.#sources.neighbors().some(isLegacy)) {
+      this.#legacyUntil = never;
+      if (this.#ownLast?.hasLegacyNeighbor !== true) this.#write(now);
+    } else if (this.#legacyUntil === never) {
+      this.#legacyUntil = now + legacyLingerMs;
+      this.#writeTimer.setBy(this.#legacyUntil);
+    }
+  }
+
+  /** The directory has changed for one peer. */
+  memberChanged(now: number, id: PeerId): void {
+    this.#table.memberChanged(id);
+    // The directory forgets the dead in silence. One look for as many deaths as there are peers keeps the cost constant.
+    if (!this.#members.isPresent(id) && ++this.#endsSincePrune >= this.#members.present) this.#prune();
+    this.#polls.changed(now, id);
+    this.#changed(now);
+  }
+
+  /** The directory was emptied. */
+  distrusted(now: number): void {
+    this.#prune();
+    this.#changed(now);
+  }
+
+  /** @returns false if the news contains a forged page */
+  receive(now: number, neighbor: Neighbor, { pages, polls, acks }: TopicNews): boolean {
+    const isFull = this.#config.directory === "full";
+    const gaps = new Set<PeerId>();
+    for (const page of isFull ? pages : []) {
+      const place = page.id === this.#self.contact.id ? "useless" : this.#table.placeOf(page);
+      const verdict = place === "next" ? this.#sources.signatures.judge(page) : undefined;
+      if (verdict === "forged") return false;
+      if (verdict === "believed") this.#append(now, page, neighbor);
+      else if (place === "gap") gaps.add(page.id);
+      else this.#feed.heardTwice(neighbor, page);
+    }
+    if (gaps.size > 0) this.#io.send(neighbor.link, { type: "ask", set: "topics", ids: [...gaps] });
+    for (const poll of polls) this.#polls.receive(now, neighbor, poll, isFull);
+    for (const ack of acks) this.#polls.acked(now, ack);
+    return true;
+  }
+
+  // Comparisons
+
+  get versions(): ComparedVersions {
+    return this.#table.versions;
+  }
+
+  /** See {@link ComparedSet}. */
+  versionsFor(neighbor: Neighbor): ComparedVersions | undefined {
+    const isShared = this.#config.directory === "full" && isCapable(neighbor, topicsCapability);
+    return isShared ? this.#table.versions : undefined;
+  }
+
+  /** See {@link ComparedSet}. */
+  isOver(id: PeerId): boolean {
+    return this.#members.get(id) !== undefined && !this.#members.isPresent(id);
+  }
+
+  /** See {@link ComparedSet}. */
+  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
+    return this.#feed.sendLogs(now, neighbor, ids);
+  }
+
+  get #ownLast(): TopicPage | undefined {
+    return this.#table.get(this.#self.contact.id)?.pages.at(-1);
+  }
+
+  get #pauseMs(): number {
+    return Math.max(this.#config.newsHoldMs, pausePerPeerMs * this.#members.present);
+  }
+
+  /** Each hop takes half a round trip, and a flood among peers with five neighbors has some log₂(n) / 2 + 1 hops. */
+  get #spreadMs(): number {
+    const { pace, patience } = this.#sources;
+    const hops = Math.ceil(Math.log2(this.#members.present) / 2) + 1;
+    return pace.atLeast(spreadMinMs, hops) * patience();
+  }
+
+  #others(): PeerId[] {
+    const ids = Array.from(this.#members.records(), ({ id }) => id);
+    return ids.filter((id) => id !== this.#self.contact.id && this.#members.isPresent(id));
+  }
+
+  #prune(): void {
+    this.#endsSincePrune = 0;
+    this.#table.prune();
+  }
+
+  /** Turns the changes of this process into pages. */
+  #write(now: number): void {
+    const { contact, epoch } = this.#self;
+    const hasLegacyNeighbor = now < this.#legacyUntil;
+    this.#writeTimer.set(hasLegacyNeighbor ? this.#legacyUntil : never);
+    if (this.#config.directory !== "full") return;
+    if (!this.#own.hasChanged && hasLegacyNeighbor === this.#ownLast?.hasLegacyNeighbor) return;
+    this.#throttle.passed(now, this.#pauseMs);
+    const changes = this.#own.takeChanges();
+    const { size } = this.#own;
+    const weight = (this.#table.get(contact.id)?.weight ?? 0) + pageWeight + (changes?.length ?? 0);
+    const isSnapshot = changes === undefined || size <= scannedMax || weight > 2 * size;
+    const chunks = chunksOf(isSnapshot ? this.#own.entries() : changes);
+    const before = this.#ownLast?.version ?? 0;
+    for (const [index, entries] of chunks.entries()) {
+      const place = { version: before + index + 1, isSnapshot: isSnapshot && index === 0 };
+      const page = { id: contact.id, epoch, ...place, isLast: index === chunks.length - 1, hasLegacyNeighbor, entries };
+      this.#append(now, this.#sources.signatures.sign<TopicPage>(page));
+    }
+  }
+
+  #append(now: number, page: TopicPage, from?: Neighbor): void {
+    const isWhole = this.#table.append(page);
+    this.#feed.spreadPage(now, page, from);
+    if (!isWhole) return;
+    this.#polls.changed(now, page.id);
+    this.#io.emit(now, { type: "topics-changed", id: page.id });
+    this.#changed(now);
+  }
+
+  #changed(now: number): void {
+    this.revision++;
+    this.onChange();
+    if (this.#wasMixed === this.isMixed) return;
+    this.#wasMixed = this.isMixed;
+    this.#polls.review(now);
+    this.#io.emit(now, { type: "mixed-changed" });
+  }
+}
+
+/** Splits entries into pages. There is at least one. */
+function chunksOf(entries: readonly TopicEntry[]): TopicEntry[][] {
+  const chunks: TopicEntry[][] = [[]];
+  let bytes = 0;
+  for (const entry of entries) {
+    bytes += entryBytes(entry.topic);
+    if (bytes > pageMaxBytes) {
+      chunks.push([]);
+      bytes = entryBytes(entry.topic);
+    }
+    chunks.at(-1)!.push(entry);
+  }
+  return chunks;
+}
