@@ -60,6 +60,7 @@ export { type CreateSeedOptions, createSeed, Seed, type SeedOptions } from "./ru
 export type { PeerOptions } from "./runtime/peer-options.js";
 export type { SeedEvent } from "./seed/seed-core.js";
 export { SimulationError } from "./sim/errors.js";
+export type { ProcessorModel, WorkCosts } from "./sim/processors/model.js";
 export {
   createTestNetwork,
   type TestNetwork,

@@ -7,6 +7,7 @@ import type { Fault } from "./scenario/scenario.js";
 
 export type { PeerTuning } from "../core/config.js";
 export type { NetworkCounters, Travel } from "./network.js";
+export { type ProcessorModel, type WorkCosts, workCosts } from "./processors/model.js";
 export { worldRegions } from "./scenario/latency.js";
 export type { PromiseName, Violation } from "./scenario/promises.js";
 export { type Coverage, type RunOptions, runScenario, type ScenarioReport } from "./scenario/run.js";
@@ -30,6 +31,7 @@ export {
   loss,
   type Misdeed,
   type NetworkModel,
+  overload,
   partition,
   publish,
   redial,

@@ -19,7 +19,10 @@ export type EventKind =
   | "syn-retry"
   | "retransmit"
   | "through"
-  | "overfull";
+  | "overfull"
+  | "flight"
+  | "flight-limit"
+  | "machine";
 
 /** What the kernel of a crashed process sends to the other sides: a reset, or a normal end. */
 export type Farewell = "reset" | "end";
@@ -30,7 +33,9 @@ export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   next: SimEvent<Message> | undefined = undefined;
   /** Size of a `message`. Set only if bandwidth is limited. */
   bytes = 0;
-  /** Process number of a `wake`. */
+  /** The same, set only if work takes time. */
+  frameBytes = 0;
+  /** Process number of a `wake`, or the number of a `machine`. */
   process = 0;
   readonly kind: EventKind;
   readonly owner: Endpoint<Message>;
@@ -87,7 +92,8 @@ export interface Unacknowledged<Message> {
 
 /** One side of a link. Fields that each message needs come first, to be close together in memory. */
 export class LinkEnd<Message> {
-  readonly id: LinkId;
+  /** Changes only if another dial takes the connection over. */
+  id: LinkId;
   readonly owner: Endpoint<Message>;
   /** State of the link in the kernel. */
   socket: "opening" | "open" | "shut";
@@ -125,6 +131,11 @@ export class LinkEnd<Message> {
   /** The name of the meeting for which a relay is dialed. Both sides have it. */
   meeting: string | undefined = undefined;
   readonly isDialer: boolean;
+  /** Only if work takes time: the inputs that wait, and the last turn of the event loop that has written. */
+  unread: SimEvent<Message>[] | undefined = undefined;
+  writtenInTurn = 0;
+  /** Whether this side has begun its part of a TLS handshake. */
+  hasSentFlight = false;
 
   constructor(id: LinkId, owner: Endpoint<Message>, remote: Address, isDialer: boolean, now: number, dialect: Dialect) {
     this.dialect = dialect;

@@ -12,12 +12,15 @@
  * ```
  */
 import type { Address } from "../core/address.js";
-import type { Core, Effects } from "../core/effects.js";
+import type { Core } from "../core/effects.js";
 import { type Random, seededRandom } from "../core/random.js";
 import { SimulationError } from "./errors.js";
 import type { SimEvent } from "./link-ends.js";
 import { type LatencyDraw, type LatencyRange, Paths } from "./paths.js";
-import { Process, type VirtualProcess, type World } from "./process.js";
+import { type MakeCore, Process, type VirtualProcess, type World } from "./process.js";
+import type { Machine } from "./processors/machine.js";
+import type { ProcessorModel } from "./processors/model.js";
+import { Processors } from "./processors/processors.js";
 import { Tcp } from "./tcp.js";
 import { Trace } from "./trace/trace.js";
 import type { Bandwidth } from "./uplink.js";
@@ -46,8 +49,12 @@ export interface VirtualNetworkOptions<Message> {
   readonly lossRate?: number;
   /** Called for each sent message, and returns the one to deliver. Lets tests cover the wire format. */
   readonly recheck?: ((message: Message) => Message) | undefined;
-  /** Size of a message on the wire. Called only if bandwidth is limited. Default: 0 bytes. */
+  /** Size of a message on the wire. Called only if bandwidth is limited, or work takes time. Default: 0 bytes. */
   readonly measure?: (message: Message) => number;
+  /** Makes work take time; see `processors/`. Default: it takes none. */
+  readonly processors?: ProcessorModel | undefined;
+  /** Whether a message carries one of the application. The work for all others counts as upkeep. Default: none does. */
+  readonly isPayload?: (message: Message) => boolean;
   /** Called for each message that a core receives. */
   readonly travelled?: ((travel: Travel<Message>) => void) | undefined;
   /** Called for each message that leaves on a link. `sentAt` is now, `at` is the arrival time. */
@@ -83,7 +90,7 @@ export class VirtualNetwork<Message> {
   /** Throws a RangeError if an option is out of its range. */
   constructor(options: VirtualNetworkOptions<Message>) {
     const { randomSeed, startMs = 1_704_067_200_000, latencyMs = [10, 50], lossRate = 0 } = options;
-    const { recheck, measure, travelled, departed } = options;
+    const { recheck, measure = () => 0, travelled, departed, processors, isPayload = () => false } = options;
     if (!Number.isInteger(startMs)) throw new RangeError(`startMs must be an integer, not ${startMs}`);
     const seeds = seededRandom(randomSeed);
     this.#paths = new Paths(seededRandom(seeds.below(0x1_0000_0000)));
@@ -109,6 +116,8 @@ export class VirtualNetwork<Message> {
       startMs,
       recheck,
       travelled: travelled === undefined ? undefined : heard,
+      processors:
+        processors === undefined ? undefined : new Processors(processors, { tcp: this.#tcp, measure, isPayload }),
     };
   }
 
@@ -138,7 +147,7 @@ export class VirtualNetwork<Message> {
    */
   start<C extends Core<Message>, Event = unknown>(
     address: Address,
-    make: (effects: Effects<Message, Event>, random: Random) => C,
+    make: MakeCore<Message, C, Event>,
     onEvent?: (event: Event, now: number) => void,
   ): VirtualProcess<C> {
     if (this.#tcp.listeners.has(address)) {
@@ -266,6 +275,11 @@ export class VirtualNetwork<Message> {
   /** Sets a function that draws the latency of each later packet. */
   setLatencyDraw(draw: LatencyDraw): void {
     this.#paths.setLatencyDraw(draw);
+  }
+
+  /** Sets the number of other programs that compute without a pause on a machine. */
+  setPrograms(machine: Machine, programs: number): void {
+    machine.setPrograms(this.#tcp.queue.now, programs);
   }
 
   /** Breaks all links of the process at this address with a reset. Does nothing if none listens there. */

@@ -3,8 +3,12 @@ import { type Address, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId, MeetingEffects } from "../core/effects.js";
 import type { Random } from "../core/random.js";
 import { SimulationError } from "./errors.js";
-import { type Endpoint, type Farewell, type LinkEnd, SimEvent } from "./link-ends.js";
+import { type Farewell, type LinkEnd, SimEvent } from "./link-ends.js";
 import { HostedMeetings } from "./meetings.js";
+import type { EventLoop, LoopOwner } from "./processors/event-loop.js";
+import type { Machine } from "./processors/machine.js";
+import type { Processors } from "./processors/processors.js";
+import type { Work } from "./processors/work.js";
 import type { Tcp } from "./tcp.js";
 import type { Trace } from "./trace/trace.js";
 
@@ -29,6 +33,10 @@ export interface VirtualProcess<C> {
   readonly frozen: boolean;
   /** Whether all its sends and receives wait. */
   readonly blocked: boolean;
+  /** Its processor time, and its machine. Undefined if work takes no time. */
+  readonly work: (Work & { readonly machine: Machine }) | undefined;
+  /** Addresses of the processes at the other side of its links that are up, one for each link. */
+  linked(): Address[];
   /**
    * Gives the core an input that is not the driver's, such as `start`, `publish` or `leave`. Then reads its next
    * wake-up again. Throws a SimulationError: `process-dead`, `process-frozen`, or `core-busy` for a call from within an
@@ -73,10 +81,19 @@ export interface World<Message> {
   readonly recheck: ((message: Message) => Message) | undefined;
   /** Called for each message that a core receives. */
   readonly travelled: ((event: SimEvent<Message>, sentAt: number) => void) | undefined;
+  /** Undefined if work takes no time. */
+  readonly processors: Processors<Message> | undefined;
 }
 
+/** Makes the core of a process. `work` is for its signatures, and undefined if work takes no time. */
+export type MakeCore<Message, C, Event> = (
+  effects: Effects<Message, Event>,
+  random: Random,
+  work: Work | undefined,
+) => C;
+
 /** A {@link VirtualProcess} with the interface for the kernel. */
-export class Process<Message, C extends Core<Message>, Event> implements VirtualProcess<C>, Endpoint<Message> {
+export class Process<Message, C extends Core<Message>, Event> implements VirtualProcess<C>, LoopOwner<Message> {
   // Fields that each input needs come first, to be close together in memory.
   readonly core: C;
   readonly #world: World<Message>;
@@ -88,6 +105,8 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   alive = true;
   frozen = false;
   blocked = false;
+  /** If work takes time, all inputs and outputs go through this loop. */
+  readonly work: EventLoop<Message> | undefined;
   readonly address: Address;
   readonly ip: string;
   readonly links: LinkEnd<Message>[] = [];
@@ -117,7 +136,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     number: number,
     address: Address,
     random: Random,
-    make: (effects: Effects<Message, Event>, random: Random) => C,
+    make: MakeCore<Message, C, Event>,
     onEvent: ((event: Event, now: number) => void) | undefined,
   ) {
     this.#world = world;
@@ -125,7 +144,9 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     this.address = address;
     this.ip = splitAddress(address).ip;
     world.tcp.alarms.add(number);
-    this.core = make(new ProcessEffects(this, world, onEvent), random);
+    this.work = world.processors?.loopOf(this);
+    this.#isFree = this.work === undefined;
+    this.core = make(new ProcessEffects(this, world, onEvent), random, this.work);
     this.#scheduleWake();
   }
 
@@ -143,6 +164,10 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     return this.#unaccepted < backlogMax;
   }
 
+  linked(): Address[] {
+    return this.links.filter(({ seen }) => seen === "up").map(({ to }) => to);
+  }
+
   takePort(): number {
     const port = this.#nextPort;
     this.#nextPort = port === ephemeralPortMax ? ephemeralPortMin : port + 1;
@@ -156,15 +181,24 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     this.#world.trace.add(this.#world.tcp.queue.now, this.#number, traceCall, 0);
     this.#isBusy = true;
     try {
-      return input(this.core, this.now);
+      return input(this.core, this.work === undefined ? this.now : this.#callTime(this.work));
     } finally {
       this.#isBusy = false;
       if (this.alive) this.#scheduleWake();
     }
   }
 
+  /**
+   * A real application runs only when its process does, but a test calls at any time. Such a call must not pass a timer
+   * that waits for the processor, or the core would not learn that it is late.
+   */
+  #callTime({ timerDueAt }: EventLoop<Message>): number {
+    return Math.min(this.now, this.#world.startMs + timerDueAt);
+  }
+
   crash(farewell: Farewell = "reset"): void {
     if (!this.alive) return;
+    this.work?.end(farewell === "end" && !this.frozen && !this.blocked);
     this.alive = false;
     this.#isFree = false;
     this.frozen = false;
@@ -179,6 +213,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
 
   freeze(): void {
     this.frozen = this.alive;
+    this.work?.pause();
     this.#isFree = false;
   }
 
@@ -207,6 +242,10 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
 
   setCost(msPerInput: number): void {
     if (!(msPerInput >= 0)) throw new RangeError(`an input costs 0 ms or more, not ${msPerInput}`);
+    if (this.work !== undefined) {
+      this.work.extraMs = msPerInput;
+      return;
+    }
     this.#costMs = msPerInput;
     if (msPerInput === 0) this.#busyUntil = 0;
     this.#isFree = false;
@@ -214,14 +253,30 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   }
 
   input(event: SimEvent<Message>): void {
-    if (this.#isFree && event.kind !== "drain") this.#feed(event);
+    if (this.#isFree && event.kind !== "drain") this.feed(event);
+    else if (this.alive && this.work !== undefined) this.#queue(event, this.work);
     else if (this.alive) this.#take(event);
+  }
+
+  /** Hands an input to the event loop, if the kernel has room for it. */
+  #queue(event: SimEvent<Message>, loop: EventLoop<Message>): void {
+    if (event.kind === "up" && !event.end!.isDialer) this.#unaccepted++;
+    else if (event.kind === "datagram") {
+      if (this.#unread === datagramsMax) return;
+      this.#unread++;
+    }
+    loop.take(event);
+  }
+
+  wasRead(event: SimEvent<Message>): void {
+    if (event.kind === "up" && !event.end!.isDialer) this.#unaccepted--;
+    else if (event.kind === "datagram") this.#unread--;
   }
 
   /** Takes an input that may have to wait. */
   #take(event: SimEvent<Message>): void {
     if (event.kind === "drain") this.#drain();
-    else if (this.blocked && !this.frozen && event.kind === "wake" && !this.#isOccupied()) this.#feed(event);
+    else if (this.blocked && !this.frozen && event.kind === "wake" && !this.#isOccupied()) this.feed(event);
     else if (this.frozen || this.blocked || this.#held.length > 0 || this.#isOccupied()) {
       if (event.end?.seen === "unseen" && event.kind === "up") this.#unaccepted++;
       else if (event.kind === "datagram" && ++this.#unread > datagramsMax) {
@@ -234,7 +289,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       if (!this.frozen) this.#scheduleDrain();
     } else {
       this.#isFree = this.#costMs === 0;
-      this.#feed(event);
+      this.feed(event);
     }
   }
 
@@ -245,6 +300,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
 
   /** Schedules the waiting inputs for the moment when the process is neither frozen nor busy. */
   #scheduleDrain(): void {
+    this.work?.resume();
     if (this.#held.length === 0 || this.frozen) return;
     if (this.blocked && this.#held[0]!.kind !== "wake") return;
     const { queue } = this.#world.tcp;
@@ -265,7 +321,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       fed++;
       if (event.end?.seen === "unseen") this.#unaccepted--;
       if (event.kind === "datagram") this.#unread--;
-      this.#feed(event);
+      this.feed(event);
     }
     this.#held.splice(0, fed);
     if (this.alive) this.#scheduleDrain();
@@ -281,7 +337,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     this.#wasWake = this.#held[first]!.kind === "wake";
   }
 
-  #feed(event: SimEvent<Message>): void {
+  feed(event: SimEvent<Message>): void {
     if (this.#costMs > 0) this.#work();
     this.#isBusy = true;
     try {
@@ -302,7 +358,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
 
   #feedLink(event: SimEvent<Message>, end: LinkEnd<Message>): void {
     // The core may have closed the link while this event waited.
-    if (end.seen === "gone") return;
+    if (end.seen === "gone" || event.kind === "flight-limit") return;
     if (end.meeting !== undefined && !end.isDialer) {
       this.meetings.input(event, end);
       return;
@@ -407,7 +463,8 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
     const { tcp } = this.#world;
     if (!this.#process.alive) return tcp.takeLinkId();
     const link = tcp.open(this.#process, address, dialect, meeting);
-    if (this.#process.blocked) this.#process.postpone(() => tcp.connect(this.#process, link));
+    if (this.#process.work !== undefined) this.#process.work.tls.dial(link);
+    else if (this.#process.blocked) this.#process.postpone(() => tcp.connect(this.#process, link));
     else tcp.connect(this.#process, link);
     return link;
   }
@@ -416,21 +473,24 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
     if (!this.#process.alive) return;
     const { tcp, recheck } = this.#world;
     const checked = recheck === undefined ? message : recheck(message);
-    if (this.#process.blocked) this.#process.postpone(() => tcp.send(this.#process, link, checked));
+    if (this.#process.work !== undefined) this.#process.work.send(link, checked);
+    else if (this.#process.blocked) this.#process.postpone(() => tcp.send(this.#process, link, checked));
     else tcp.send(this.#process, link, checked);
   }
 
   end(link: LinkId): void {
     if (!this.#process.alive) return;
     const { tcp } = this.#world;
-    if (this.#process.blocked) this.#process.postpone(() => tcp.end(this.#process, link));
+    if (this.#process.work !== undefined) this.#process.work.socketCall(() => tcp.end(this.#process, link));
+    else if (this.#process.blocked) this.#process.postpone(() => tcp.end(this.#process, link));
     else tcp.end(this.#process, link);
   }
 
   close(link: LinkId): void {
     if (!this.#process.alive) return;
     const { tcp } = this.#world;
-    if (this.#process.blocked) this.#process.postpone(() => tcp.close(this.#process, link));
+    if (this.#process.work !== undefined) this.#process.work.close(link);
+    else if (this.#process.blocked) this.#process.postpone(() => tcp.close(this.#process, link));
     else tcp.close(this.#process, link);
   }
 

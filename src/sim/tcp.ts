@@ -37,6 +37,8 @@ export class Tcp<Message> {
   sentAt: WeakMap<SimEvent<Message>, number> | undefined;
   /** Called for each message that leaves, with its arrival time. */
   departed: ((event: SimEvent<Message>, arrivesAt: number) => void) | undefined;
+  /** Lets the machine of this number work. Set only if work takes time. */
+  runMachine: ((number: number) => void) | undefined;
   readonly #paths: Paths;
   readonly #measure: (message: Message) => number;
   #lastLink = 0;
@@ -71,7 +73,7 @@ export class Tcp<Message> {
   }
 
   /** Sends on an open link. Throws a SimulationError while the link is being dialed. */
-  send(owner: Endpoint<Message>, link: LinkId, message: Message): void {
+  send(owner: Endpoint<Message>, link: LinkId, message: Message, frameBytes = 0): void {
     const end = this.#find(owner, link);
     if (end === undefined) return;
     this.#assertUp(end);
@@ -79,9 +81,23 @@ export class Tcp<Message> {
     if (end.socket !== "open") return;
     this.messages++;
     const event = new SimEvent("message", end.there!, end.other, message);
+    event.frameBytes = frameBytes;
     this.sentAt?.set(event, this.queue.now);
     if (this.uplinks.isOn) this.#count(end, event);
     this.#transmit(end, event);
+  }
+
+  /** Sends a flight of a TLS handshake. */
+  sendFlight(end: LinkEnd<Message>): void {
+    if (end.socket === "open") this.#transmit(end, new SimEvent("flight", end.there!, end.other));
+  }
+
+  /** Gives a connection the id of a dial that has not connected, and drops that dial. */
+  takeOver(end: LinkEnd<Message>, dial: LinkEnd<Message>): void {
+    this.#forget(dial);
+    this.links.remove(end);
+    end.id = dial.id;
+    this.links.add(end);
   }
 
   /**
@@ -154,6 +170,7 @@ export class Tcp<Message> {
       case "up":
       case "ended":
       case "down":
+      case "flight":
         this.#arrive(event, event.end!);
         break;
       case "congested":
@@ -176,6 +193,12 @@ export class Tcp<Message> {
         break;
       case "through":
         this.uplinks.dispatch(event);
+        break;
+      case "flight-limit":
+        if (event.end!.seen === "dialing") event.owner.input(event);
+        break;
+      case "machine":
+        this.runMachine!(event.process);
         break;
       case "overfull":
         if (event.end!.socket === "open") this.#breakLink(event.end!, "reset");
@@ -298,7 +321,7 @@ export class Tcp<Message> {
 
   /** Counts data that waits on a link. Much data makes the link congested, far too much breaks it. */
   #count(end: LinkEnd<Message>, event: SimEvent<Message>): void {
-    event.bytes = this.#measure(event.message as Message);
+    event.bytes = event.frameBytes || this.#measure(event.message as Message);
     const before = end.waitingBytes;
     end.waitingBytes += event.bytes;
     const { now } = this.queue;

@@ -34,8 +34,10 @@ import { type Random, seededRandom } from "../core/random.js";
 import type { Tags } from "../core/record.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { SimulationError } from "./errors.js";
+import { messageBytes } from "./message-bytes.js";
 import { VirtualNetwork } from "./network.js";
 import type { LatencyRange } from "./paths.js";
+import type { ProcessorModel } from "./processors/model.js";
 import { type AnyMessage, VirtualPeer } from "./virtual-peer.js";
 
 /** Options of a test network. */
@@ -50,6 +52,8 @@ export interface TestNetworkOptions {
   readonly latencyMs?: LatencyRange | undefined;
   /** Probability, 0 to 1, that a packet is lost. TCP sends it again, so that it is late. Default: 0. */
   readonly lossRate?: number | undefined;
+  /** Makes handshakes, signatures and frames take processor time. Default: peers compute in no time. */
+  readonly processors?: ProcessorModel | undefined;
   /** Configuration of the peers. */
   readonly config?: PeerTuning | undefined;
 }
@@ -112,9 +116,15 @@ export class TestNetwork implements AsyncDisposable {
   readonly #waits = new Set<{ readonly endAt: number; isSettled(): boolean; resolve(): void }>();
 
   private constructor(options: TestNetworkOptions) {
-    const { randomSeed = 1, latencyMs = [10, 50], lossRate = 0, config, seeds = 0 } = options;
+    const { randomSeed = 1, latencyMs = [10, 50], lossRate = 0, config, seeds = 0, processors } = options;
     if (!Number.isInteger(randomSeed)) throw new RangeError(`randomSeed must be an integer, not ${randomSeed}`);
-    this.#network = new VirtualNetwork<AnyMessage>({ randomSeed, latencyMs, lossRate });
+    this.#network = new VirtualNetwork<AnyMessage>({
+      randomSeed,
+      latencyMs,
+      lossRate,
+      processors,
+      measure: messageBytes,
+    });
     this.#randomSeed = randomSeed;
     this.#config = userConfig(config);
     this.#ids = seededRandom(randomSeed);
@@ -270,6 +280,28 @@ export class TestNetwork implements AsyncDisposable {
   /** Lets a frozen peer continue. */
   thaw(peer: Peer): void {
     this.#virtualOf(peer).process.thaw();
+  }
+
+  /**
+   * The processor time that a peer has used since its start, in milliseconds. 0 without the option `processors`.
+   */
+  busyMs(peer: Peer): number {
+    return this.#virtualOf(peer).process.work?.busyMs ?? 0;
+  }
+
+  /**
+   * Lets other programs compute without a pause on the machine of a peer. Each of them gets the same share of the cores
+   * as a busy peer. 0 ends that.
+   *
+   * @throws RangeError without the option `processors`, or unless `programs` is an integer from 0
+   */
+  overload(peer: Peer, programs: number): void {
+    const { work } = this.#virtualOf(peer).process;
+    if (work === undefined) throw new RangeError("overload needs a network with the option processors");
+    if (!Number.isInteger(programs) || programs < 0) {
+      throw new RangeError(`programs must be an integer of at least 0, not ${programs}`);
+    }
+    this.#network.setPrograms(work.machine, programs);
   }
 
   /** Ends all peers at once, and with them all iterations and promises of the code under test. */

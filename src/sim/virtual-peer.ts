@@ -13,6 +13,8 @@ import type { Beginning, PeerEvent, PeerSelf } from "../core/peer-events.js";
 import type { PeerEffects } from "../core/peer-parts.js";
 import type { VirtualNetwork } from "./network.js";
 import type { VirtualProcess } from "./process.js";
+import { chargedSignatures, type Work } from "./processors/work.js";
+import { trustingSignatures } from "./trusting-signatures.js";
 import { virtualFile } from "./virtual-file.js";
 
 /** All messages in a network of both dialects. */
@@ -46,8 +48,8 @@ export class VirtualPeer {
     this.#inbox = new PeerInbox(clockMs);
     this.process = network.start<PeerCore, PeerEvent>(
       options.machine ?? self.contact.address,
-      (effects, random) =>
-        new PeerCore(self, config, makeClassic, random, {
+      (effects, random, work) =>
+        new PeerCore(signing(self, work), config, makeClassic, random, {
           ...effectsOn(effects, this.#inbox, onActivity),
           clockMs,
         }),
@@ -78,6 +80,13 @@ export class VirtualPeer {
     this.process.crash();
     this.#inbox.end();
   }
+}
+
+/** If work takes time, a peer signs as in a network with a secret. */
+function signing(self: PeerSelf, work: Work | undefined): PeerSelf {
+  return work === undefined
+    ? self
+    : { ...self, signatures: chargedSignatures(self.signatures ?? trustingSignatures, work) };
 }
 
 function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, onActivity: () => void): PeerEffects {

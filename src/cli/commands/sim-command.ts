@@ -9,6 +9,7 @@ import { day, everyOption, messagesMax } from "../options/flags.js";
 import { countValue, durationValue, latencyValue, messageValue, windowValue } from "../options/values.js";
 import { replayCommand } from "./replay-command.js";
 import { bandwidthValue, faultValues, rateValue, withoutValue } from "./sim/fault-options.js";
+import { coresValue, costValue } from "./sim/processor-options.js";
 
 /** `hearsay sim`. */
 export function simCommand(): Command {
@@ -56,6 +57,12 @@ export function simCommand(): Command {
       bandwidthValue,
     )
     .option("--link-bandwidth <rate>", "limit of each link, in each direction (default: no limit)", bandwidthValue)
+    .option(
+      "--cores <count>",
+      "make work take time, on this many cores that all peers share; each gives every peer its own (default: no time)",
+      coresValue,
+    )
+    .option("--cost <name=ms>", "with --cores: change a cost, such as handshakeMs=8.8; can be repeated", costValue)
     .addOption(
       new Option(
         "--directory <kind>",
@@ -87,6 +94,11 @@ export function simCommand(): Command {
       "--slow <fault>",
       "slow peers down: with 20ms:2@10s, 2 peers need 20 ms more for each input (default duration: 10s)",
       faultValues.slow,
+    )
+    .option(
+      "--overload <fault>",
+      "with --cores: with 64:2@10s, 64 other programs compute on the machines of 2 peers (default duration: 10s)",
+      faultValues.overload,
     )
     .option("--redial <fault>", "let peers open a second link to each of their neighbors", faultValues.redial)
     .option("--reset <fault>", "break all links of these peers", faultValues.reset)
@@ -192,6 +204,7 @@ const simExamples = `
 Examples:
   hearsay sim --peers 1000 --loss 5% --kill 50%@10s --random-seed 42
   hearsay sim --peers 20 --partition 50%@10s+20s --trace run.ndjson
+  hearsay sim --peers 32 --cores 2 --overload 64:100%@10s+10s
   hearsay sim --swarm 100 --shrink
   hearsay sim --scenario split.json --json
   hearsay sim replay run.ndjson`;

@@ -1,4 +1,5 @@
 /** Checks a scenario, and names the first value that is out of its range. */
+import { checkProcessors } from "../processors/model.js";
 import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
 
 /** Most peers at the start, or of one step. */
@@ -13,6 +14,8 @@ export const longestMs = 30 * 86_400_000;
 export const clogMaxMs = 120_000;
 /** Longest time that an input of a slow process takes, in milliseconds. */
 export const inputCostMaxMs = 10_000;
+/** Most other programs on a machine. */
+export const programsMax = 1_000_000;
 /** Largest message. */
 export const messageMaxBytes = 1_048_576;
 /** Most messages of one step. */
@@ -31,6 +34,7 @@ export function checkScenario(scenario: Scenario): void {
   within("network.undialableShare", network.undialableShare ?? 0, 0, 0.9);
   checkLatency("network.latency", network.latency);
   checkBandwidth("network.bandwidth", network.bandwidth);
+  if (scenario.processors !== undefined) checkProcessors(scenario.processors);
   whole("workload.everyMs", workload.everyMs, 0, longestMs);
   whole("workload.bytes", workload.bytes, 0, messageMaxBytes);
   if (workload.atOnceMax !== undefined) whole("workload.atOnceMax", workload.atOnceMax, 1, burstMax);
@@ -41,6 +45,9 @@ export function checkScenario(scenario: Scenario): void {
     const place = `steps[${index}] (${step.do})`;
     whole(`${place}.atMs`, step.atMs, 0, longestMs);
     if (step.atMs > forMs) throw new RangeError(`${place}.atMs is after the end, forMs: ${forMs}`);
+    if (step.do === "overload" && scenario.processors === undefined) {
+      throw new RangeError(`${place} needs processors: without them, peers compute in no time`);
+    }
     checkFault(place, step);
   }
 }
@@ -65,6 +72,9 @@ function checkFault(place: string, fault: Fault): void {
       break;
     case "slow":
       within(`${place}.msPerInput`, fault.msPerInput, 0, inputCostMaxMs);
+      break;
+    case "overload":
+      whole(`${place}.programs`, fault.programs, 0, programsMax);
       break;
     case "loss":
       within(`${place}.rate`, fault.rate, 0, 1);

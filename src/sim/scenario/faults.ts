@@ -1,6 +1,7 @@
 /** Carries out the faults of a scenario, ends those with a duration, and knows since when the network has had none. */
 import type { Address } from "../../core/address.js";
 import type { VirtualNetwork } from "../network.js";
+import type { Machine } from "../processors/machine.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { entryOf } from "./entry-of.js";
 import { latencyDraw } from "./latency.js";
@@ -71,6 +72,7 @@ export class Faults {
   /** By sender. The key undefined is for all peers without limits of their own. */
   readonly #bandwidths = new Map<Address | undefined, Overrides<Bandwidth | undefined>>();
   readonly #costs = new Map<Life, Overrides<number>>();
+  readonly #programs = new Map<Machine, Overrides<number>>();
   /** One side of the partition. Empty without a partition. */
   readonly #parts: Overrides<readonly Life[]>;
   #isCut = false;
@@ -180,6 +182,9 @@ export class Faults {
           this.#disturb(life, fault.forMs, costs.begin(fault.msPerInput));
         }
         break;
+      case "overload":
+        this.#overload(peers ?? population.lives, fault.programs, fault.forMs);
+        break;
       case "jump":
         for (const life of chosen) life.jump(fault.byMs);
         break;
@@ -266,6 +271,13 @@ export class Faults {
   #crash(life: Life): void {
     life.process.crash();
     this.#world.network.resume(life.address);
+  }
+
+  #overload(lives: readonly Life[], programs: number, forMs: number): void {
+    for (const machine of new Set(lives.map(({ process }) => process.work!.machine))) {
+      const apply = (count: number) => this.#world.network.setPrograms(machine, count);
+      this.#later(forMs, entryOf(this.#programs, machine, () => new Overrides<number>(0, apply)).begin(programs));
+    }
   }
 
   #split(part: readonly Life[], forMs: number | undefined): void {

@@ -8,19 +8,16 @@ import { NewBatch, unretainedSeqMin } from "../../core/batch.js";
 import type { Contact } from "../../core/identity.js";
 import type { Message } from "../../core/message.js";
 import type { Random } from "../../core/random.js";
-import { emptyProfile, proofBytes } from "../../core/record.js";
+import { emptyProfile } from "../../core/record.js";
 import type { Signatures } from "../../core/signatures.js";
+import { trustingSignatures } from "../trusting-signatures.js";
 
 /** The topic of a forged message, and the name of a tag in a forged record. */
 export const forgeryMark = "forged";
 
-const emptyProof = new Uint8Array(proofBytes);
-
 /** Believes every statement without the mark. */
 export const simulatedSignatures: Signatures = {
-  isSigning: true,
-  // Only an entry with a proof waits for its check.
-  sign: (statement) => ("key" in statement ? { ...statement, proof: emptyProof } : statement),
+  ...trustingSignatures,
   judge(statement) {
     const isForged =
       "topics" in statement

@@ -15,6 +15,7 @@ import { type Random, sample } from "../../core/random.js";
 import { virtualClassicSide } from "../classic-side.js";
 import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
+import { chargedSignatures } from "../processors/work.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { forgedMessage, forgedRecord, grabbedNumbers, simulatedSignatures } from "./forgeries.js";
 import type { Misdeed } from "./scenario.js";
@@ -113,7 +114,6 @@ export class Life {
       contact: { id, address },
       epoch: this.epoch,
       network: "sim",
-      signatures: simulatedSignatures,
       testsAddress,
     };
     const second = new SecondDials({
@@ -124,9 +124,10 @@ export class Life {
     this.#secondDials = second;
     this.process = network.start<ShiftedCore, PeerEvent>(
       address,
-      (effects, coreRandom) => {
+      (effects, coreRandom, work) => {
         this.#effects = effects;
-        const core = new PeerCore(self, config, virtualClassicSide, coreRandom, {
+        const signatures = chargedSignatures(simulatedSignatures, work);
+        const core = new PeerCore({ ...self, signatures }, config, virtualClassicSide, coreRandom, {
           dial: (to, dialect) => effects.dial(to, dialect),
           send: (link, message) => {
             if (this.#isKept(message)) return;

@@ -1,5 +1,6 @@
 /** The types of a scenario. It is plain data; `scenario.ts` has functions that make it readable. */
 import type { PeerTuning } from "../../core/config.js";
+import type { ProcessorModel } from "../processors/model.js";
 import type { Bandwidth } from "../uplink.js";
 
 export type { Bandwidth } from "../uplink.js";
@@ -95,6 +96,11 @@ export type Fault =
   | { readonly do: "suspend"; readonly who: Who; readonly forMs: number }
   /** Processes are slow: each input takes this long, and later inputs wait. */
   | { readonly do: "slow"; readonly who: Who; readonly msPerInput: number; readonly forMs: number }
+  /**
+   * Other programs compute without a pause on the machines of these peers, or of all. Each gets the same share of the
+   * cores as a busy peer. Needs `processors`.
+   */
+  | { readonly do: "overload"; readonly who?: Who; readonly programs: number; readonly forMs: number }
   /** The clocks of these processes jump ahead. A clock never goes back while its process runs. */
   | { readonly do: "jump"; readonly who: Who; readonly byMs: number }
   /**
@@ -148,6 +154,8 @@ export interface Scenario {
   /** Time without faults after `forMs`, before the final checks. */
   readonly calmMs: number;
   readonly network: NetworkModel;
+  /** Makes handshakes, signatures and frames take processor time. Default: peers compute in no time. */
+  readonly processors?: ProcessorModel | undefined;
   readonly workload: Workload;
   /** Configuration of the peers. */
   readonly config: PeerTuning;

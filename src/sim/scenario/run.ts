@@ -152,6 +152,7 @@ export class ScenarioRun implements JudgeWorld {
       startMs: originMs,
       lossRate: network.lossRate,
       measure: messageBytes,
+      processors: scenario.processors,
       recheck,
       travelled: sinceStart(travelled),
       departed: sinceStart(departed),

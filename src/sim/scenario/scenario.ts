@@ -105,6 +105,11 @@ export function slow(who: Who, msPerInput: number, forMs: number): Fault {
   return { do: "slow", who, msPerInput, forMs };
 }
 
+/** Other programs compute on the machines of these peers, or of all, for some time. The scenario needs `processors`. */
+export function overload(programs: number, forMs: number, who?: Who): Fault {
+  return who === undefined ? { do: "overload", programs, forMs } : { do: "overload", who, programs, forMs };
+}
+
 /** The clocks of processes jump ahead. */
 export function jump(who: Who, byMs: number): Fault {
   return { do: "jump", who, byMs };

@@ -63,6 +63,11 @@ const simplifications: readonly ((scenario: Scenario) => Scenario | undefined)[]
     if (one.network.latency.kind === "constant") return undefined;
     return { ...one, network: { ...one.network, latency: { kind: "constant", ms: 20 } } };
   },
+  (one) => {
+    const { processors, ...rest } = one;
+    return processors && { ...rest, steps: one.steps.filter((step) => step.do !== "overload") };
+  },
+  (one) => (one.processors?.costs ? { ...one, processors: { cores: one.processors.cores } } : undefined),
   (one) => (Object.keys(one.config).length > 0 ? { ...one, config: {} } : undefined),
   (one) => (one.joinEveryMs !== 50 ? { ...one, joinEveryMs: 50 } : undefined),
   (one) => {

@@ -17,6 +17,7 @@ const spellLooks: Readonly<Record<string, { readonly fill: string; readonly word
   suspend: { fill: "#a5b4fc", words: "suspended" },
   slow: { fill: "#fcd34d", words: "slow" },
   clog: { fill: "#d8b4fe", words: "clogged" },
+  overload: { fill: "#fca5a5", words: "overloaded" },
   bandwidth: { fill: "#fdba74", words: "narrow line" },
   "cut off": { fill: "#86efac", words: "in the smaller part of a partition" },
 };

@@ -267,7 +267,7 @@ export class SpacetimeRecorder {
       if (event === "partition") {
         for (const peer of peers) this.#spells.push({ peer, kind: "cut off", from: at, to: this.#scenario.forMs });
       }
-    } else if (["freeze", "suspend", "slow", "clog", "bandwidth"].includes(event)) {
+    } else if (["freeze", "suspend", "slow", "overload", "clog", "bandwidth"].includes(event)) {
       for (const peer of peers) this.#spells.push({ peer, kind: event, from: at, to: until });
     }
   }

@@ -1,6 +1,6 @@
 /** Parses the faults of `hearsay sim`: `50%@10s`, `3@20s`, `2@30s+5s`. */
 import { InvalidArgumentError } from "commander";
-import { clogMaxMs, inputCostMaxMs, peersMax } from "../../../sim/scenario/checks.js";
+import { clogMaxMs, inputCostMaxMs, peersMax, programsMax } from "../../../sim/scenario/checks.js";
 import { misdeeds } from "../../../sim/scenario/model.js";
 import {
   at,
@@ -12,6 +12,7 @@ import {
   join,
   leave,
   loss,
+  overload,
   partition,
   redial,
   reset,
@@ -91,6 +92,7 @@ export const faultValues = {
     return clog(who, forMs);
   }),
   slow: slowValue,
+  overload: overloadValue,
   redial: momentary(({ who }) => redial(who)),
   reset: momentary(({ who }) => reset(who)),
   corrupt: corruptValue,
@@ -105,6 +107,18 @@ function slowValue(text: string, before: readonly Step[] = []): readonly Step[] 
   }
   const { who, atMs, forMs = 10_000 } = timed(rest);
   return [...before, at(atMs, slow(who, Number(match[1]), forMs))];
+}
+
+/** Parses `--overload`: `64:100%@10s+10s`. */
+function overloadValue(text: string, before: readonly Step[] = []): readonly Step[] {
+  const [programs, rest] = text.split(":", 2) as [string, string | undefined];
+  if (rest === undefined) {
+    throw new InvalidArgumentError(
+      "Expected a number of programs, a colon, an amount and a time, such as 64:100%@10s+5s.",
+    );
+  }
+  const { who, atMs, forMs = 10_000 } = timed(rest);
+  return [...before, at(atMs, overload(countValue(0, programsMax)(programs), forMs, who))];
 }
 
 const byteUnits: Readonly<Record<string, number>> = {

@@ -3,6 +3,7 @@
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
 import type { PeerTuning } from "../../../core/config.js";
+import type { ProcessorModel } from "../../../sim/processors/model.js";
 import { randomSeedMax } from "../../../sim/scenario/checks.js";
 import { type ScenarioReport, ScenarioRun } from "../../../sim/scenario/run.js";
 import { type Scenario, scenario } from "../../../sim/scenario/scenario.js";
@@ -35,6 +36,8 @@ export interface SimCommandOptions extends OutputOptions, FaultOptions {
   /** Upload limit of each peer, in bytes a second. */
   readonly bandwidth?: number;
   readonly linkBandwidth?: number;
+  readonly cores?: ProcessorModel["cores"];
+  readonly cost?: ProcessorModel["costs"];
   readonly directory?: "full" | "neighbors";
   /** Default: 1, or the number in the scenario file. */
   readonly randomSeed?: number;
@@ -233,10 +236,17 @@ function scenarioOf(options: SimCommandOptions): Scenario {
     forMs: options.for,
     calmMs: options.calm,
     network: { latency: { kind: "uniform", minMs, maxMs }, lossRate, ...bandwidthOf(options) },
+    ...processorsOf(options),
     workload: { everyMs: paceOf(options), bytes, ...(messages === undefined ? {} : { messagesMax: messages }) },
     config,
     steps,
   });
+}
+
+function processorsOf({ cores, cost: costs, overload }: SimCommandOptions): Pick<Scenario, "processors"> {
+  if (cores !== undefined) return { processors: costs === undefined ? { cores } : { cores, costs } };
+  if (costs === undefined && overload === undefined) return {};
+  throw usageFailure(`${costs === undefined ? "--overload" : "--cost"} has no effect without --cores`);
 }
 
 function bandwidthOf({ bandwidth: peerBytesPerS, linkBandwidth: linkBytesPerS }: SimCommandOptions): object {

@@ -41,6 +41,7 @@ const step = z.discriminatedUnion("do", [
   z.strictObject({ do: z.literal("freeze"), who, forMs: ms, atMs }),
   z.strictObject({ do: z.literal("suspend"), who, forMs: ms, atMs }),
   z.strictObject({ do: z.literal("slow"), who, msPerInput: z.number().min(0), forMs: ms, atMs }),
+  z.strictObject({ do: z.literal("overload"), who: who.optional(), programs: count, forMs: ms, atMs }),
   z.strictObject({ do: z.literal("jump"), who, byMs: ms, atMs }),
   z.strictObject({ do: z.literal("partition"), who, forMs: ms.optional(), atMs }),
   z.strictObject({ do: z.literal("cut"), from: who, to: who, atMs }),
@@ -74,6 +75,9 @@ const file = z.strictObject({
   network: z
     .strictObject({ latency, lossRate: rate, bandwidth: z.strictObject(limits), undialableShare: rate })
     .partial()
+    .optional(),
+  processors: z
+    .strictObject({ cores: z.union([count, z.literal("each")]), costs: z.record(z.string(), z.number()).optional() })
     .optional(),
   workload: z
     .strictObject({

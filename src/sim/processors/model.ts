@@ -1,0 +1,66 @@
+/** The processors of a virtual network, and what the work of a peer costs on them. */
+
+/** Processor time of each kind of work, in milliseconds. */
+export interface WorkCosts {
+  /** A TLS handshake, of both sides together. With 0, links need none, as without a secret. */
+  readonly handshakeMs: number;
+  /** Making a signature. */
+  readonly signMs: number;
+  /** Checking a signature. */
+  readonly verifyMs: number;
+  /** Waking a process that was idle. A busy process does not pay this. */
+  readonly wakeMs: number;
+  /** One read or write of a socket, for any number of frames. Also a dial or a close. */
+  readonly socketCallMs: number;
+  /** Sending or receiving a frame, or running the timers that are due. */
+  readonly frameMs: number;
+  /** Sending or receiving a million bytes. */
+  readonly megabyteMs: number;
+}
+
+/** Makes the work of peers take time. */
+export interface ProcessorModel {
+  /** Cores that all peers and seeds share, from 1. `each` gives each of them a core of its own. */
+  readonly cores: number | "each";
+  /** Changes to {@link workCosts}. */
+  readonly costs?: Partial<WorkCosts> | undefined;
+}
+
+/**
+ * The default costs: those of Node.js 20 on a small server with two cores, in processes that have just started. Code
+ * that has run for long under load is several times faster.
+ */
+export const workCosts: WorkCosts = {
+  // Measured with X25519 and a certificate that is parsed once. Release 0.3 needs 8.8 ms.
+  handshakeMs: 2.7,
+  // Ed25519 of `node:crypto`: a check takes a tenth of a millisecond, and signing less than half of that.
+  signMs: 0.04,
+  verifyMs: 0.1,
+  // A bare TLS mesh of 16 to 128 processes spends 0.31 to 0.38 ms on a message: a write, a wake-up and a read.
+  wakeMs: 0.15,
+  socketCallMs: 0.08,
+  // Fitted, so that 16 peers of release 0.3 need 31 % of a core for the load of a fleet, as real processes do.
+  frameMs: 0.1,
+  // AES-256-GCM of `node:crypto`, into a new buffer.
+  megabyteMs: 2,
+};
+
+/** Most cores. No run has more peers. */
+export const coresMax = 1_000_000;
+/** Highest cost, in milliseconds. No link would come up with more. */
+const costMaxMs = 10_000;
+
+/** Throws a RangeError that names the first invalid value. */
+export function checkProcessors({ cores, costs = {} }: ProcessorModel): void {
+  if (cores !== "each" && !(Number.isInteger(cores) && cores >= 1 && cores <= coresMax)) {
+    throw new RangeError(`processors.cores must be "each" or a whole number from 1 to ${coresMax}, not ${cores}`);
+  }
+  for (const [name, ms] of Object.entries(costs)) {
+    if (!Object.hasOwn(workCosts, name)) {
+      throw new RangeError(`processors.costs.${name} is unknown: the costs are ${Object.keys(workCosts).join(", ")}`);
+    }
+    if (!(typeof ms === "number" && ms >= 0 && ms <= costMaxMs)) {
+      throw new RangeError(`processors.costs.${name} must be from 0 to ${costMaxMs}, not ${ms}`);
+    }
+  }
+}

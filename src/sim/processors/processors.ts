@@ -1,0 +1,42 @@
+/** The machines of a virtual network. */
+import { SimEvent } from "../link-ends.js";
+import { EventLoop, type LoopOwner, type LoopRules } from "./event-loop.js";
+import { Machine } from "./machine.js";
+import { checkProcessors, type ProcessorModel, workCosts } from "./model.js";
+
+/** Gives each process its machine and its event loop. */
+export class Processors<Message> {
+  readonly #cores: ProcessorModel["cores"];
+  readonly #rules: LoopRules<Message>;
+  readonly #machines: Machine[] = [];
+  /** A machine outlives its processes, and so do the other programs on it. */
+  readonly #byAddress = new Map<string, Machine>();
+
+  /** Throws a RangeError if the model is invalid. */
+  constructor(model: ProcessorModel, rules: Omit<LoopRules<Message>, "costs">) {
+    checkProcessors(model);
+    this.#cores = model.cores;
+    this.#rules = { ...rules, costs: { ...workCosts, ...model.costs } };
+    const { tcp } = rules;
+    tcp.runMachine = (number) => this.#machines[number]!.run(tcp.queue.now);
+  }
+
+  /** Makes the event loop of a new process. */
+  loopOf(owner: LoopOwner<Message>): EventLoop<Message> {
+    const key = this.#cores === "each" ? owner.address : "shared";
+    const machine = this.#byAddress.get(key) ?? this.#addMachine(owner);
+    this.#byAddress.set(key, machine);
+    return new EventLoop(owner, machine, this.#rules);
+  }
+
+  #addMachine(owner: LoopOwner<Message>): Machine {
+    const number = this.#machines.length;
+    const machine = new Machine(this.#cores === "each" ? 1 : this.#cores, (at) => {
+      const event = new SimEvent<Message>("machine", owner);
+      event.process = number;
+      this.#rules.tcp.queue.schedule(event, at);
+    });
+    this.#machines.push(machine);
+    return machine;
+  }
+}
