@@ -36,7 +36,7 @@ const slow = [
   // A browser.
   ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story", "web/topics-page"),
   // Experiments, long simulations and planted bugs.
-  ...under("lab/experiments", "lab/run", "lab/stalls", "released/experiment"),
+  ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
   ...under("sim/scenario-faults", "sim/swarm", "sim/mutations"),
 ];
 

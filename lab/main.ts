@@ -7,6 +7,7 @@ import { exitFine } from "../src/cli/exit-codes.js";
 import { refusalOf } from "../src/cli/failure.js";
 import { countsValue, countValue } from "../src/cli/options/values.js";
 import { printFailure } from "../src/cli/terminal/output.js";
+import { fleetCommand } from "./fleet/command.js";
 import { type LabOptions, runExperiment } from "./run.js";
 
 const program = new Command("npm run lab --")
@@ -40,6 +41,7 @@ Examples:
   npm run lab
   npm run lab -- demers --out figures
   npm run lab -- hyparview --peers 10000 --kinds graph
+  npm run lab -- fleet --help
   npm run -s lab -- plumtree --json | jq 'select(.met == false)'`,
   )
   .exitOverride()
@@ -50,11 +52,13 @@ Examples:
   });
 
 const words = process.argv.slice(2);
+// The fleet has options of its own.
+const command = words[0] === "fleet" ? fleetCommand() : program;
 try {
-  await program.parseAsync();
+  await command.parseAsync(command === program ? words : words.slice(1), { from: "user" });
 } catch (error) {
   if (error instanceof CommanderError && error.exitCode === 0) process.exit(exitFine);
-  const { message, exitCode } = refusalOf(error, program, words);
+  const { message, exitCode } = refusalOf(error, command, words);
   printFailure(message, { color: !words.includes("--no-color") });
   process.exit(exitCode);
 }

@@ -1,0 +1,64 @@
+/** Peers that start together on few cores carry the load of services. `npm run lab -- fleet` shows such a run. */
+import { expect, test } from "vitest";
+import { type FleetReport, runFleet } from "../../lab/fleet/fleet.js";
+import { seededRuns } from "../seeded.js";
+
+const isLong = process.env.HEARSAY_LONG !== undefined;
+const twoCores = { cores: 2 };
+const coreEach = { cores: "each" } as const;
+
+function expectNoLoss({ joinMs, failed, missing, falseDeaths }: FleetReport): void {
+  expect(joinMs, "time to join").toBeDefined();
+  expect({ failed, missing, falseDeaths }).toEqual({ failed: {}, missing: 0, falseDeaths: 0 });
+}
+
+/** Nobody is suspected, and the two cores are not full: a collapse takes all of both. */
+function expectCalm({ last }: FleetReport): void {
+  expect(last.suspicions, "suspicions in the last 10 s").toBe(0);
+  expect(last.corePercent, "percent of a core in the last 10 s").toBeLessThan(150);
+}
+
+for (const [peers, joinLimitMs, p99Ms, runs] of [
+  [32, 3_000, 500, 9],
+  [64, 7_000, 2_000, 6],
+] as const) {
+  seededRuns(`${peers} peers on two cores start together, and stay calm`, runs, async (randomSeed) => {
+    const report = await runFleet({ peers, processors: twoCores, randomSeed, joinLimitMs, forMs: 20_000 });
+    expectNoLoss(report);
+    expectCalm(report);
+    for (const [kind, delays] of Object.entries(report.first.delays)) {
+      expect(delays.p99Ms, `p99 of ${kind} in the first 10 s`).toBeLessThanOrEqual(p99Ms);
+    }
+  });
+}
+
+seededRuns("64 peers are calm 10 s after other programs have filled their machine", 3, async (randomSeed) => {
+  const overload = { programs: 64, atMs: 5_000, forMs: 10_000 };
+  const report = await runFleet({
+    peers: 64,
+    processors: twoCores,
+    randomSeed,
+    joinLimitMs: 7_000,
+    forMs: 35_000,
+    overload,
+  });
+  expect(report.joinMs, "time to join").toBeDefined();
+  expect(report.falseDeaths).toBe(0);
+  expectCalm(report);
+});
+
+seededRuns("a caller has links to its neighbors and to responders only", 3, async (randomSeed) => {
+  const report = await runFleet({ peers: 64, processors: coreEach, randomSeed, kinds: ["request"], forMs: 10_000 });
+  expectNoLoss(report);
+  // A link whose peers have just ceased to be neighbors may still stand.
+  expect(report.links.stray).toBeLessThan(64);
+});
+
+test.runIf(isLong)("1,000 peers carry the load, with at most twice the upkeep for each that 100 have", async () => {
+  const few = await runFleet({ peers: 100, processors: coreEach });
+  const many = await runFleet({ peers: 1_000, processors: coreEach });
+  expectNoLoss(few);
+  expectNoLoss(many);
+  expect(many.last.upkeepFramesPerS).toBeLessThanOrEqual(2 * few.last.upkeepFramesPerS);
+  expect(many.last.upkeepMsPerS).toBeLessThanOrEqual(2 * few.last.upkeepMsPerS);
+});
