@@ -1,29 +1,41 @@
-/** Builds the library of the last release from Git's history, for tests and benchmarks that run it beside this one. */
+/** Builds the library of a release from Git's history, for tests and benchmarks that run it beside this one. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 
-/** The release that this version must work with. */
-export const lastRelease = { version: "0.2", commit: "3c00bd75a825ce371e2ecb4af17f4c558d3fcffb" } as const;
+/** A release, and its commit. */
+export interface Release {
+  readonly version: string;
+  readonly commit: string;
+}
+
+/** The releases that this version must work with. The commit of 0.3 calls itself 0.2.0. */
+export const releases = {
+  "0.2": { version: "0.2", commit: "3c00bd75a825ce371e2ecb4af17f4c558d3fcffb" },
+  "0.3": { version: "0.3", commit: "d916d63848e3e8e527a187f93e099a5bf24404a5" },
+} as const satisfies Record<string, Release>;
+
+/** The newest of the {@link releases}. */
+export const lastRelease: Release = releases["0.3"];
 
 const cwd = fileURLToPath(new URL("..", import.meta.url));
 
 /** False in a shallow clone, and in a copy without history. */
-export function hasLastRelease(): boolean {
-  return spawnSync("git", ["cat-file", "-e", lastRelease.commit], { cwd }).status === 0;
+export function hasRelease({ commit }: Release): boolean {
+  return spawnSync("git", ["cat-file", "-e", commit], { cwd }).status === 0;
 }
 
 /**
- * Unpacks and bundles the last release in a folder. Takes about a second.
+ * Unpacks and bundles a release in a folder. Takes about a second.
  *
  * @returns the path of the module that `import "hearsay"` loads in that release
  * @throws Error if the history lacks the commit
  */
-export async function buildLastRelease(folder: string): Promise<string> {
-  const { version, commit } = lastRelease;
-  if (!hasLastRelease()) {
+export async function buildRelease(release: Release, folder: string): Promise<string> {
+  const { version, commit } = release;
+  if (!hasRelease(release)) {
     throw new Error(`release ${version} is commit ${commit}, which this clone lacks: run git fetch --unshallow`);
   }
   mkdirSync(folder, { recursive: true });

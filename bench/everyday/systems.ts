@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { buildLastRelease } from "../../build/release.js";
+import { buildRelease, lastRelease } from "../../build/release.js";
 import { installRivals } from "../broadcast/systems.js";
 
 /** The ways to run Hearsay, as changes to the options of `createPeer` and `publish`. `release` is the last release. */
@@ -41,7 +41,7 @@ export interface Setup {
 /** Builds or installs what a system needs. Its files go into the folder. */
 export async function prepare(name: EverydaySystem, folder: string, progress: (line: string) => void): Promise<Setup> {
   if (name !== "nats" && name !== "redis" && name !== "mesh") {
-    const library = name === "release" ? await buildLastRelease(join(folder, name)) : "../../lib/index.js";
+    const library = name === "release" ? await buildRelease(lastRelease, join(folder, name)) : "../../lib/index.js";
     const peer = { secret: randomBytes(32).toString("base64url"), ...variants[name]!.peer };
     return { client: "./hearsay.mjs", options: { library, peer, publish: variants[name]!.publish } };
   }

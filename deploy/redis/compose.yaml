@@ -1,12 +1,12 @@
 # Two programs that speak Redis, each with a peer as its sidecar. Once before the first start:
 #
-#   docker build -t hearsay:0.2.0 .
-#   (umask 077; docker run --rm hearsay:0.2.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
+#   docker build -t hearsay:0.4.0 .
+#   (umask 077; docker run --rm hearsay:0.4.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
 #   docker compose -f deploy/redis/compose.yaml up
 #
 # A program shares the network of its peer, so the Redis port stays on loopback. Replace `listener` and `teller`.
 x-peer: &peer
-  image: hearsay:0.2.0
+  image: hearsay:0.4.0
   command: [peer, --port=7946, --redis=6379, --secret-file=/run/secrets/hearsay, --http=8080]
   environment:
     # One name for each deployment, so that two deployments never merge.

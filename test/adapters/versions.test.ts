@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { build } from "rolldown";
 import { describe, expect, test } from "vitest";
 import { isPackage } from "../../build/packages.js";
-import { buildLastRelease, hasLastRelease } from "../../build/release.js";
+import { buildRelease, hasRelease, releases } from "../../build/release.js";
 import { hasNoOthers, others } from "../environments/runtimes.js";
 import { until } from "../patience.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
@@ -107,9 +107,12 @@ describe("other versions of the libraries", () => {
   });
 });
 
-test.runIf(isCi || hasLastRelease())("the adapters work with those of the last release, both ways", async () => {
-  const release = tempFolder();
-  await buildLastRelease(release);
-  const old = await bundle(program, folderOf("release"), join(release, "src"));
-  await expectTogether([old, await bundle(program, folderOf("current"))]);
-});
+for (const release of Object.values(releases)) {
+  const { version } = release;
+  test.runIf(isCi || hasRelease(release))(`the adapters work with those of release ${version}, both ways`, async () => {
+    const unpacked = tempFolder();
+    await buildRelease(release, unpacked);
+    const old = await bundle(program, folderOf("release"), join(unpacked, "src"));
+    await expectTogether([old, await bundle(program, folderOf("current"))]);
+  });
+}

@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { buildLastRelease, hasLastRelease } from "../../build/release.js";
+import { buildRelease, hasRelease, releases } from "../../build/release.js";
 import { until } from "../patience.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 
@@ -92,11 +92,11 @@ test("a peer that works off its own jobs lets its event loop turn between them",
   expect(await (await Service.start()).order<number>("workAlone", 100)).toBeGreaterThanOrEqual(99);
 });
 
-test.skipIf(!hasLastRelease() && process.env.CI !== "true")(
-  "a peer of the last release gets payloads unchanged, passes headers on, and answers requests",
+test.skipIf(!hasRelease(releases["0.2"]) && process.env.CI !== "true")(
+  "a peer of release 0.2 gets payloads unchanged, passes headers on, and answers requests",
   async () => {
     const publisher = await Service.start();
-    const old = await Service.start(publisher, "subscribe", await buildLastRelease(tempFolder()));
+    const old = await Service.start(publisher, "subscribe", await buildRelease(releases["0.2"], tempFolder()));
     const oldId = await old.order("ready", 2);
     const headers = { trace: "x".repeat(1_000) };
     await publisher.order("publish", "plain", 5, { headers, expiresInMs: 600_000 });

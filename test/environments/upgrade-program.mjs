@@ -1,7 +1,8 @@
-// A peer or seed for upgrade.test.ts. It runs on the build that its first argument names, so it uses only what the last release has.
+// A peer or seed for upgrade.test.ts. It runs on the build that its first argument names, so it uses only what release 0.2 has.
 // Each line of its standard input is an order, as `["set", "key", "value"]`, and gets one line in return. It closes when the input ends.
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { startCalls } from "./upgrade-calls.mjs";
 
 const { createPeer, createSeed } = await import(process.argv[2]);
 const faults = [];
@@ -16,7 +17,7 @@ async function seed(options) {
   return { tell: () => ({ faults, peers: seed.peers() }), close: () => seed.close() };
 }
 
-async function peer({ name, file, ...options }) {
+async function peer({ name, file, hasCalls, ...options }) {
   const peer = await createPeer(options);
   peer.on("turned-away", ({ message }) => turnedAway(message));
   peer.on("storage", ({ message }) => faults.push(message));
@@ -54,6 +55,7 @@ async function peer({ name, file, ...options }) {
   await Promise.all([settings.ready(), room.ready(), peer.caughtUp()]);
   const texts = (values) => Object.fromEntries(values.map((value) => [value.key, value.text()]));
   return {
+    ...(hasCalls && (await startCalls(peer, name, faults))),
     stop,
     set: (key, value) => settings.set(key, value),
     delete: (key) => settings.delete(key),
