@@ -8,7 +8,8 @@ import { usageOf } from "../everyday/usage.js";
 import { type History, now } from "./history.js";
 import { indexesOf, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.js";
 import { Member, readingMarginMs } from "./member.js";
-import { connectionsOf, unlessGone } from "./sockets.js";
+import { connectionsOf, unlessGone } from "./proc.js";
+import { killWithParent } from "./watchdog.js";
 
 /** What a fleet is made of. */
 export interface FleetPlan {
@@ -67,7 +68,7 @@ export class Fleet {
     this.#server = program === undefined ? undefined : spawn(program, words, { stdio: "ignore" });
     this.#server?.on("error", ({ message }) => this.#fail(message));
     this.#server?.once("exit", (code, cause) => this.#fail(`${program} has ended with ${code ?? cause}`));
-    process.once("exit", this.#kill);
+    if (this.#server !== undefined) killWithParent(this.#server);
   }
 
   get running(): Member[] {
@@ -160,7 +161,6 @@ export class Fleet {
     const gently = this.plan.profileDir !== undefined;
     await Promise.all(this.members.map((member) => member.end(gently)));
     if (this.#server?.kill()) await ended(this.#server);
-    process.off("exit", this.#kill);
   }
 
   async #start(index: number): Promise<Member> {
@@ -182,10 +182,4 @@ export class Fleet {
   #fail(why: string): void {
     this.#failure.abort(new FleetFailure(why));
   }
-
-  /** For a crash of the benchmark: a broker or a frozen process would not end by itself. */
-  readonly #kill = (): void => {
-    for (const { child } of this.members) child.kill("SIGKILL");
-    this.#server?.kill("SIGKILL");
-  };
 }

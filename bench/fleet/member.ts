@@ -3,6 +3,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { ended } from "../ending.js";
 import { type Call, type Counts, emptyHistory, type History, now } from "./history.js";
+import { killWithParent } from "./watchdog.js";
 
 interface Report {
   readonly counts: Counts;
@@ -86,6 +87,8 @@ export class Member {
     const reading = { ...this.history.reading, to: at - readingMarginMs };
     Object.assign(this.history, { reading, endedAt: at, ending: "signal" });
     this.isRunning = false;
+    // A running worker ends when its channel closes. A frozen one can't.
+    if (signal === "SIGSTOP") killWithParent(this.child);
     this.child.kill(signal);
   }
 

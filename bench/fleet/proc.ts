@@ -1,4 +1,4 @@
-/** The TCP connections of processes, read from outside, so that all systems are counted alike. Linux only. */
+/** What /proc says of processes. It is read from outside, so that all systems are counted alike. Linux only. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
 /** The state ESTABLISHED in /proc/net/tcp. */
