@@ -25,8 +25,12 @@ function under(...beginnings: string[]): string[] {
 /** Many peers, or many enemies, in real time. They mostly wait, and must not run beside tests that compute. */
 const patient = under("net/hostile.", "net/hostile-bounds", "net/promises-", "net/twenty-peers", "net/nat.");
 
+/** Real processes that fill the machine. Nothing runs beside them. */
+const alone = under("net/fleet.");
+
 const slow = [
   ...patient,
+  ...alone,
   // Many processes that wait for the timers of the classic protocol.
   ...under("interop/", "net/signals"),
   // Other runtimes, machines of their own, and the installed package.
@@ -108,10 +112,12 @@ export default defineConfig(({ mode }) => {
     server: { deps: { external: [/\/dist\//] } },
   };
   const last = { maxWorkers: 3, sequence: { groupOrder: 2 } };
+  const afterAll = { maxWorkers: 1, sequence: { groupOrder: 3 } };
 
   const projects = [
     { ...common, name: "mocking", include: take(replacesModules) },
     { ...common, ...built, ...last, name: "patient", include: take((path) => patient.includes(path)) },
+    { ...common, ...built, ...afterAll, name: "alone", include: take((path) => alone.includes(path)) },
     { ...common, ...built, name: "isolated", include: take(needsOwnProcess) },
     // A worker runs one of these after the other, and keeps its imports and its compiled code.
     { ...common, ...built, name: "shared", include: [...left], isolate: false },
