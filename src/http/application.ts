@@ -1,13 +1,11 @@
 /** Answers the requests of an admin endpoint. The server is that of `server.ts`, or one of the user's application. */
 
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { type Context, Hono } from "hono";
 import { compress } from "hono/compress";
 import { now } from "../net/clock.js";
+import { packageFile } from "../observe/package-files.js";
 import { version } from "../observe/version.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";
 import { firstPage } from "./first-page.js";
@@ -30,7 +28,7 @@ import { WebFiles } from "./web-files.js";
 export interface ApplicationOptions {
   /** Overrides of {@link streamLimits}. */
   readonly stream?: Partial<StreamLimits>;
-  /** The folder of the dashboard. Default: that of this build. */
+  /** The folder of the dashboard. Default: that of this build; none in an application's bundle. */
   readonly webFolder?: string;
   /** `/metrics` serves this registry, which has the subject's metrics already. Default: a registry of its own. */
   readonly registry?: MetricsRegistry | undefined;
@@ -74,7 +72,7 @@ const streamHeaders = { ...safety, "Cache-Control": "no-store, no-transform", "X
 
 /** Starts to collect the events of a subject, and answers requests about it. */
 export function createApplication(subject: Subject, access: Access, options: ApplicationOptions): Application {
-  const { registry, webFolder = builtWebFolder(), onError = () => {} } = options;
+  const { registry, webFolder = packageFile("../web/"), onError = () => {} } = options;
   const stream = new EventStream(subject, streamHeaders, { ...streamLimits, ...options.stream });
   // Loaded at the first request for metrics: many endpoints are never scraped.
   let measuring: Promise<EndpointMetrics> | undefined;
@@ -225,10 +223,4 @@ function unknownPath(path: string): RequestFailure {
 function unexpected(error: unknown, onError: (error: unknown) => void): RequestFailure {
   onError(error);
   return new RequestFailure(500, "unexpected", "internal error: see the output of this program");
-}
-
-/** Beside the installed files, or where the dashboard is built. The first of these if there is no dashboard. */
-function builtWebFolder(): string {
-  const folders = ["../web", "../../dist/web"].map((place) => fileURLToPath(new URL(place, import.meta.url)));
-  return folders.find((folder) => existsSync(join(folder, "index.html"))) ?? folders[0]!;
 }

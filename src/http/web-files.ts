@@ -29,9 +29,9 @@ export class WebFiles {
   readonly #files = new Map<string, string>();
   readonly #read = new Map<string, Promise<WebFile>>();
 
-  /** Lists the files of a folder; none if it does not exist. */
-  constructor(folder: string) {
-    if (!existsSync(folder)) return;
+  /** Lists the files of a folder; none if there is no folder. */
+  constructor(folder: string | undefined) {
+    if (folder === undefined || !existsSync(folder)) return;
     const entries: Dirent[] = readdirSync(folder, { recursive: true, withFileTypes: true });
     for (const entry of entries.slice(0, filesMax)) {
       // No symbolic links: they might lead out of the folder.

@@ -1,10 +1,9 @@
 /** `hearsay playground`: serves the simulator to a browser on this machine. */
 
-import { existsSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { listen } from "../../net/listen.js";
+import { packageFile } from "../../observe/package-files.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";
@@ -18,8 +17,6 @@ interface PlaygroundCommandOptions extends OutputOptions {
 }
 
 const loopback = "127.0.0.1";
-/** Folders of the page, relative to this module: as built code in `lib`, and as source in `src`. */
-const folders = { built: "../playground/", source: "../../../lib/playground/" };
 
 /** `hearsay playground`. */
 export function playgroundCommand(): Command {
@@ -34,11 +31,12 @@ export function playgroundCommand(): Command {
 async function runPlayground(options: PlaygroundCommandOptions): Promise<number> {
   const { fileServer } = await import("../../http/file-server.js");
   const { output, departure } = takeTerminal(options);
-  const folder = fileURLToPath(
-    new URL(import.meta.url.endsWith(".ts") ? folders.source : folders.built, import.meta.url),
-  );
-  if (!existsSync(`${folder}index.html`)) {
-    throw new Failure(`there is no playground in ${folder}: npm run build makes it`, exitFailed);
+  const folder = packageFile("../../lib/playground/");
+  if (folder === undefined) {
+    throw new Failure(
+      "the playground is not in this installation: in a clone of Hearsay, run npm run build",
+      exitFailed,
+    );
   }
   const server = fileServer(folder);
   await listen(server, { host: loopback, port: options.port });

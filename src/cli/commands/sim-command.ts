@@ -1,7 +1,8 @@
 /** The flags and the help of `hearsay sim`. */
 
-import { existsSync } from "node:fs";
+import { pathToFileURL } from "node:url";
 import { Command, Option } from "commander";
+import { packageFile } from "../../observe/package-files.js";
 import { randomSeedMax } from "../../sim/scenario/checks.js";
 import { lazyAction, optionsOf } from "../action.js";
 import { usageFailure } from "../failure.js";
@@ -158,15 +159,15 @@ function experimentCommand(): Command {
 
 /** Runs the lab with these arguments. The lab ends the process. */
 async function runLab(words: readonly string[]): Promise<void> {
-  const lab = new URL("../../dist/lab/main.js", import.meta.url);
-  if (!existsSync(lab)) {
+  const lab = packageFile("../../dist/lab/main.js");
+  if (lab === undefined) {
     throw usageFailure(
       "the experiments are not in this installation: in a clone of Hearsay, run npm ci and npm run lab",
     );
   }
   // In this process, so that a signal ends the experiment too.
   process.argv = [...process.argv.slice(0, 2), ...words];
-  await import(lab.href);
+  await import(pathToFileURL(lab).href);
 }
 
 /** Refuses options of an outer command before the name of an inner one, where they would have no effect. */
