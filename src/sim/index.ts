@@ -51,6 +51,7 @@ export {
   type Workload,
 } from "./scenario/scenario.js";
 export { type ShrinkOptions, shrinkScenario } from "./scenario/shrink.js";
+export type { WorkReport } from "./scenario/strain.js";
 export { type SwarmLimits, swarmScenario } from "./scenario/swarm.js";
 export type { TraceLine, TraceWriter } from "./trace/trace-lines.js";
 

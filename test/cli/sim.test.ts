@@ -75,6 +75,10 @@ describe("hearsay sim", () => {
 
   test.each([
     [["--swarm", "1", "--without", "foo"], /Expected one of bandwidth, clog, corrupt/],
+    [["--cores", "0"], /Expected a whole number from 1 to 1000000, or each/],
+    [["--cores", "2", "--cost", "frame=1"], /frame is unknown: the costs are handshakeMs/],
+    [["--cost", "frameMs=1"], /--cost has no effect without --cores/],
+    [["--overload", "8:1@2s"], /--overload has no effect without --cores/],
     [["--without", "crash"], /--without has no effect without --swarm/],
     [["--swarm", "2", "--trace", "t.ndjson"], /--trace writes a single run/],
     [["--swarm", "1", "--kill", "1@2s"], /--kill has no effect with --swarm/],
@@ -115,6 +119,19 @@ describe("hearsay sim", () => {
     await until(() => run.stderr().includes("after "), "it shrinks", run);
     run.child.kill("SIGINT");
     expect(await run.exit()).toBe(130);
+  });
+
+  test("--cores makes work take time, as processors does in a file", async () => {
+    const flags = "--peers 4 --for 5s --cores 2 --cost handshakeMs=8.8 --overload 16:100%@2s+1s --json";
+    const run = workshop.run(["sim", ...flags.split(" ")]);
+    const steps = [{ do: "overload", programs: 16, who: { share: 1 }, atMs: 2_000, forMs: 1_000 }];
+    const processors = { cores: 2, costs: { handshakeMs: 8.8 } };
+    writeFileSync(join(workshop.folder, "cores.json"), JSON.stringify({ peers: 4, forMs: 5_000, processors, steps }));
+    const fromFile = workshop.run(["sim", "--scenario", "cores.json", "--json"]);
+    expect([await run.exit(), await fromFile.exit()]).toEqual([0, 0]);
+    const { hash, work } = run.events().at(-1)!;
+    expect(work.busyMs).toBeGreaterThan(8.8 * work.handshakes);
+    expect(fromFile.events().at(-1)).toMatchObject({ hash, work });
   });
 
   test("--swarm runs scenarios drawn at random", async () => {

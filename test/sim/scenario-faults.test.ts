@@ -234,7 +234,7 @@ describe("a swarm", () => {
     const kinds = new Set(drawn.flatMap(({ steps }) => steps.map((step) => step.do)));
     const harm = drawn.flatMap(({ steps }) => steps.flatMap((step) => (step.do === "corrupt" ? [step.misdeed] : [])));
     expect([...kinds, ...new Set(harm)].sort()).toEqual(swarmNames.toSorted());
-    expect(kinds.size).toBe(20);
+    expect(kinds.size).toBe(21);
     expect(drawn.filter(({ network }) => network.bandwidth !== undefined).length).toBeGreaterThan(20);
   });
 

@@ -8,6 +8,8 @@ import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import { seededRuns } from "../seeded.js";
 
 const runs = process.env.HEARSAY_LONG ? 3_000 : 10;
+/** For faults that were found in runs whose work takes no time. */
+const withoutOverload = { without: ["overload"] };
 
 describe("the swarm", () => {
   seededRuns("breaks no promise", runs, (randomSeed) => {
@@ -17,7 +19,7 @@ describe("the swarm", () => {
   });
 
   test.each([30_013_560, 30_002_475])("loses no last message in silence when histories are full (%i)", (number) => {
-    const drawn = swarmScenario(number);
+    const drawn = swarmScenario(number, withoutOverload);
     const config = { ...drawn.config, broadcast: { straightPeersMax: 0 } };
     expect(runScenario({ ...drawn, config }).violations).toEqual([]);
   });
@@ -27,7 +29,7 @@ describe("the swarm", () => {
     ["lets a new network catch up while its neighbors keep changing", 10_306],
     ["delivers the last unretained messages of a peer that has left once", 40_596],
   ])("%s", (_what, number) => {
-    expect(runScenario(swarmScenario(number)).violations).toEqual([]);
+    expect(runScenario(swarmScenario(number, withoutOverload)).violations).toEqual([]);
   });
 
   test("gives a peer time to refute if packet loss makes it suspect at the very end", () => {

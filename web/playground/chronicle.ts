@@ -398,6 +398,8 @@ function wordsOf(line: TraceLine, numbers: readonly number[]): string {
       return `${who} frozen${lasting}`;
     case "slow":
       return `${who} slow${lasting}: each message takes ${line.msPerInput} ms`;
+    case "overload":
+      return `${line.programs} other programs take the processors${lasting}`;
     case "partition":
       return numbers.length === 0 ? "the network is whole again" : `${who} cut off from the others`;
     case "cut":

@@ -141,7 +141,10 @@ export class Faults {
     const { who, from, to } = fault as { readonly [name in "who" | "from" | "to"]?: Who };
     const first = who ?? from ?? to;
     if (first === undefined) return { peers: undefined, to: undefined };
-    const peers = population.chosen(first, statesNeeded[fault.do]);
+    // Load disturbs a peer only if it starves it; see `strain.ts`.
+    const isLoad = this.#world.scenario.processors !== undefined && (fault.do === "overload" || fault.do === "publish");
+    const state = statesNeeded[fault.do];
+    const peers = isLoad ? population.draw(first, state) : population.chosen(first, state);
     if (to === undefined || first === to) return { peers, to: undefined };
     // No path leads from a peer to itself.
     return { peers, to: population.chosen(to, undefined, peers.length === 1 ? peers[0] : undefined) };

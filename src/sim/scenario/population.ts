@@ -60,13 +60,18 @@ export class Population {
 
   /** Draws running peers for a fault, frozen or not, but not `except`. Marks them as disturbed now. */
   chosen(who: Who, state?: State, except?: Life): Life[] {
+    const chosen = this.draw(who, state, except);
+    for (const life of chosen) life.calmSince = Math.max(life.calmSince, this.#network.now);
+    return chosen;
+  }
+
+  /** The same, without the mark. */
+  draw(who: Who, state?: State, except?: Life): Life[] {
     const possible = this.lives.filter((life) => {
       if (!life.isUp || life === except) return false;
       return state === "awake" ? !life.process.frozen : state === "honest" ? life.isHonest : true;
     });
-    const chosen = this.#drawn(who, possible);
-    for (const life of chosen) life.calmSince = Math.max(life.calmSince, this.#network.now);
-    return chosen;
+    return this.#drawn(who, possible);
   }
 
   #drawn(who: Who, possible: readonly Life[]): Life[] {

@@ -13,6 +13,7 @@ import { fieldsOf, type TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import { forgeryMark } from "./forgeries.js";
 import { type Life, type LifeKey, lifeKeyOf } from "./life.js";
+import { calmingGraceMs, type Strain } from "./strain.js";
 
 /** The promises, by name. */
 export type PromiseName =
@@ -26,7 +27,8 @@ export type PromiseName =
   | "overlay connected"
   | "latest is the same"
   | "presence is true"
-  | "questions are answered";
+  | "questions are answered"
+  | "calm again";
 
 /** A promise that was not kept. */
 export interface Violation {
@@ -49,6 +51,10 @@ export interface JudgeWorld {
   readonly isLossy: boolean;
   /** Since when the network has had no fault, in milliseconds since 1970. */
   readonly calmSince: number;
+  /** The same, if overload is no fault. */
+  readonly faultlessSince?: number;
+  /** Undefined if work takes no time. */
+  readonly strain?: Strain | undefined;
   readonly now: number;
   /** All processes of peers so far. */
   readonly lives: readonly Life[];
@@ -181,6 +187,7 @@ export class Judge {
       this.#suspectAfterMs ??= overdueMs;
       graceMs += this.#suspectAfterMs;
     }
+    if (this.#world.strain?.isUnsettled) graceMs = Math.max(graceMs, calmingGraceMs);
     if (graceMs > 0 || isInParts) this.#disagreedAfterMs = overdueMs;
     if (this.#world.unretained?.unsettled(honest) !== undefined)
       graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + redialGraceMs);
@@ -198,6 +205,8 @@ export class Judge {
   end(): void {
     const { lives } = this.#world;
     const honest = lives.filter((life) => life.isHonest);
+    const unrest = this.#world.strain?.unrest();
+    if (unrest !== undefined) this.#note({ promise: "calm again", ...unrest });
     this.#agreement(honest);
     this.#completeness(lives, honest);
     this.#catchingUp(honest);
@@ -220,18 +229,40 @@ export class Judge {
   }
 
   #died(observer: Life, id: string, epoch: number, fields: object): void {
-    const { lives, now, calmSince } = this.#world;
+    const { lives, strain } = this.#world;
     const subject = lives.find((life) => life.id === id && life.epoch === epoch);
-    const isExcused = (since: number) => now - since < calmNeededMs;
     if (subject === undefined || !subject.isHonest || !observer.isHonest) return;
-    if (isExcused(subject.calmSince) || isExcused(observer.calmSince) || isExcused(calmSince)) return;
+    if (strain === undefined ? !this.#wereCalm(subject, observer) : !this.#wereHealthy(subject, observer, strain))
+      return;
     // While all peers consider it dead, they agree. This can happen to a peer that has received badly.
     if (subject.seemedDeaf && this.#isDeadToAll(subject)) return;
     const first = this.#line(subject, "running", { since: subject.startedAt });
     // The trace gets this line next.
     const second = this.#line(observer, "dead", fields);
-    const message = `peer ${observer.number} says that peer ${subject.number} is dead, which has run undisturbed for ${calmNeededMs / 1_000} s`;
+    const how =
+      strain === undefined ? `has run undisturbed for ${calmNeededMs / 1_000} s` : "is reachable, and not starved";
+    const message = `peer ${observer.number} says that peer ${subject.number} is dead, which ${how}`;
     this.#note({ promise: "alive means alive", message, lines: [first, second] }, [first]);
+  }
+
+  #wereCalm(subject: Life, observer: Life): boolean {
+    const { now, calmSince } = this.#world;
+    return now - Math.max(subject.calmSince, observer.calmSince, calmSince) >= calmNeededMs;
+  }
+
+  /**
+   * If work takes time, a start is what overloads peers, so it is no excuse. Neither is load, unless it starves one of
+   * the two. But a late peer can't be expected to refute a false accuser in time. And where peers can't be dialed,
+   * they are reachable only while their relays are healthy, too.
+   */
+  #wereHealthy(subject: Life, observer: Life, strain: Strain): boolean {
+    const { at, now, lives, calmSince, faultlessSince = calmSince } = this.#world;
+    for (const life of lives) strain.look(life);
+    const longAgo = now - calmNeededMs;
+    const isHealthy = (life: Life) => life.calmSince <= Math.max(life.startedAt, longAgo);
+    const needsRelays = subject.core.self.testsAddress === true && !lives.every(isHealthy);
+    if (needsRelays || this.#hasMisdeed("false-accuser")) return this.#wereCalm(subject, observer);
+    return faultlessSince <= Math.max(now - at, longAgo) && isHealthy(subject) && isHealthy(observer);
   }
 
   #isDeadToAll(subject: Life): boolean {

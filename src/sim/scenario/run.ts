@@ -18,6 +18,7 @@ import { Population } from "./population.js";
 import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./promises.js";
 import { type Scenario, type Step, scenario } from "./scenario.js";
 import { Sharing } from "./sharing.js";
+import { Strain, type WorkReport } from "./strain.js";
 import { Unretained } from "./unretained.js";
 
 /** The spread of a published message. */
@@ -49,6 +50,8 @@ export interface ScenarioReport {
   readonly duplicates: number;
   /** Number of peers that run at the end. */
   readonly peers: number;
+  /** Only if the scenario has `processors`. */
+  readonly work?: WorkReport;
 }
 
 /** Options of a run. */
@@ -96,6 +99,8 @@ export class ScenarioRun implements JudgeWorld {
   readonly sharing: Sharing;
   /** Subscriptions, and messages with `retain: false`. */
   readonly unretained: Unretained;
+  /** Undefined if work takes no time. */
+  readonly strain: Strain | undefined;
   readonly #population: Population;
   /** The spread of each message, in order of publication. */
   readonly #coverage: Coverage[] = [];
@@ -160,6 +165,7 @@ export class ScenarioRun implements JudgeWorld {
     this.sharing = new Sharing(randomSeed, this);
     this.unretained = new Unretained(randomSeed, this);
     this.#unretainedAt = scenario.workload.unretainedEveryMs || Number.POSITIVE_INFINITY;
+    this.strain = scenario.processors && new Strain(this, this.#config);
     this.#judge = new Judge(this, this.#config, options.promises);
     this.#steps = scenario.steps;
     this.#endAt = scenario.forMs + scenario.calmMs;
@@ -213,6 +219,10 @@ export class ScenarioRun implements JudgeWorld {
   }
 
   get calmSince(): number {
+    return Math.max(this.#faults.calmSince, this.strain?.laggedAt ?? 0);
+  }
+
+  get faultlessSince(): number {
     return this.#faults.calmSince;
   }
 
@@ -222,6 +232,7 @@ export class ScenarioRun implements JudgeWorld {
       this.#doDue();
       const next = Math.min(at, this.#endAt, this.#nextDue(), this.at + stepMs);
       this.network.run(Math.max(1, next - this.at));
+      this.strain?.watch();
       this.#options.progress?.(this.at);
       if (this.at >= this.#endAt) this.#comeToEnd();
     }
@@ -289,6 +300,7 @@ export class ScenarioRun implements JudgeWorld {
       delivered,
       duplicates,
       peers: this.lives.filter(({ isUp }) => isUp).length,
+      ...(this.strain && { work: this.strain.report() }),
     };
   }
 

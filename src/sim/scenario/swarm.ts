@@ -24,6 +24,7 @@ import {
   leave,
   loss,
   type NetworkModel,
+  overload,
   partition,
   publish,
   redial,
@@ -41,7 +42,7 @@ import {
 export interface SwarmLimits {
   /** Most peers at the start. Default: 24. */
   readonly peersMax?: number;
-  /** Names of faults to remove from the drawn scenario. The rest stays the same. Default: none. */
+  /** Names of faults to remove from the drawn scenario. The rest stays the same, but without `overload` work takes no time. Default: none. */
   readonly without?: readonly string[];
 }
 
@@ -81,7 +82,7 @@ const kinds: Readonly<Record<string, Kind>> = {
 };
 
 const faultNames =
-  "bandwidth clog corrupt crash cut freeze heal join jump latency leave loss partition publish redial reset restart slow suspend tag";
+  "bandwidth clog corrupt crash cut freeze heal join jump latency leave loss overload partition publish redial reset restart slow suspend tag";
 
 /** The names of all faults that random scenarios can have. */
 export const swarmNames: readonly string[] = [...faultNames.split(" "), ...misdeeds];
@@ -89,8 +90,42 @@ export const swarmNames: readonly string[] = [...faultNames.split(" "), ...misde
 /** At most one of this many peers is corrupted. */
 const corruptShare = 6;
 
+/** In one of this many scenarios, work takes time. These take longer to run. */
+const overloadShare = 5;
+
 /** The scenario of a number. The same number always gives the same scenario. */
 export function swarmScenario(randomSeed: number, { peersMax = 24, without = [] }: SwarmLimits = {}): Scenario {
+  const plain = drawScenario(randomSeed, peersMax);
+  // A generator of its own keeps the other scenarios as they are.
+  const random = seededRandom(randomSeed * 211 + 5);
+  const drawn = random.below(overloadShare) === 0 && !without.includes("overload") ? overloaded(plain, random) : plain;
+  const isLeftOut = (step: Step) =>
+    without.includes(step.do) || (step.do === "corrupt" && without.includes(step.misdeed));
+  return { ...drawn, steps: drawn.steps.filter((step) => !isLeftOut(step)) };
+}
+
+/** The same peers on few cores, with bursts of load and of other programs. */
+function overloaded(plain: Scenario, random: Random): Scenario {
+  const cores = oneOf(random, [1, 1, 2, "each"] as const);
+  // Other faults excuse a death for a while, so half of these runs have none.
+  const isPure = random.below(2) === 0;
+  // Each event takes the simulator longer, so these runs are shorter.
+  const forMs = Math.min(plain.forMs, isPure ? 20_000 : 30_000);
+  // A hostile peer never stops, so the network would not have to become calm.
+  const steps = isPure ? [] : plain.steps.filter((step) => step.do !== "corrupt" && step.atMs < forMs);
+  for (let left = 1 + random.below(3); left > 0; left--) {
+    const atMs = random.below(forMs - 2_000);
+    const lastsMs = 1_000 + random.below(Math.min(10_000, forMs - atMs - 1_000));
+    const who = cores === "each" ? oneOf(random, [undefined, count(1), share(0.3)]) : undefined;
+    const programs = overload(oneOf(random, [8, 32, 128, 512]), lastsMs, who);
+    const burst = publish(share(oneOf(random, [0.3, 1])), 1 + random.below(8), oneOf(random, [64, 1_000]));
+    steps.push(at(atMs, random.below(3) === 0 ? burst : programs));
+  }
+  const joinEveryMs = oneOf(random, [0, 0, plain.joinEveryMs]);
+  return scenario({ ...plain, processors: { cores }, joinEveryMs, forMs, steps });
+}
+
+function drawScenario(randomSeed: number, peersMax: number): Scenario {
   const random = seededRandom(randomSeed * 7_919 + 13);
   const peers = 2 + random.below(Math.max(1, peersMax - 1));
   const names = Object.keys(kinds);
@@ -136,9 +171,7 @@ export function swarmScenario(randomSeed: number, { peersMax = 24, without = [] 
         { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
       ]),
     },
-    steps: steps.filter(
-      (step) => !(without.includes(step.do) || (step.do === "corrupt" && without.includes(step.misdeed))),
-    ),
+    steps,
   });
 }
 

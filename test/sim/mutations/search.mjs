@@ -5,7 +5,8 @@ const { runScenario, swarmScenario } = await import(`${folder}/sim/index.js`);
 for (let number = Number(first); number < Number(first) + Number(runsMax); number++) {
   let found;
   try {
-    found = runScenario(swarmScenario(number)).violations[0]?.promise;
+    // The numbers in list.ts are those of scenarios whose work takes no time.
+    found = runScenario(swarmScenario(number, { without: ["overload"] })).violations[0]?.promise;
   } catch (error) {
     found = `error: ${error.message}`;
   }

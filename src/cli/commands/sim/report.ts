@@ -23,6 +23,7 @@ export function reportFields(report: ScenarioReport): object {
     delivered,
     duplicates,
     coverage,
+    work: report.work,
     violations: violations.map(({ promise, message, lines }) => ({ promise, message, lines })),
   };
 }
@@ -67,6 +68,13 @@ export function printReport(report: ScenarioReport, output: Output, command: str
       ],
       ["last hop", String(summary.lastHop)],
     );
+  }
+  if (report.work !== undefined) {
+    const { busyMs, handshakes, worstLagMs } = report.work;
+    rows.push([
+      "work",
+      `${seconds(busyMs)} s of processor time, ${number(handshakes)} handshakes, waits of up to ${number(worstLagMs)} ms`,
+    ]);
   }
   rows.push(["hash", hash], ["repeat", command], ["playground", fragment]);
   for (const [name, value] of rows) output.line(`${name.padEnd(11)}${value}`);

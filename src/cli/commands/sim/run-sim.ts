@@ -100,6 +100,7 @@ function checkSwarm(options: SimCommandOptions): void {
 async function runSwarm(options: SimCommandOptions, output: Output, isStopped: () => boolean): Promise<number> {
   let failed = 0;
   let runs = 0;
+  let overloaded = 0;
   const { without = [], swarmTime = Number.POSITIVE_INFINITY, randomSeed = 1 } = options;
   const end = randomSeed + options.swarm!;
   if (end - 1 > randomSeedMax)
@@ -117,6 +118,7 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
     );
     if (report === undefined) break;
     runs++;
+    if (report.work !== undefined) overloaded++;
     const { violations, hash } = report;
     output.event("run", { number, ...reportFields(report) });
     if (violations.length === 0) continue;
@@ -125,8 +127,9 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
     printViolations(report, output, `hearsay sim --swarm 1 --random-seed ${number}${left}`);
     if (options.shrink === true && !(await shrink(report, output, isStopped))) break;
   }
+  if (overloaded > 0) output.line(`in ${overloaded} of ${runs} runs, work took processor time`);
   output.line(`${runs - failed} runs kept all promises, ${failed} did not`);
-  output.event("swarm", { runs, failed });
+  output.event("swarm", { runs, failed, overloaded });
   if (isStopped()) return exitInterrupted;
   return failed > 0 ? exitFailed : exitFine;
 }
