@@ -44,7 +44,7 @@ export interface History {
   present: readonly string[];
   /** It must get the messages of this time. */
   reading: Span;
-  /** When it had drained, or got a signal. Infinity while it runs. */
+  /** When it was told to drain, or got a signal. Infinity while it runs. */
   endedAt: number;
   ending?: "drain" | "signal";
   /** The code of the error of its `drain`. */

@@ -22,7 +22,7 @@ export const titles = {
   failed: "failed, in all rounds",
   missing: "missing, in all rounds",
   falselyDead: "falsely dead, in all rounds",
-  drainedDead: "dead after a drain, in all rounds",
+  drainedDead: "dead in or after a drain, in all rounds",
   restartS: "all restarted, s",
   slowestRejoinS: "slowest join after a restart, s",
   knownDeadS: "death known to all, s",

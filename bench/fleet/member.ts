@@ -73,19 +73,15 @@ export class Member {
 
   /** Ends its load, and drains its client. The process stays until {@link end}. */
   async drain(): Promise<void> {
-    const at = now();
-    this.history.reading = { ...this.history.reading, to: at - readingMarginMs };
-    this.history.ending = "drain";
+    const at = this.#noteEnd("drain");
     const { reports, error } = await this.order<{ reports: Report[]; error?: string }>("drain");
     for (const report of reports) this.#record(at, report);
-    Object.assign(this.history, { endedAt: now(), drainError: error });
+    this.history.drainError = error;
   }
 
   /** Kills or freezes the process. */
   signal(signal: "SIGKILL" | "SIGSTOP"): void {
-    const at = now();
-    const reading = { ...this.history.reading, to: at - readingMarginMs };
-    Object.assign(this.history, { reading, endedAt: at, ending: "signal" });
+    this.#noteEnd("signal");
     this.isRunning = false;
     // A running worker ends when its channel closes. A frozen one can't.
     if (signal === "SIGSTOP") killWithParent(this.child);
@@ -98,6 +94,13 @@ export class Member {
     this.isRunning = false;
     if (gently) return ended(child);
     if (child.kill("SIGKILL")) await once(child, "exit");
+  }
+
+  #noteEnd(ending: "drain" | "signal"): number {
+    const endedAt = now();
+    const reading = { ...this.history.reading, to: endedAt - readingMarginMs };
+    Object.assign(this.history, { reading, endedAt, ending });
+    return endedAt;
   }
 
   #record(at: number, { counts, calls, deliveries }: Report): void {

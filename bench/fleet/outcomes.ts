@@ -66,7 +66,7 @@ function isCalm(outcomes: readonly Outcome[]): boolean {
   return latenciesMs.filter((ms) => ms <= calmLatencyMs).length >= calmShare * latenciesMs.length;
 }
 
-/** The `dead` events about processes that were running, and about those that had drained. */
+/** The `dead` events about processes that were running, and about those that had begun to drain. */
 export function wrongDeaths(histories: readonly History[]): { living: number; drained: number } {
   const byId = new Map(histories.map((history) => [history.id, history]));
   const wrong = { living: 0, drained: 0 };
