@@ -50,7 +50,8 @@ export class Member {
   /** Resolves with the result of one of the worker's `orders`. */
   order<Result = void>(order: string, value?: unknown): Promise<Result> {
     const number = this.#orders++;
-    this.child.send({ number, order, value });
+    // Sending fails only if the process has ended, which its exit reports.
+    this.child.send({ number, order, value }, () => {});
     return new Promise((resolve) => this.#answers.set(number, resolve));
   }
 
@@ -63,7 +64,7 @@ export class Member {
   /** Begins its share of the load. */
   load(readingFrom: number): void {
     this.history.reading = { from: readingFrom, to: Infinity };
-    void this.order("load");
+    void this.order("load", now());
   }
 
   /** Brings the history up to date. */

@@ -58,7 +58,8 @@ export async function runTurn(turn: Turn): Promise<Measured> {
 
 /** Waits for the open calls, and for the messages on their way. */
 async function endLoad(fleet: Fleet): Promise<void> {
-  await fleet.wait("the end of the load", Promise.all(fleet.running.map((member) => member.order("endLoad"))));
+  const until = now();
+  await fleet.wait("the end of the load", Promise.all(fleet.running.map((member) => member.order("endLoad", until))));
   for (const limitAt = now() + arrivalMaxMs; ; await fleet.pause(500)) {
     await fleet.wait("the last report", fleet.collect());
     if (now() >= limitAt || outcomesOf(fleet.histories).every(({ missing }) => missing === 0)) return;

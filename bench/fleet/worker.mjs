@@ -15,7 +15,8 @@ let job;
 let connect;
 let client;
 let nextId;
-let isLoading = false;
+/** The functions that end each kind of load. */
+const loadEnds = [];
 /** Counts since the start. */
 const counts = { dials: 0, suspicions: 0, burstCalls: 0, burstFailures: 0 };
 /** What the next report brings. */
@@ -55,16 +56,33 @@ function begin(kind, to) {
   open.set(call, settled);
 }
 
-/** A Poisson process that waits for no answer, so that a slow system gets the same load as a quick one. */
-async function callAtRandom(kind, fleetPerS, random) {
+/**
+ * A Poisson process that waits for no answer and skips no late call, so that a slow system gets the same load as a
+ * quick one. Returns a function that ends it, after the calls that are due before a time.
+ */
+function callAtRandom(kind, fleetPerS, from, random) {
   const size = job.ports.length;
-  const meanGapMs = (1_000 * size) / fleetPerS;
-  for (let due = now(); ; ) {
-    due -= meanGapMs * Math.log(1 - random.below(2 ** 30) / 2 ** 30);
-    await pause(Math.max(0, due - now()));
-    if (!isLoading) return;
+  const gapMs = () => (-Math.log(1 - random.below(2 ** 30) / 2 ** 30) * 1_000 * size) / fleetPerS;
+  let due = from + gapMs();
+  let timer;
+  const call = () => {
     begin(kind, (job.index + 1 + random.below(size - 1)) % size);
-  }
+    due += gapMs();
+  };
+  const schedule = () => {
+    timer = setTimeout(
+      () => {
+        call();
+        schedule();
+      },
+      Math.max(0, due - now()),
+    );
+  };
+  schedule();
+  return (until) => {
+    clearTimeout(timer);
+    while (due < until) call();
+  };
 }
 
 /** Only Hearsay acknowledges a message. So a request paces each one, or the others would only fill their queues. */
@@ -79,8 +97,8 @@ async function callAtFullSpeed(until) {
   }
 }
 
-async function endLoad() {
-  isLoading = false;
+async function endLoad(until) {
+  for (const end of loadEnds.splice(0)) end(until);
   await Promise.race([Promise.all(open.values()), pause(job.requestTimeoutMs + settleMarginMs)]);
   for (const call of open.keys()) settle(call, "unsettled");
 }
@@ -101,10 +119,9 @@ const orders = {
     });
     return (await client.ready(atLeast)) ?? {};
   },
-  load() {
-    isLoading = true;
+  load(from) {
     for (const [place, [kind, perS]] of Object.entries(job.rates).entries()) {
-      if (perS > 0) void callAtRandom(kind, perS, randomFor(1 + place));
+      if (perS > 0) loadEnds.push(callAtRandom(kind, perS, from, randomFor(1 + place)));
     }
   },
   burst({ until, window }) {
@@ -114,7 +131,7 @@ const orders = {
   async drain() {
     // A closed peer has no counters.
     const atClose = orders.report();
-    const settled = endLoad();
+    const settled = endLoad(now());
     const error = await client.drain(settled).then(
       () => undefined,
       (cause) => String(cause.code ?? cause.name),

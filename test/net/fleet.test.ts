@@ -22,8 +22,8 @@ test.runIf(process.platform === "linux")(
     });
     const { calls, missing, falselyDead } = figures;
     expect.soft({ gaveUp, failures, missing, falselyDead }).toEqual({ failures: {}, missing: 0, falselyDead: 0 });
-    // Half of the 900 that are due: the counts above are those of a fleet that has worked.
-    expect.soft(calls).toBeGreaterThan(450);
+    // 900 ± 30 are due, and a slow process skips none. So the counts above are those of the whole load.
+    expect.soft(calls).toBeGreaterThan(800);
     const dials = figures["join.dials"]! + figures["load.dials"]!;
     expect.soft(dials).toBeGreaterThanOrEqual(peers - 1);
     // Two processes may dial each other at the same moment, and a join dials contacts that it does not keep.
