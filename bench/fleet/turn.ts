@@ -51,8 +51,9 @@ export async function runTurn(turn: Turn): Promise<Measured> {
     await Promise.race([fleet.collect(), pause(lastReportMaxMs, undefined, { ref: false })]);
   } finally {
     await fleet.end();
+    // Also after a signal: the course shows why somebody lost patience.
+    if (timeline && notes.joinTo) turn.onTimeline?.(timeline.table(notes.joinTo.at));
   }
-  if (timeline) turn.onTimeline?.(timeline.table(notes.joinTo!.at));
   return measuredOf(turn.peers, fleet.histories, notes);
 }
 
