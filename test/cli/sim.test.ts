@@ -129,7 +129,7 @@ describe("hearsay sim", () => {
     writeFileSync(join(workshop.folder, "cores.json"), JSON.stringify({ peers: 4, forMs: 5_000, processors, steps }));
     const fromFile = workshop.run(["sim", "--scenario", "cores.json", "--json"]);
     expect([await run.exit(), await fromFile.exit()]).toEqual([0, 0]);
-    const { hash, work } = run.events().at(-1)!;
+    const { hash, work } = run.events().at(-1) as { hash: string; work: { busyMs: number; handshakes: number } };
     expect(work.busyMs).toBeGreaterThan(8.8 * work.handshakes);
     expect(fromFile.events().at(-1)).toMatchObject({ hash, work });
   });
