@@ -14,7 +14,7 @@ import { listenedEvents } from "../core/peer-events.js";
 import type { FindOptions } from "./call-options.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
-import { findPeers, type SurveySources } from "./calls/survey.js";
+import { findPeers, mayAnswer, type SurveySources } from "./calls/survey.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
 import { Interceptors } from "./interceptors.js";
@@ -144,18 +144,31 @@ export class PeerInbox {
       topics: () => this.topics(),
     });
     this.caller = new Caller({ ...shared, topics: table, ownOffers: this.server });
-    table.onChange = () => this.caller.providers.outdate();
+    table.onChange = (isOfPeers) => this.caller.providers.outdate(isOfPeers);
   }
+
+  /** Tells the network soon of subscriptions that have ended. The core may call this. */
+  readonly announceSoon: () => void = this.#schedule.once(() =>
+    this.#schedule.runner.call(({ topics }, now) => topics.announce(now)),
+  );
 
   /** See {@link findPeers}. */
   findPeers(peers: () => NativePeerState[], options: FindOptions): Promise<NativePeerState[]> {
-    const sources: SurveySources = {
+    return findPeers(this.#surveySources, peers, options);
+  }
+
+  /** See {@link mayAnswer}. */
+  mayAnswer(peers: NativePeerState[], topic: string): NativePeerState[] {
+    return mayAnswer(this.#surveySources, peers, topic);
+  }
+
+  get #surveySources(): SurveySources {
+    return {
       schedule: this.#schedule,
       requests: this.requests,
       can: (abilities) => this.server.can(abilities),
       whenEnded: (listener) => this.whenEnded(listener),
     };
-    return findPeers(sources, peers, options);
   }
 
   /** What this peer does with each topic. */

@@ -344,6 +344,21 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
+   * The living peers that may answer a topic, this one included, as far as gossip has told this peer. It sends nothing, so
+   * it may be called for each question. Peers whose responders are not known are listed too.
+   *
+   * ```ts
+   * const loads = peer.mayAnswer("load").map(({ id }) => peer.ask("load", "", { to: id }));
+   * ```
+   *
+   * @throws HearsayError `bad-topic`, `closed`
+   */
+  mayAnswer(topic: string): NativePeerState[] {
+    this.#mustBeOpen();
+    return this.#inbox.mayAnswer(this.#present(), topic);
+  }
+
+  /**
    * Asks all living peers, this one included, what they do with each topic. `missing` has those without an answer.
    *
    * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
@@ -524,8 +539,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       let { isExact } = filter;
       for (const topic of interests) straight.subscribed(now, topic, isExact);
       const interest: ReaderInterest = {
-        end() {
+        end: () => {
           for (const topic of interests) straight.unsubscribed(topic, isExact);
+          this.#inbox.announceSoon();
         },
         markApproximate() {
           interest.end();

@@ -262,6 +262,8 @@ export class EventRouter {
         parts.state.moved(now, event.record.id);
         this.#findWay(now, event);
         parts.direct.resume(now, event.record);
+        // A peer that comes back into a distrusted directory causes no `changed`.
+        if (event.before === undefined) parts.topics.memberChanged(now, event.record.id);
         parts.topics.checkNeighbors(now);
         break;
       case "changed":

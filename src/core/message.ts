@@ -443,12 +443,16 @@ export interface TopicEntry {
   readonly value: number;
 }
 
-/** One step in the log of a process: see `topics/topic-table.ts`. */
-export interface TopicPage {
+/** A place in the log of a process: see `topics/topic-table.ts`. */
+export interface TopicHead {
   readonly id: PeerId;
   readonly epoch: number;
   /** Counts the pages of this process, from 1. */
   readonly version: number;
+}
+
+/** One step in the log of a process. */
+export interface TopicPage extends TopicHead {
   /** Whether it replaces all earlier pages. */
   readonly isSnapshot: boolean;
   /** Whether it completes a change. A large one has several pages, and counts only as a whole. */
@@ -470,28 +474,26 @@ export const pollKinds = ["read", "write", "drain"] as const;
 /** One of {@link pollKinds}. */
 export type PollKind = (typeof pollKinds)[number];
 
-/** Asks all peers for an ack. Each passes it on to its neighbors. */
-export interface Poll {
+/** Asks all peers for an ack. Each passes it on to its neighbors. The head is the end of the poller's log. */
+export interface Poll extends TopicHead {
   /** 48 random bits. */
   readonly nonce: number;
   readonly kind: PollKind;
-  /** The poller, and the version of its log. */
-  readonly id: PeerId;
-  readonly version: number;
 }
 
-/** The answer to a {@link Poll}. It goes back the way that the poll came. */
-export interface PollAck {
+/** The answer to a {@link Poll}, with the end of its sender's log. It goes back the way that the poll came. */
+export interface PollAck extends TopicHead {
   readonly nonce: number;
-  /** The peer that answers, and the version of its log. */
-  readonly id: PeerId;
-  readonly version: number;
 }
 
 /** News of the table of topics. */
 export interface TopicNews {
   readonly type: "topics";
   readonly pages: readonly TopicPage[];
+  /** The ends of logs whose new pages are too large to be sent unasked. */
+  readonly heads: readonly TopicHead[];
+  /** The sender asks for the pages after these. */
+  readonly wants: readonly TopicHead[];
   readonly polls: readonly Poll[];
   readonly acks: readonly PollAck[];
 }

@@ -55,15 +55,15 @@ export type TopicsOfCore = Pick<
   Topics,
   | "announce"
   | "count"
+  | "isBehind"
   | "isLegacy"
   | "isMixed"
-  | "isRelearning"
+  | "knowsPeers"
   | "of"
   | "onChange"
   | "ownEntries"
   | "poll"
   | "refreshOnce"
-  | "revision"
   | "setWorker"
   | "withdraw"
 >;

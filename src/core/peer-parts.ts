@@ -36,7 +36,7 @@ import { Dialability, type DialabilityEvent } from "./membership/dialability.js"
 import { Overlay, type OverlayEvent } from "./membership/overlay.js";
 import { Registration, type RegistrationEvent } from "./membership/registration.js";
 import { Relays, type RelaysEvent } from "./membership/relays.js";
-import { type Message, peerCapabilities } from "./message.js";
+import { type Message, peerCapabilities, topicsCapability } from "./message.js";
 import { Pace, Stillness } from "./pace.js";
 import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
@@ -151,7 +151,9 @@ export class PeerParts {
     this.signatures = self.signatures ?? noSignatures;
     this.config = config;
     this.effects = effects;
-    const links = new StandingLinks({ ...self, capabilities: peerCapabilities }, effects, this.timers);
+    // Logs count only behind their records, so a peer without the whole directory can pass none on.
+    const capabilities = peerCapabilities & ~(config.directory.directory === "full" ? 0 : topicsCapability);
+    const links = new StandingLinks({ ...self, capabilities }, effects, this.timers);
     this.links = links;
     this.history = new History(
       config.history,

@@ -41,6 +41,7 @@ const timerNames = [
   // topics/
   "write-topics",
   "poll-peers",
+  "fetch-topics",
   "send-topics",
 
   // direct/

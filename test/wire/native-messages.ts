@@ -9,7 +9,9 @@ import {
   directKinds,
   type Message,
   type NativeGossip,
+  pollKinds,
   setNames,
+  topicRoles,
 } from "../../src/core/message.js";
 import { tagsFault } from "../../src/core/record.js";
 import { sealedBatch } from "../../src/wire/native/batch.js";
@@ -159,6 +161,16 @@ const mapEntries = fc.array(
   { maxLength: 8 },
 );
 
+const head = { id: peerId, epoch: number, version: number };
+const topicPage = fc.record({
+  ...head,
+  isSnapshot: fc.boolean(),
+  isLast: fc.boolean(),
+  hasLegacyNeighbor: fc.boolean(),
+  entries: fc.array(fc.record({ role: fc.constantFrom(...topicRoles), topic: text, value: number }), { maxLength: 8 }),
+  proof,
+});
+
 /** One of each type; a type that is missing here does not compile. */
 const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message, { type: Type }>> } = {
   hello: fc.record({
@@ -296,6 +308,14 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     records: fc.array(peerRecord, { maxLength: 8 }),
     ended: fc.array(fc.record({ record: peerRecord, agoMs: growing }), { maxLength: 4 }),
     accusations: fc.array(accusation, { maxLength: 16 }),
+  }),
+  topics: fc.record({
+    type: fc.constant("topics" as const),
+    pages: fc.array(topicPage, { maxLength: 4 }),
+    heads: fc.array(fc.record(head), { maxLength: 4 }),
+    wants: fc.array(fc.record(head), { maxLength: 4 }),
+    polls: fc.array(fc.record({ ...head, nonce: number, kind: fc.constantFrom(...pollKinds) }), { maxLength: 4 }),
+    acks: fc.array(fc.record({ ...head, nonce: number }), { maxLength: 4 }),
   }),
   summary: fc.record({ type: fc.constant("summary" as const), set, lower: u32, upper: u32, count: number }),
   sums: fc.record({

@@ -44,11 +44,6 @@ export class Provider {
     return this.watch?.isMute === true;
   }
 
-  /** Whether callers without a responder should wait for its offers. */
-  get isAwaited(): boolean {
-    return this.peer.status === "alive" && (this.watch?.isAwaited ?? this.offers === undefined);
-  }
-
   answers(topic: string): boolean {
     return this.isMute || (this.offers?.match("answers", topic) ?? 0) > 0;
   }
@@ -79,14 +74,16 @@ export class Providers {
   readonly #byId = new Map<PeerId, Provider>();
   /** The epochs of dead processes that were called. One that returns may still work on calls that have failed here. */
   readonly #abandoned = new Map<PeerId, number>();
+  /** Providers that have died. Their watches end when the core has finished. */
+  readonly #replaced: Provider[] = [];
   readonly #byTopic = {
     answers: new Map<string, readonly Provider[]>(),
     works: new Map<string, readonly Provider[]>(),
   };
   readonly #goOnSoon: () => void;
   #phase: "unused" | "joining" | "starting" | "running" = "unused";
-  /** The revision of the table that the providers stand for; -1 if something else has changed. */
-  #revision = -1;
+  /** What has changed since the list was made. */
+  #outdated: "nothing" | "offers" | "peers" = "peers";
   #isFresh = false;
 
   constructor(sources: ProviderSources) {
@@ -99,7 +96,13 @@ export class Providers {
 
   /** Whether a peer that seems alive has yet to tell its offers. */
   get isAwaiting(): boolean {
-    return this.#sources.topics.isRelearning || [...this.#byId.values()].some(({ isAwaited }) => isAwaited);
+    const { topics } = this.#sources;
+    if (!topics.knowsPeers) return true;
+    for (const { peer, watch, offers } of this.#byId.values()) {
+      if (peer.status === "alive" && (watch?.isAwaited ?? (offers === undefined || topics.isBehind(peer.id))))
+        return true;
+    }
+    return false;
   }
 
   /** Brings the list up to date. @returns whether calls can be placed */
@@ -107,20 +110,19 @@ export class Providers {
     if (this.#phase === "unused") this.#phase = "joining";
     // Through the runner: after a long stop, an overdue timer of the core first drops what is too old.
     const peers = this.#sources.schedule.runner.call((core) => {
-      if (core.topics.revision === this.#revision || !core.isDirectoryKnown) return undefined;
-      this.#revision = core.topics.revision;
-      return core.peers() as readonly NativePeerState[];
+      return this.#outdated === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
     });
-    if (peers !== undefined) this.#refresh(peers);
+    if (peers !== undefined) this.#refreshPeers(peers);
+    if (peers !== undefined || this.#outdated === "offers") this.#refreshOffers();
     return this.#phase === "running";
   }
 
-  /** The directory or an offer has changed. The core may call this. */
-  outdate(): void {
-    this.#revision = -1;
+  /** An offer or (`isOfPeers`) the directory has changed. The core may call this. */
+  outdate(isOfPeers = false): void {
+    if (this.#outdated !== "peers") this.#outdated = isOfPeers ? "peers" : "offers";
     if (this.#phase === "unused") return;
     const { isWaiting, topics } = this.#sources;
-    if (isWaiting() || topics.isMixed || this.#abandoned.size > 0) this.#goOnSoon();
+    if (isWaiting() || topics.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#goOnSoon();
   }
 
   /** A process counts as dead. If it comes back, it is a new provider. The core calls this. */
@@ -128,6 +130,8 @@ export class Providers {
     const provider = this.#byId.get(id);
     if (provider?.peer.epoch !== epoch) return;
     this.#byId.delete(id);
+    this.#outdated = "peers";
+    this.#replaced.push(provider);
     if (provider.wasCalled && !provider.isMute) setRecent(this.#abandoned, id, epoch, topicsMax);
   }
 
@@ -166,12 +170,9 @@ export class Providers {
     return found;
   }
 
-  #refresh(peers: readonly NativePeerState[]): void {
-    const { topics, ownOffers } = this.#sources;
+  #refreshPeers(peers: readonly NativePeerState[]): void {
     const before = new Map(this.#byId);
     this.#byId.clear();
-    this.#byTopic.answers.clear();
-    this.#byTopic.works.clear();
     for (const peer of peers) {
       if (peer.id === undefined || peer.isObserver || (peer.status !== "alive" && peer.status !== "suspect")) continue;
       const known = before.get(peer.id);
@@ -179,10 +180,20 @@ export class Providers {
       provider.peer = peer;
       this.#byId.set(peer.id, provider);
       if (this.#abandoned.size > 0) this.#cancelAbandoned(peer);
-      if (!peer.isSelf) this.#watch(provider);
-      provider.offers = peer.isSelf ? ownOffers : (provider.watch?.offers ?? topics.of(peer.id, peer.epoch));
     }
-    for (const { watch } of before.values()) watch?.end();
+    for (const { watch } of [...before.values(), ...this.#replaced.splice(0)]) watch?.end();
+  }
+
+  #refreshOffers(): void {
+    const { topics, ownOffers } = this.#sources;
+    this.#outdated = "nothing";
+    this.#byTopic.answers.clear();
+    this.#byTopic.works.clear();
+    for (const provider of this.#byId.values()) {
+      const { id, epoch, isSelf } = provider.peer;
+      if (!isSelf) this.#watch(provider);
+      provider.offers = isSelf ? ownOffers : (provider.watch?.offers ?? topics.of(id, epoch));
+    }
     if (this.#phase === "joining") this.#start();
     if (this.#phase === "starting" && this.#isFresh && !(topics.isMixed && this.isAwaiting)) this.#phase = "running";
   }

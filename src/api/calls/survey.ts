@@ -47,21 +47,27 @@ export async function findPeers(
   const abilities = { subscribes, answers, works };
   for (const topic of [subscribes, answers, works]) if (topic !== undefined) checkTopic(topic);
   const deadline = schedule.now + timeLimit(timeoutMs);
+  const table = schedule.runner.call(({ topics }) => topics);
   await abortable(signal, ({ resolve, reject }) => {
-    schedule.runner.call(({ topics }, now) => topics.poll(now, "read", () => resolve()));
-    const stops = [schedule.after(timeoutMs / 2, resolve), sources.whenEnded(() => reject(closedError()))];
+    schedule.runner.call((_core, now) => table.poll(now, "read", () => resolve()));
+    const stops = [
+      // The other half is for the peers that must be asked.
+      schedule.after(timeoutMs / 2, () => table.knowsPeers && resolve()),
+      schedule.after(timeoutMs, resolve),
+      sources.whenEnded(() => reject(closedError())),
+    ];
     return () => {
       for (const stop of stops) stop();
     };
   });
   if (schedule.isEnded) throw closedError();
-  const table = schedule.runner.call(({ topics }) => topics);
-  if (table.isRelearning)
-    throw new HearsayError("timeout", "this peer was away for long, and does not know all peers yet");
+  if (!table.knowsPeers) {
+    throw new HearsayError("timeout", "this peer does not know all others yet: it is joining, or was away for long");
+  }
   const verdicts = new Map(
     peers().map((peer): [NativePeerState, Verdict] => {
       if (peer.isSelf) return [peer, sources.can(abilities) ? "yes" : "no"];
-      return [peer, verdictOf(table.of(peer.id, peer.epoch), abilities)];
+      return [peer, table.isBehind(peer.id) ? "unknown" : verdictOf(table.of(peer.id, peer.epoch), abilities)];
     }),
   );
   const asked = [...verdicts].flatMap(([peer, verdict]) =>
@@ -73,12 +79,23 @@ export async function findPeers(
     verdicts.set(peer as NativePeerState, readControl(payload) === true ? "yes" : "no");
   }
   for (const { peer, reason } of said.missing) {
-    if (reason !== "timeout") verdicts.delete(peer as NativePeerState);
-    else if (verdicts.get(peer as NativePeerState) === "unknown" && peer.status === "alive") {
+    if (reason === "dead" || reason === "left") verdicts.delete(peer as NativePeerState);
+    else if (reason === "timeout" && verdicts.get(peer as NativePeerState) === "unknown" && peer.status === "alive") {
       throw new HearsayError("timeout", `${peer.address} has not told its topics within ${timeoutMs} ms`);
     }
   }
   return [...verdicts].flatMap(([peer, verdict]) => (verdict === "yes" || verdict === "likely" ? [peer] : []));
+}
+
+/** Those of the peers that the table does not rule out as responders. */
+export function mayAnswer(sources: SurveySources, peers: NativePeerState[], topic: string): NativePeerState[] {
+  checkTopic(topic);
+  const table = sources.schedule.runner.call(({ topics }) => topics);
+  const abilities = { answers: topic };
+  return peers.filter(({ id, epoch, isSelf }) => {
+    if (isSelf) return sources.can(abilities);
+    return table.isMixed || table.isBehind(id) || verdictOf(table.of(id, epoch), abilities) !== "no";
+  });
 }
 
 /** `likely`: an entry matches that may stand for more topics than its peer uses. */

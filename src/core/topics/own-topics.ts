@@ -94,12 +94,13 @@ export class OwnTopics {
   readonly #patterns = { subscribes: new Patterns(), answers: new Patterns() };
   readonly #workers = new Map<string, number>();
   readonly #changed = { subscribes: new Set<string>(), answers: new Set<string>(), works: new Set<string>() };
+  #hasServed = false;
   #isWithdrawn = false;
   #needsSnapshot = true;
 
   /** Number of entries. */
   get size(): number {
-    return this.#patterns.subscribes.size + this.#patterns.answers.size + this.#workers.size;
+    return this.#patterns.subscribes.size + (this.#isWithdrawn ? 0 : this.#patterns.answers.size + this.#workers.size);
   }
 
   get hasChanged(): boolean {
@@ -109,20 +110,26 @@ export class OwnTopics {
 
   /** A subscription or responder has begun (1) or ended (-1). */
   count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact: boolean): void {
+    this.#hasServed ||= role === "answers";
     const told = this.#patterns[role].count(topic, step, isExact);
     if (told !== undefined && this.#isTold(role)) this.#changed[role].add(told);
   }
 
   /** The concurrency 0 ends a worker. */
   setWorker(topic: string, concurrency: number): void {
+    this.#hasServed = true;
     if (concurrency === 0) this.#workers.delete(topic);
     else this.#workers.set(topic, concurrency);
     if (this.#isTold("works")) this.#changed.works.add(topic);
   }
 
-  /** From now on, others are told of no responder or worker. @returns whether that changes anything */
+  /**
+   * From now on, others are told of no responder or worker.
+   *
+   * @returns whether others may know of one. They may not have heard yet of one that has ended
+   */
   withdraw(): boolean {
-    const wasServing = !this.#isWithdrawn && this.#patterns.answers.size + this.#workers.size > 0;
+    const wasServing = this.#hasServed && !this.#isWithdrawn;
     this.#isWithdrawn = true;
     this.#needsSnapshot ||= wasServing;
     return wasServing;

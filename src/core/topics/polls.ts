@@ -7,7 +7,7 @@
 import { backoffMs } from "../backoff.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Members } from "../members.js";
-import type { Poll, PollAck, PollKind } from "../message.js";
+import type { Poll, PollAck, PollKind, TopicHead } from "../message.js";
 import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { setRecent } from "../recent.js";
@@ -31,14 +31,16 @@ const repeatMaxMs = 8_000;
 
 /** What polls need of the other parts. */
 export interface PollSources {
-  readonly self: PeerId;
   readonly members: Members;
   readonly feed: TopicFeed;
-  /** The peers whose acks count. */
-  targets(): Iterable<PeerId>;
+  /** The end of this peer's log. */
+  ownHead(): TopicHead;
+  /** All peers of the directory, and whether the ack of one of them counts. */
+  ids(): Iterable<PeerId>;
+  isTarget(id: PeerId): boolean;
   hasNeighbors(): boolean;
-  /** The version that this peer has of a log. */
-  versionOf(id: PeerId): number;
+  /** Whether this peer has a log up to this page. */
+  has(head: TopicHead): boolean;
   /** Writes this peer's last changes into its log. */
   writeChanges(now: number): void;
   /** Whether direct messages to a peer are unconfirmed. */
@@ -49,16 +51,30 @@ export interface PollSources {
   pauseMs(): number;
 }
 
+/** One caller. A `read` ends at its deadline, with or without acks. */
+interface Waiter {
+  deadline: number;
+  readonly end: (now: number) => void;
+}
+
 /** The callers that share a poll. */
 interface Round {
+  /** The number of its first poll. The acks of later polls count too. */
+  readonly number: number;
+  readonly waiters: Waiter[];
+  /** The peers that it waits for: undefined until their ack, and then the part of their log that must be here. */
+  readonly awaited: Map<PeerId, TopicHead | undefined>;
+}
+
+/** The own polls of one kind. */
+interface Series {
   readonly kind: PollKind;
-  readonly ends: ((now: number) => void)[];
-  /** When a `read` ends, with or without its acks. */
-  deadline: number;
-  pollAt: number;
-  readonly nonces: number[];
-  /** The peers that it waits for: `Infinity` until their ack, and then the version of their log that must be here. */
-  readonly awaited: Map<PeerId, number>;
+  /** The callers that wait for the next poll. */
+  readonly waiters: Waiter[];
+  readonly rounds: Set<Round>;
+  polledAt: number;
+  /** Polls since the last one that had new callers. */
+  repeats: number;
 }
 
 /** The polls of one peer, and its part in those of others. */
@@ -67,10 +83,11 @@ export class Polls {
   readonly #io: PartIo<never>;
   readonly #timer: Timer;
   readonly #budget = new Budget(acksPerSecond, acksBurst);
-  /** By nonce: the neighbor that brought the poll. Undefined for own polls. */
-  readonly #routes = new Map<number, Neighbor | undefined>();
-  readonly #rounds = new Set<Round>();
+  /** By nonce: the neighbor that brought the poll, or the place of an own poll. */
+  readonly #routes = new Map<number, Neighbor | { readonly series: Series; readonly number: number }>();
+  readonly #series = new Map<PollKind, Series>();
   readonly #deferred = new Map<Poll, number>();
+  #polls = 0;
 
   constructor(sources: PollSources, io: PartIo<never>) {
     this.#sources = sources;
@@ -80,14 +97,11 @@ export class Polls {
 
   /** Calls back when all living peers have acknowledged a poll that begins after this call. See {@link PollKind}. */
   begin(now: number, kind: PollKind, end: (now: number) => void): void {
+    const series = this.#series.get(kind) ?? { kind, waiters: [], rounds: new Set(), polledAt: -never, repeats: 0 };
+    this.#series.set(kind, series);
+    // If the budget allows no poll, this is the time after which earlier changes have come without one.
     const deadline = kind === "read" ? now + this.#sources.pauseMs() + this.#sources.spreadMs() : never;
-    const round = [...this.#rounds].find(
-      // A round that waits for the budget takes no late callers, or it would never end for the first ones.
-      (one) => one.kind === kind && one.nonces.length === 0 && one.deadline + lookMs >= deadline,
-    );
-    if (round === undefined) {
-      this.#rounds.add({ kind, ends: [end], deadline, pollAt: now, nonces: [], awaited: new Map() });
-    } else round.ends.push(end);
+    series.waiters.push({ deadline, end });
     this.#timer.setBy(now);
   }
 
@@ -96,10 +110,10 @@ export class Polls {
     return this.#budget.isHalfFull(now);
   }
 
-  receive(now: number, from: Neighbor, poll: Poll, isPassedOn: boolean): void {
+  receive(now: number, from: Neighbor, poll: Poll): void {
     if (this.#routes.has(poll.nonce)) return;
     setRecent(this.#routes, poll.nonce, from, routesMax);
-    if (isPassedOn) this.#sources.feed.spreadPoll(now, poll, from);
+    this.#sources.feed.spreadPoll(now, poll, from);
     if (poll.kind === "read") {
       this.#budget.spend(now, this.#sources.members.present);
       this.#sources.writeChanges(now);
@@ -110,41 +124,50 @@ export class Polls {
   }
 
   acked(now: number, ack: PollAck): void {
-    const back = this.#routes.get(ack.nonce);
-    if (back !== undefined) {
-      this.#sources.feed.sendAck(now, back, ack);
+    const route = this.#routes.get(ack.nonce);
+    if (route === undefined) return;
+    if (!("series" in route)) {
+      this.#sources.feed.sendAck(now, route, ack);
       return;
     }
-    for (const round of this.#rounds) {
-      if (!round.nonces.includes(ack.nonce) || !round.awaited.has(ack.id)) continue;
-      round.awaited.set(ack.id, round.kind === "read" ? ack.version : 0);
+    const { kind, rounds } = route.series;
+    for (const { number, awaited } of rounds) {
+      if (number > route.number || !awaited.has(ack.id) || awaited.get(ack.id) !== undefined) continue;
+      awaited.set(ack.id, kind === "read" ? ack : { ...ack, version: 0 });
     }
     this.changed(now, ack.id);
   }
 
   /** The log or the status of a peer has changed. */
   changed(now: number, id: PeerId): void {
-    for (const { awaited } of this.#rounds) {
-      const version = awaited.get(id);
-      if (version === undefined) continue;
-      if (this.#sources.versionOf(id) >= version || !this.#sources.members.isPresent(id)) awaited.delete(id);
-      if (awaited.size === 0 || this.#sources.members.statusOf(id) === "suspect") this.#timer.setBy(now);
+    const { has, members } = this.#sources;
+    for (const { kind, rounds } of this.#series.values()) {
+      for (const round of rounds) {
+        if (!round.awaited.has(id)) continue;
+        const head = round.awaited.get(id);
+        if (!members.isPresent(id) || (head !== undefined && has(head))) round.awaited.delete(id);
+        if (!this.#isOpen(kind, round)) this.#timer.setBy(now);
+      }
+    }
+    for (const poll of this.#deferred.keys()) {
+      if (poll.id === id && this.#acknowledge(now, poll)) this.#deferred.delete(poll);
     }
   }
 
   /** Any round may have fewer peers to wait for. */
   review(now: number): void {
-    if (this.#rounds.size > 0) this.#timer.setBy(now);
+    if (this.#series.size > 0) this.#timer.setBy(now);
   }
 
   /** @returns false if the ack must wait */
-  #acknowledge(now: number, { nonce, kind, id, version }: Poll): boolean {
-    const { self, feed, versionOf, isSendingTo } = this.#sources;
-    if (kind !== "read" && versionOf(id) < version) return false;
+  #acknowledge(now: number, poll: Poll): boolean {
+    const { feed, has, isSendingTo, ownHead } = this.#sources;
+    const { nonce, kind } = poll;
+    if (kind !== "read" && !has(poll)) return false;
     // Requests take another way than the ack. A peer that drains must get them first, so that it can refuse them.
-    if (kind === "drain" && isSendingTo(id)) return false;
+    if (kind === "drain" && isSendingTo(poll.id)) return false;
     const back = this.#routes.get(nonce);
-    if (back !== undefined) feed.sendAck(now, back, { nonce, id: self, version: versionOf(self) });
+    if (back !== undefined && !("series" in back)) feed.sendAck(now, back, { nonce, ...ownHead() });
     return true;
   }
 
@@ -152,42 +175,79 @@ export class Polls {
     this.#timer.clear();
     for (const [poll, until] of this.#deferred) {
       if (this.#acknowledge(now, poll) || now >= until) this.#deferred.delete(poll);
-      else this.#timer.setBy(now + lookMs);
+      else this.#timer.setBy(poll.kind === "drain" ? now + lookMs : until);
     }
-    const targets = this.#rounds.size === 0 ? undefined : new Set(this.#sources.targets());
-    for (const round of [...this.#rounds]) {
-      if (round.nonces.length === 0) for (const id of targets!) round.awaited.set(id, never);
-      for (const id of round.awaited.keys()) if (!targets!.has(id)) round.awaited.delete(id);
-      if (now >= round.deadline || ![...round.awaited.keys()].some((id) => this.#isAwaited(round, id))) {
-        this.#rounds.delete(round);
-        for (const end of round.ends) end(now);
-      } else {
-        if (now >= round.pollAt) this.#poll(now, round);
-        this.#timer.setBy(Math.min(round.pollAt, round.deadline));
+    for (const series of this.#series.values()) {
+      for (const round of series.rounds) {
+        this.#end(now, round.waiters, !this.#isOpen(series.kind, round));
+        if (round.waiters.length === 0) series.rounds.delete(round);
       }
+      if (series.waiters.length > 0) this.#beginRound(now, series);
+      if (series.kind !== "read" && series.rounds.size > 0) this.#repeat(now, series);
     }
+  }
+
+  /** Ends all callers, or those whose deadline has come. */
+  #end(now: number, waiters: Waiter[], isAll: boolean): void {
+    const firstOpen = isAll ? -1 : waiters.findIndex(({ deadline }) => deadline > now);
+    for (const { end } of waiters.splice(0, firstOpen < 0 ? waiters.length : firstOpen)) end(now);
+    if (waiters.length > 0) this.#timer.setBy(waiters[0]!.deadline);
+  }
+
+  #isOpen(kind: PollKind, { awaited }: Round): boolean {
+    return this.#awaitsAny(kind, awaited.keys());
   }
 
   /** A suspect may be cleared, and must then know what was written. But a peer without neighbors buries nobody. */
-  #isAwaited({ kind }: Round, id: PeerId): boolean {
-    const { members, hasNeighbors } = this.#sources;
-    return members.statusOf(id) === "alive" || (kind === "write" && hasNeighbors());
+  #awaitsAny(kind: PollKind, ids: Iterable<PeerId>): boolean {
+    const { members, isTarget, hasNeighbors } = this.#sources;
+    const awaitsSuspects = kind === "write" && hasNeighbors();
+    for (const id of ids) if (isTarget(id) && (awaitsSuspects || members.statusOf(id) === "alive")) return true;
+    return false;
   }
 
-  #poll(now: number, round: Round): void {
-    const { self, feed, members, versionOf, writeChanges, spreadMs } = this.#sources;
-    const { kind, nonces } = round;
-    if (kind === "read" && !this.#budget.take(now, members.present)) {
-      round.pollAt = now + lookMs;
+  #beginRound(now: number, series: Series): void {
+    const { members, ids, isTarget, writeChanges, pauseMs, spreadMs } = this.#sources;
+    const { kind, rounds } = series;
+    // Each poll may cost every peer the check of a signature. So callers that overlap share one after a pause.
+    if (kind !== "read" && rounds.size > 0 && now < series.polledAt + pauseMs()) {
+      this.#timer.setBy(series.polledAt + pauseMs());
       return;
     }
-    // A poll or an ack is lost only with a link, so repeats are rare and may be slow.
-    round.pollAt = now + backoffMs(nonces.length + 1, spreadMs(), Math.max(repeatMaxMs, spreadMs()));
-    if (kind === "read") round.deadline = Math.min(round.deadline, now + spreadMs());
-    else writeChanges(now);
+    if (kind !== "read") writeChanges(now);
+    if (!this.#awaitsAny(kind, ids())) this.#end(now, series.waiters, true);
+    else if (kind === "read" && !this.#budget.take(now, members.present)) {
+      this.#end(now, series.waiters, false);
+      this.#timer.setBy(now + lookMs);
+    } else {
+      const awaited = new Map([...ids()].filter(isTarget).map((id) => [id, undefined]));
+      const waiters = series.waiters.splice(0);
+      if (kind === "read") for (const waiter of waiters) waiter.deadline = Math.min(waiter.deadline, now + spreadMs());
+      series.repeats = 0;
+      rounds.add({ number: this.#poll(now, series), waiters, awaited });
+      this.#timer.setBy(waiters[0]!.deadline);
+    }
+  }
+
+  /** A poll or an ack is lost only with a link, so repeats are rare and may be slow. One serves all rounds. */
+  #repeat(now: number, series: Series): void {
+    const firstMs = 2 * this.#sources.spreadMs();
+    const dueAt = (): number => series.polledAt + backoffMs(series.repeats, firstMs, Math.max(repeatMaxMs, firstMs));
+    if (now >= dueAt()) {
+      series.repeats++;
+      this.#poll(now, series);
+    }
+    this.#timer.setBy(dueAt());
+  }
+
+  /** @returns the number of the poll */
+  #poll(now: number, series: Series): number {
+    const { feed, ownHead } = this.#sources;
     const nonce = this.#io.random.below(2 ** 24) * 2 ** 24 + this.#io.random.below(2 ** 24);
-    nonces.push(nonce);
-    setRecent(this.#routes, nonce, undefined, routesMax);
-    feed.spreadPoll(now, { nonce, kind, id: self, version: versionOf(self) });
+    const number = ++this.#polls;
+    series.polledAt = now;
+    setRecent(this.#routes, nonce, { series, number }, routesMax);
+    feed.spreadPoll(now, { nonce, kind: series.kind, ...ownHead() });
+    return number;
   }
 }

@@ -1,6 +1,10 @@
-/** Sends neighbors the pages that they lack, as fast as their links drain. Polls and acks travel in the same frames. */
+/**
+ * Sends neighbors the pages that they lack, as fast as their links drain. Polls and acks travel in the same frames.
+ *
+ * Small changes are pushed. Of a large one a neighbor gets only the head, and may ask for it: see `topic-fetch.ts`.
+ */
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
-import { listMax, type Poll, type PollAck, type TopicPage, topicsCapability } from "../message.js";
+import { listMax, type Poll, type PollAck, type TopicHead, type TopicPage, topicsCapability } from "../message.js";
 import { Throttle } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { proofBytes } from "../record.js";
@@ -9,8 +13,10 @@ import { pagesFrom, type TopicTable } from "./topic-table.js";
 
 /** Size limit for the pages of one frame. The wire allows 65,536 bytes, and a page has 32 KiB at most. */
 const framePagesMaxBytes = 49_152;
-/** Polls and acks of one frame, each. They take at most 32 bytes. */
-const framePollsMax = 192;
+/** Limit for each other list of a frame. Its items take at most 41 bytes. */
+const frameItemsMax = 96;
+/** Some hundred topics. Up to this size, a copy from each neighbor costs less than a round trip at each hop. */
+const pushedMaxBytes = 8_192;
 /** Pages for one neighbor in one turn. The driver reports congestion only after the turn. */
 const turnMaxBytes = 262_144;
 /** Frames that go out at once after a quiet time. The acks of one poll come in about as many waves. */
@@ -18,11 +24,22 @@ const burst = 10;
 
 /** What waits for one neighbor. */
 interface Due {
-  /** The first version to send of each log. */
-  readonly logs: Map<PeerId, number>;
+  /** The first version that it may lack of each log. */
+  readonly pushed: Map<PeerId, number>;
+  /** The next version to send of each log that it has asked for. */
+  readonly wanted: Map<PeerId, number>;
+  /** What this peer asks it for. */
+  readonly wants: Map<PeerId, TopicHead>;
   readonly polls: Poll[];
   readonly acks: PollAck[];
   isCongested: boolean;
+}
+
+/** The part of a frame that comes from the table. */
+interface Load {
+  readonly pages: TopicPage[];
+  readonly heads: TopicHead[];
+  bytes: number;
 }
 
 /** An upper limit for the size of a topic in a page: UTF-8 takes at most three bytes for a code unit. */
@@ -54,7 +71,8 @@ export class TopicFeed {
 
   neighborUp(neighbor: Neighbor): void {
     if (!isCapable(neighbor, topicsCapability)) return;
-    this.#due.set(neighbor, { logs: new Map(), polls: [], acks: [], isCongested: false });
+    const logs = { pushed: new Map(), wanted: new Map(), wants: new Map() };
+    this.#due.set(neighbor, { ...logs, polls: [], acks: [], isCongested: false });
   }
 
   neighborDown(neighbor: Neighbor): void {
@@ -69,17 +87,33 @@ export class TopicFeed {
 
   /** Passes a new page on to all neighbors but `from`. */
   spreadPage(now: number, { id, version }: TopicPage, from?: Neighbor): void {
-    for (const [neighbor, { logs }] of this.#due) {
-      if (neighbor === from || logs.has(id)) continue;
-      logs.set(id, version);
+    for (const [neighbor, due] of this.#due) {
+      if (neighbor === from) continue;
+      // The versions begin again when a process restarts.
+      lower(due.wanted.has(id) ? due.wanted : due.pushed, id, version);
       this.#sendSoon(now);
     }
   }
 
-  /** A neighbor has sent a page that this peer has, too. It need not get that page back. */
-  heardTwice(neighbor: Neighbor, { id, epoch, version }: TopicPage): void {
-    const last = this.#table.get(id)?.pages.at(-1);
-    if (last?.epoch === epoch && last.version === version) this.#due.get(neighbor)?.logs.delete(id);
+  /** A neighbor has a log up to this page. It need not be told what it knows. */
+  heard(neighbor: Neighbor, head: TopicHead): void {
+    const isAll = this.#table.get(head.id)?.epoch === head.epoch && this.#table.lastVersionOf(head) <= head.version;
+    if (isAll) this.#due.get(neighbor)?.pushed.delete(head.id);
+  }
+
+  /** Asks a neighbor for the pages after this one. */
+  want(now: number, neighbor: Neighbor, head: TopicHead): void {
+    this.#due.get(neighbor)?.wants.set(head.id, head);
+    this.#sendSoon(now);
+  }
+
+  /** A neighbor asks for the pages after this one. */
+  wanted(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
+    const due = this.#due.get(neighbor);
+    if (due === undefined || this.#table.get(id)?.epoch !== epoch) return;
+    due.pushed.delete(id);
+    due.wanted.set(id, version + 1);
+    this.#sendSoon(now);
   }
 
   /** Passes a poll on to all neighbors but `from`. */
@@ -96,12 +130,11 @@ export class TopicFeed {
     this.#sendSoon(now);
   }
 
-  /** Sends whole logs, and begins at once. @returns the bytes that have gone out */
+  /** Pushes whole logs, and begins at once. @returns the bytes that have gone out */
   sendLogs(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     const due = this.#due.get(neighbor);
     if (due === undefined) return 0;
-    // A log that is on its way is not begun again.
-    for (const id of ids) if (!(due.isCongested && due.logs.has(id))) due.logs.set(id, 0);
+    for (const id of ids) if (this.#table.get(id) !== undefined && !due.wanted.has(id)) due.pushed.set(id, 0);
     return this.#send(now, neighbor, due);
   }
 
@@ -118,32 +151,64 @@ export class TopicFeed {
   #send(now: number, { link }: Neighbor, due: Due): number {
     let sentBytes = 0;
     while (!due.isCongested && sentBytes < turnMaxBytes) {
-      const { pages, bytes } = this.#takePages(due);
-      const [polls, acks] = [due.polls.splice(0, framePollsMax), due.acks.splice(0, framePollsMax)];
-      if (pages.length + polls.length + acks.length === 0) return sentBytes;
-      this.#io.send(link, { type: "topics", pages, polls, acks });
-      sentBytes += bytes;
+      const load: Load = { pages: [], heads: [], bytes: 0 };
+      this.#addPushed(load, due.pushed);
+      this.#addWanted(load, due.wanted);
+      const { pages, heads } = load;
+      const wants = takeSome(due.wants);
+      const [polls, acks] = [due.polls.splice(0, frameItemsMax), due.acks.splice(0, frameItemsMax)];
+      if (pages.length + heads.length + wants.length + polls.length + acks.length === 0) return sentBytes;
+      this.#io.send(link, { type: "topics", pages, heads, wants, polls, acks });
+      sentBytes += load.bytes;
     }
     if (!due.isCongested) this.#timer.setBy(now + 1);
     return sentBytes;
   }
 
-  #takePages({ logs }: Due): { readonly pages: TopicPage[]; readonly bytes: number } {
-    const pages: TopicPage[] = [];
-    let bytes = 0;
-    for (const [id, version] of logs) {
+  #addPushed(load: Load, pushed: Map<PeerId, number>): void {
+    for (const [id, version] of pushed) {
+      if (load.bytes + pushedMaxBytes > framePagesMaxBytes || load.heads.length === frameItemsMax) return;
+      pushed.delete(id);
+      const log = this.#table.get(id);
+      if (log === undefined) continue;
+      const pages: TopicPage[] = [];
+      let bytes = 0;
+      for (const page of pagesFrom(log, version)) {
+        pages.push(page);
+        bytes += pageBytes(page);
+        if (bytes > pushedMaxBytes) break;
+      }
+      if (bytes > pushedMaxBytes) load.heads.push({ id, epoch: log.epoch, version: log.pages.at(-1)!.version });
+      else {
+        load.pages.push(...pages);
+        load.bytes += bytes;
+      }
+    }
+  }
+
+  #addWanted(load: Load, wanted: Map<PeerId, number>): void {
+    for (const [id, version] of wanted) {
       const log = this.#table.get(id);
       for (const page of log === undefined ? [] : pagesFrom(log, version)) {
-        const size = pageBytes(page);
-        if (pages.length > 0 && bytes + size > framePagesMaxBytes) {
-          logs.set(id, page.version);
-          return { pages, bytes };
+        const bytes = pageBytes(page);
+        if (load.pages.length > 0 && load.bytes + bytes > framePagesMaxBytes) {
+          wanted.set(id, page.version);
+          return;
         }
-        pages.push(page);
-        bytes += size;
+        load.pages.push(page);
+        load.bytes += bytes;
       }
-      logs.delete(id);
+      wanted.delete(id);
     }
-    return { pages, bytes };
   }
+}
+
+function lower(versions: Map<PeerId, number>, id: PeerId, version: number): void {
+  versions.set(id, Math.min(version, versions.get(id) ?? version));
+}
+
+function takeSome(heads: Map<PeerId, TopicHead>): TopicHead[] {
+  const some = [...heads.values()].slice(0, frameItemsMax);
+  for (const { id } of some) heads.delete(id);
+  return some;
 }

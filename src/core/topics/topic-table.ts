@@ -7,24 +7,29 @@
  */
 import type { PeerId } from "../identity.js";
 import type { Members } from "../members.js";
-import type { TopicPage } from "../message.js";
+import type { TopicHead, TopicPage } from "../message.js";
 import { hashOf, Versions } from "../sync/versions.js";
-import { toldMax, workersMax } from "./own-topics.js";
 import { TopicSet } from "./topic-set.js";
 
-/** A page takes about as much memory as this many entries, for its signature and its head. */
-export const pageWeight = 4;
-/** Limit for one log, in entries. An honest process begins a new one at twice its size. */
-const logWeightMax = 3 * (2 * toldMax + workersMax);
-/** Limit for all logs, in entries: some 500 MB. Further pages are ignored. */
-const tableWeightMax = 4_194_304;
+/** The memory of an entry with its index, and of a page with its signature, beside the texts. */
+const entryOverheadBytes = 100;
+const pageOverheadBytes = 400;
+/** The memory of the largest page: 4,096 entries, in a frame of 64 KiB. */
+const pageMaxBytes = 524_288;
+/** Limit for the memory of one log. The largest snapshot takes 56 MiB, and the changes behind it as much again. */
+const logMaxBytes = 134_217_728;
+/** Limit for all logs. Further pages are ignored. */
+const tableMaxBytes = 536_870_912;
+/** A log up to this size always fits, so that a few members can't keep all others out. The directory limits their number. */
+const smallLogBytes = 16_384;
 
 /** The log of one process. */
 export interface TopicLog {
   readonly epoch: number;
   /** With consecutive versions. The first one begins a snapshot. */
   readonly pages: readonly TopicPage[];
-  readonly weight: number;
+  /** An estimate of its memory. */
+  readonly bytes: number;
   /** The entries up to the last complete change. Undefined until the first snapshot is whole. */
   readonly topics: TopicSet | undefined;
   /** The version that `topics` has; 0 before that. */
@@ -33,15 +38,12 @@ export interface TopicLog {
 
 interface Log extends TopicLog {
   pages: TopicPage[];
-  weight: number;
+  bytes: number;
   topics: TopicSet | undefined;
   version: number;
   /** Whether it counts in comparisons: its process is present. */
   isCompared: boolean;
 }
-
-/** What to do with a page. `gap`: pages before it are missing. */
-export type PagePlace = "next" | "gap" | "useless";
 
 /** The logs that one peer holds, its own included. */
 export class TopicTable {
@@ -51,7 +53,7 @@ export class TopicTable {
   readonly #logs = new Map<PeerId, Log>();
   /** Present processes that say that they have a neighbor of an older release. */
   readonly #besideLegacy = new Set<PeerId>();
-  #weight = 0;
+  #bytes = 0;
 
   constructor(members: Members) {
     this.#members = members;
@@ -66,30 +68,59 @@ export class TopicTable {
     return this.#logs.get(id);
   }
 
-  placeOf(page: TopicPage): PagePlace {
-    const record = this.#members.get(page.id);
-    if (record?.epoch !== page.epoch || record.hasLeft) return "useless";
-    const log = this.#logs.get(page.id);
-    const last = log?.epoch === page.epoch ? log.pages.at(-1)!.version : 0;
-    if (page.version <= last) return "useless";
-    if (!page.isSnapshot && (last === 0 || page.version > last + 1)) return "gap";
-    const [before, weight] = [log?.weight ?? 0, weightOf(page)];
-    const after = page.isSnapshot ? weight : before + weight;
-    return after > logWeightMax || this.#weight - before + after > tableWeightMax ? "useless" : "next";
+  /** The topics of a process. Undefined until a whole snapshot has come. */
+  topicsOf({ id, epoch }: Pick<TopicHead, "id" | "epoch">): TopicSet | undefined {
+    const log = this.#logs.get(id);
+    return log?.epoch === epoch ? log.topics : undefined;
   }
 
-  /** Appends a page that is `next`. @returns whether it completes a change */
+  /** The version of the last page that is here of a process; 0 if there is none. */
+  lastVersionOf({ id, epoch }: Pick<TopicHead, "id" | "epoch">): number {
+    const log = this.#logs.get(id);
+    return log?.epoch === epoch ? log.pages.at(-1)!.version : 0;
+  }
+
+  /** Whether the changes up to this page are in force here, or their process was replaced. */
+  has({ id, epoch, version }: TopicHead): boolean {
+    const log = this.#logs.get(id);
+    return version <= (log?.epoch === epoch ? log.version : 0) || epoch < (this.#members.get(id)?.epoch ?? 0);
+  }
+
+  /** Whether the directory has the record of this process, and it has not left. */
+  isOfKnownProcess({ id, epoch }: TopicHead): boolean {
+    const record = this.#members.get(id);
+    return record?.epoch === epoch && !record.hasLeft;
+  }
+
+  /** Whether pages up to this one are missing and would be taken, now or when their record has come. */
+  lacks(head: TopicHead): boolean {
+    if (head.epoch > (this.#members.get(head.id)?.epoch ?? -1)) return true;
+    if (!this.isOfKnownProcess(head) || head.version <= this.lastVersionOf(head)) return false;
+    const bytes = this.#logs.get(head.id)?.bytes ?? 0;
+    return this.#fits(bytes, bytes + pageMaxBytes);
+  }
+
+  /** Whether a page can be appended. */
+  isNext(page: TopicPage): boolean {
+    const last = this.lastVersionOf(page);
+    if (!this.isOfKnownProcess(page) || page.version <= last) return false;
+    if (!page.isSnapshot && (last === 0 || page.version > last + 1)) return false;
+    const before = this.#logs.get(page.id)?.bytes ?? 0;
+    return this.#fits(before, (page.isSnapshot ? 0 : before) + memoryOf(page.entries));
+  }
+
+  /** Appends a page that {@link isNext}. @returns whether it completes a change */
   append(page: TopicPage): boolean {
     const { id, epoch } = page;
     if (this.#logs.get(id)?.epoch !== epoch) this.#remove(id);
-    const log = this.#logs.get(id) ?? { epoch, pages: [], weight: 0, topics: undefined, version: 0, isCompared: false };
+    const log = this.#logs.get(id) ?? { epoch, pages: [], bytes: 0, topics: undefined, version: 0, isCompared: false };
     this.#logs.set(id, log);
     this.#compare(id, log, false);
-    this.#weight -= log.weight;
+    this.#bytes -= log.bytes;
     if (page.isSnapshot) log.pages = [page];
     else log.pages.push(page);
-    log.weight = (page.isSnapshot ? 0 : log.weight) + weightOf(page);
-    this.#weight += log.weight;
+    log.bytes = (page.isSnapshot ? 0 : log.bytes) + memoryOf(page.entries);
+    this.#bytes += log.bytes;
     if (page.isLast) apply(log);
     this.#compare(id, log, this.#members.isPresent(id));
     return page.isLast;
@@ -109,11 +140,16 @@ export class TopicTable {
     for (const id of this.#logs.keys()) this.memberChanged(id);
   }
 
+  #fits(beforeBytes: number, afterBytes: number): boolean {
+    if (afterBytes <= smallLogBytes) return true;
+    return afterBytes <= logMaxBytes && this.#bytes - beforeBytes + afterBytes <= tableMaxBytes;
+  }
+
   #remove(id: PeerId): void {
     const log = this.#logs.get(id);
     if (log === undefined) return;
     this.#compare(id, log, false);
-    this.#weight -= log.weight;
+    this.#bytes -= log.bytes;
     this.#logs.delete(id);
   }
 
@@ -128,13 +164,14 @@ export class TopicTable {
   }
 }
 
-function weightOf({ entries }: TopicPage): number {
-  return pageWeight + entries.length;
+/** An estimate of the memory of a page with these entries. */
+export function memoryOf(entries: TopicPage["entries"]): number {
+  return entries.reduce((bytes, { topic }) => bytes + entryOverheadBytes + topic.length, pageOverheadBytes);
 }
 
 /** The pages of a log from this version on, or all if the log begins later. */
-export function pagesFrom({ pages }: TopicLog, version: number): TopicPage[] {
-  return pages.slice(Math.max(0, version - pages[0]!.version));
+export function* pagesFrom({ pages }: TopicLog, version: number): Generator<TopicPage> {
+  for (let i = Math.max(0, version - pages[0]!.version); i < pages.length; i++) yield pages[i]!;
 }
 
 function apply(log: Log): void {

@@ -12,6 +12,7 @@ import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import {
   type PollKind,
   type TopicEntry,
+  type TopicHead,
   type TopicNews,
   type TopicPage,
   type TopicRole,
@@ -27,8 +28,9 @@ import { never, type Timer } from "../timers.js";
 import { OwnTopics } from "./own-topics.js";
 import { Polls } from "./polls.js";
 import { entryBytes, TopicFeed } from "./topic-feed.js";
+import { TopicFetch } from "./topic-fetch.js";
 import { scannedMax, type TopicSet } from "./topic-set.js";
-import { pageWeight, TopicTable } from "./topic-table.js";
+import { memoryOf, TopicTable } from "./topic-table.js";
 
 /** Events of the table of topics. */
 export type TopicsEvent =
@@ -62,10 +64,8 @@ const legacyLingerMs = 10_000;
 
 /** One peer's table of topics. */
 export class Topics implements ComparedSet {
-  /** Grows with each change of the table or the directory. What is derived from them is valid while it stays. */
-  revision = 0;
-  /** Called after each such change, within the core's input. */
-  onChange: () => void = () => {};
+  /** Called after each change of the table or (`isOfPeers`) the directory, within the core's input. */
+  onChange: (isOfPeers: boolean) => void = () => {};
   /** Whether {@link refreshOnce} has ended. */
   isFresh = false;
   #firstUsers: ((now: number) => void)[] | undefined;
@@ -77,13 +77,17 @@ export class Topics implements ComparedSet {
   readonly #own = new OwnTopics();
   readonly #table: TopicTable;
   readonly #feed: TopicFeed;
+  readonly #fetch: TopicFetch;
   readonly #polls: Polls;
   readonly #throttle = new Throttle(changesBurst);
   readonly #writeTimer: Timer;
   /** Polls that wait for the directory. */
   readonly #early: [PollKind, (now: number) => void][] = [];
   #legacyUntil = -never;
-  #wasMixed = false;
+  /** The memory that the own log may take before a snapshot replaces it. */
+  #ownMaxBytes = 0;
+  #snapshotSize = 0;
+  #wasMixed: boolean;
   #endsSincePrune = 0;
 
   constructor(self: PeerSelf, config: DirectoryConfig, sources: TopicsSources, io: PartIo<TopicsEvent>) {
@@ -94,6 +98,8 @@ export class Topics implements ComparedSet {
     this.#io = io;
     this.#table = new TopicTable(this.#members);
     this.#feed = new TopicFeed(this.#table, () => sources.directory.holdMs, io);
+    this.#fetch = new TopicFetch(this.#table, this.#feed, (now, id) => this.#logChanged(now, id), io);
+    this.#wasMixed = this.isMixed;
     this.#writeTimer = io.timers.add("write-topics", (now) => this.#write(now));
     io.timers.add("send-topics", (now) => {
       // A page counts only behind the record of its process.
@@ -102,12 +108,13 @@ export class Topics implements ComparedSet {
     });
     this.#polls = new Polls(
       {
-        self: self.contact.id,
         members: this.#members,
         feed: this.#feed,
-        targets: () => this.#others().filter((id) => !this.isLegacy(id)),
+        ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
+        ids: () => this.#ids(),
+        isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
         hasNeighbors: () => sources.neighbors().length > 0,
-        versionOf: (id) => this.#table.get(id)?.version ?? 0,
+        has: (head) => this.#table.has(head),
         writeChanges: (now) => this.#write(now),
         isSendingTo: sources.isSendingTo,
         spreadMs: () => this.#spreadMs,
@@ -121,29 +128,36 @@ export class Topics implements ComparedSet {
 
   /** The topics of a process. Undefined while they have not come. */
   of(id: PeerId, epoch: number): TopicSet | undefined {
-    const log = this.#table.get(id);
-    return log?.epoch === epoch ? log.topics : undefined;
+    return this.#fetch.isCopying(id) ? undefined : this.#table.topicsOf({ id, epoch });
   }
 
-  /** Whether a peer of an older release is in the network. Peers then ask each other directly, as that release does. */
+  /** Whether a change of a process is known to be on its way. */
+  isBehind(id: PeerId): boolean {
+    return this.#fetch.isFetching(id) || this.#table.get(id)?.pages.at(-1)?.isLast === false;
+  }
+
+  /**
+   * Whether a peer without the table is in the network: one of an older release, or one that knows only its neighbors.
+   * Peers then ask each other directly, as release 0.3 does.
+   */
   get isMixed(): boolean {
-    return this.#table.isMixed;
+    return this.#table.isMixed || this.#config.directory !== "full";
   }
 
   /** Whether a peer must be asked and told directly. A tool of an older release does not make a network mixed. */
   isLegacy(id: PeerId): boolean {
-    if (this.#table.isMixed || this.#config.directory !== "full") return true;
+    if (this.isMixed) return true;
     return this.#table.get(id) === undefined && isObserver(this.#members.get(id) ?? { tags: {} });
   }
 
-  /** Whether this peer has dropped its directory after a long absence, and some peers have not come back into it. */
-  get isRelearning(): boolean {
-    return this.#members.isRelearning;
+  /** False while this peer joins, and while it learns its directory again after a long absence. */
+  get knowsPeers(): boolean {
+    return this.#sources.isDirectoryKnown() && !this.#members.isRelearning;
   }
 
-  /** Calls back when a poll has its acks. Not before the directory is known: until then nobody would be waited for. */
+  /** Calls back when a poll has its acks. Not before it {@link knowsPeers}: until then nobody would be waited for. */
   poll(now: number, kind: PollKind, end: (now: number) => void): void {
-    if (this.#sources.isDirectoryKnown()) this.#polls.begin(now, kind, end);
+    if (this.knowsPeers) this.#polls.begin(now, kind, end);
     else this.#early.push([kind, end]);
   }
 
@@ -190,15 +204,15 @@ export class Topics implements ComparedSet {
 
   /** Tells the network soon what has changed here. */
   announce(now: number): void {
-    if (this.#own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
+    if (this.#config.directory !== "full") this.#own.takeChanges();
+    else if (this.#own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
   }
 
   // Inputs
 
   joined(now: number): void {
-    this.#writeTimer.setBy(now + firstPageMs);
-    for (const [kind, end] of this.#early.splice(0)) this.#polls.begin(now, kind, end);
-    this.#changed(now);
+    if (this.#config.directory === "full") this.#writeTimer.setBy(now + firstPageMs);
+    this.#peersChanged(now);
   }
 
   /** `isJoining`: this peer asks for all logs. They come behind the records, and before the ack of its first probe. */
@@ -210,6 +224,7 @@ export class Topics implements ComparedSet {
 
   neighborDown(now: number, neighbor: Neighbor): void {
     this.#feed.neighborDown(neighbor);
+    this.#fetch.neighborDown(now, neighbor);
     this.#polls.review(now);
   }
 
@@ -237,30 +252,30 @@ export class Topics implements ComparedSet {
     this.#table.memberChanged(id);
     // The directory forgets the dead in silence. One look for as many deaths as there are peers keeps the cost constant.
     if (!this.#members.isPresent(id) && ++this.#endsSincePrune >= this.#members.present) this.#prune();
+    this.#fetch.moved(now, id);
     this.#polls.changed(now, id);
-    this.#changed(now);
+    this.#peersChanged(now);
   }
 
   /** The directory was emptied. */
   distrusted(now: number): void {
     this.#prune();
-    this.#changed(now);
+    this.#peersChanged(now);
   }
 
   /** @returns false if the news contains a forged page */
-  receive(now: number, neighbor: Neighbor, { pages, polls, acks }: TopicNews): boolean {
-    const isFull = this.#config.directory === "full";
-    const gaps = new Set<PeerId>();
-    for (const page of isFull ? pages : []) {
-      const place = page.id === this.#self.contact.id ? "useless" : this.#table.placeOf(page);
-      const verdict = place === "next" ? this.#sources.signatures.judge(page) : undefined;
+  receive(now: number, neighbor: Neighbor, { pages, heads, wants, polls, acks }: TopicNews): boolean {
+    if (this.versionsFor(neighbor) === undefined) return true;
+    for (const page of pages) {
+      const isNext = page.id !== this.#self.contact.id && this.#table.isNext(page);
+      const verdict = isNext ? this.#sources.signatures.judge(page) : undefined;
       if (verdict === "forged") return false;
       if (verdict === "believed") this.#append(now, page, neighbor);
-      else if (place === "gap") gaps.add(page.id);
-      else this.#feed.heardTwice(neighbor, page);
+      else if (!isNext) this.#heard(now, neighbor, page);
     }
-    if (gaps.size > 0) this.#io.send(neighbor.link, { type: "ask", set: "topics", ids: [...gaps] });
-    for (const poll of polls) this.#polls.receive(now, neighbor, poll, isFull);
+    for (const head of heads) this.#heard(now, neighbor, head);
+    for (const head of wants) this.#feed.wanted(now, neighbor, head);
+    for (const poll of polls) this.#polls.receive(now, neighbor, poll);
     for (const ack of acks) this.#polls.acked(now, ack);
     return true;
   }
@@ -302,9 +317,13 @@ export class Topics implements ComparedSet {
     return pace.atLeast(spreadMinMs, hops) * patience();
   }
 
-  #others(): PeerId[] {
-    const ids = Array.from(this.#members.records(), ({ id }) => id);
-    return ids.filter((id) => id !== this.#self.contact.id && this.#members.isPresent(id));
+  *#ids(): Generator<PeerId> {
+    for (const { id } of this.#members.records()) yield id;
+  }
+
+  #heard(now: number, neighbor: Neighbor, head: TopicHead): void {
+    this.#feed.heard(neighbor, head);
+    if (head.id !== this.#self.contact.id) this.#fetch.heard(now, neighbor, head);
   }
 
   #prune(): void {
@@ -322,9 +341,13 @@ export class Topics implements ComparedSet {
     this.#throttle.passed(now, this.#pauseMs);
     const changes = this.#own.takeChanges();
     const { size } = this.#own;
-    const weight = (this.#table.get(contact.id)?.weight ?? 0) + pageWeight + (changes?.length ?? 0);
-    const isSnapshot = changes === undefined || size <= scannedMax || weight > 2 * size;
-    const chunks = chunksOf(isSnapshot ? this.#own.entries() : changes);
+    const bytes = (this.#table.get(contact.id)?.bytes ?? 0) + memoryOf(changes ?? []);
+    // Each snapshot is paid for by as many changes, so the cost of a change stays constant.
+    const isOutweighed = bytes > this.#ownMaxBytes || 2 * size < this.#snapshotSize;
+    const isSnapshot = changes === undefined || size <= scannedMax || isOutweighed;
+    const told = isSnapshot ? this.#own.entries() : changes;
+    if (isSnapshot) [this.#ownMaxBytes, this.#snapshotSize] = [2 * memoryOf(told), size];
+    const chunks = chunksOf(told);
     const before = this.#ownLast?.version ?? 0;
     for (const [index, entries] of chunks.entries()) {
       const place = { version: before + index + 1, isSnapshot: isSnapshot && index === 0 };
@@ -336,17 +359,28 @@ export class Topics implements ComparedSet {
   #append(now: number, page: TopicPage, from?: Neighbor): void {
     const isWhole = this.#table.append(page);
     this.#feed.spreadPage(now, page, from);
-    if (!isWhole) return;
-    this.#polls.changed(now, page.id);
-    this.#io.emit(now, { type: "topics-changed", id: page.id });
-    this.#changed(now);
+    this.#fetch.moved(now, page.id);
+    if (isWhole) this.#logChanged(now, page.id);
+    else this.#checkMixed(now);
   }
 
-  #changed(now: number): void {
-    this.revision++;
-    this.onChange();
+  #logChanged(now: number, id: PeerId): void {
+    this.#polls.changed(now, id);
+    this.#io.emit(now, { type: "topics-changed", id });
+    this.onChange(false);
+    this.#checkMixed(now);
+  }
+
+  #peersChanged(now: number): void {
+    if (this.knowsPeers) for (const [kind, end] of this.#early.splice(0)) this.#polls.begin(now, kind, end);
+    this.onChange(true);
+    this.#checkMixed(now);
+  }
+
+  #checkMixed(now: number): void {
     if (this.#wasMixed === this.isMixed) return;
     this.#wasMixed = this.isMixed;
+    this.onChange(true);
     this.#polls.review(now);
     this.#io.emit(now, { type: "mixed-changed" });
   }

@@ -12,13 +12,14 @@ import { emptyProfile } from "../../core/record.js";
 import type { Signatures } from "../../core/signatures.js";
 import { trustingSignatures } from "../trusting-signatures.js";
 
-/** The topic of a forged message, and the name of a tag in a forged record. */
+/** The topic of a forged message or page, and the name of a tag in a forged record. */
 export const forgeryMark = "forged";
 
 /** Believes every statement without the mark. */
 export const simulatedSignatures: Signatures = {
   ...trustingSignatures,
   judge(statement) {
+    if ("entries" in statement) return statement.entries[0]?.topic === forgeryMark ? "forged" : "believed";
     const isForged =
       "topics" in statement
         ? statement.topics[0] === forgeryMark

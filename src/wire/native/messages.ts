@@ -45,7 +45,7 @@ import {
   u32,
   varint,
 } from "./fields.js";
-import { poll, pollAck, topicPage } from "./topic-fields.js";
+import { poll, pollAck, topicHead, topicPage } from "./topic-fields.js";
 
 /** The message of a type. */
 export type MessageOf<Type extends Message["type"]> = Extract<Message, { readonly type: Type }>;
@@ -143,6 +143,8 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   }),
   topics: plain("topics", 160, {
     pages: list(topicPage, listMax),
+    heads: list(topicHead, listMax),
+    wants: list(topicHead, listMax),
     polls: list(poll, listMax),
     acks: list(pollAck, listMax),
   }),

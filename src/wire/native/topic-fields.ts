@@ -1,14 +1,22 @@
 /** The fields of the table of topics. */
-import { type Poll, type PollAck, pollKinds, type TopicEntry, type TopicPage, topicRoles } from "../../core/message.js";
+import {
+  type Poll,
+  type PollAck,
+  pollKinds,
+  type TopicEntry,
+  type TopicHead,
+  type TopicPage,
+  topicRoles,
+} from "../../core/message.js";
 import { choice, type Field, list, optional, peerId, proof, record, text, varint } from "./fields.js";
 
 /** Limit for the entries of one page. A sender fills 32 KiB, and counts at least 13 bytes for each. */
 const entriesMax = 4_096;
 
+const headFields = { id: peerId, epoch: varint, version: varint };
+
 const pageFields = {
-  id: peerId,
-  epoch: varint,
-  version: varint,
+  ...headFields,
   isSnapshot: choice(false, true),
   isLast: choice(false, true),
   hasLegacyNeighbor: choice(false, true),
@@ -21,13 +29,11 @@ export const unsignedTopicPage: Field<Omit<TopicPage, "proof">> = record<Omit<To
 /** One step in the log of a process. */
 export const topicPage: Field<TopicPage> = record<TopicPage>({ ...pageFields, proof: optional(proof) });
 
+/** A place in the log of a process. */
+export const topicHead: Field<TopicHead> = record<TopicHead>(headFields);
+
 /** A question to all peers. */
-export const poll: Field<Poll> = record<Poll>({
-  nonce: varint,
-  kind: choice(...pollKinds),
-  id: peerId,
-  version: varint,
-});
+export const poll: Field<Poll> = record<Poll>({ nonce: varint, kind: choice(...pollKinds), ...headFields });
 
 /** The answer of one peer. */
-export const pollAck: Field<PollAck> = record<PollAck>({ nonce: varint, id: peerId, version: varint });
+export const pollAck: Field<PollAck> = record<PollAck>({ nonce: varint, ...headFields });

@@ -134,7 +134,8 @@ describe("subscription.ready()", () => {
     const { world, publisher } = await settled(9, trees);
     const { got, subscription } = world.read(world.add());
     for (let i = 0; i < 200 && (await stateOf(subscription.ready())) === "pending"; i++) await world.run(5);
-    await world.stream(publisher, 1, 5, { retain });
+    // The publisher dials a reader only when it has a message for it.
+    await world.stream(publisher, 1, 200, { retain });
     expect(got).toEqual([1]);
   });
 
