@@ -34,7 +34,7 @@ export class Server implements Host {
     this.#settings = settings;
     this.#passwordDigest = digestOf(Buffer.from(settings.password ?? ""));
     this.hub = Hub.join(peer, this);
-    this.#opening = openListener(settings, this);
+    this.#opening = this.hub.census.announced.then(() => openListener(settings, this));
   }
 
   /** Resolves when it listens. Throws like `serveRedis`. */

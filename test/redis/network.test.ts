@@ -1,7 +1,7 @@
 /** Clients at different peers. */
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { createTestNetwork, type Peer } from "../../src/index.js";
 import { LocalNetwork } from "../../src/local-network/local-network.js";
 import { until } from "../patience.js";
@@ -44,6 +44,20 @@ test("PUBSUB shows the whole network, and skips peers that serve no Redis client
   expect(await asker.call("PUBSUB", "SHARDCHANNELS")).toEqual(["a", "s"]);
   expect(await asker.call("PUBSUB", "NUMPAT")).toBe(3);
   expect(there.warnings).toEqual([]);
+});
+
+test("PUBSUB asks only peers that serve Redis clients, and counts a server from its start on", async () => {
+  const { here, there, publisher: asker } = await twoServers();
+  const bystander = await startTestPeer({ secret, peers: [here.peer.address] });
+  await Promise.all([bystander, there.peer].map((peer) => peer.ready({ atLeast: 3 })));
+  await there.peer.findPeers({});
+  const ask = vi.spyOn(there.peer, "ask");
+  expect(await asker.call("PUBSUB", "NUMSUB", "a")).toEqual(["a", 0]);
+  expect(ask.mock.calls.map(([, , options]) => options?.to)).toEqual([here.peer.id]);
+  // A peer with many recent changes holds the next one back.
+  for (let i = 0; i < 20; i++) await bystander.subscribe(`t${i}`).ready();
+  await subscriber(await served(bystander), "SUBSCRIBE", "a");
+  expect(await asker.call("PUBSUB", "NUMSUB", "a")).toEqual(["a", 1]);
 });
 
 test("PUBSUB lists and counts more names than one message holds", async () => {

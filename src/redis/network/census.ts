@@ -1,4 +1,7 @@
-/** Counts and lists the subscriptions at all other peers, by asking them. A copy kept here would be behind. */
+/**
+ * Counts and lists the subscriptions at the other peers that serve Redis clients. The table of topics says who these are.
+ * They are asked: a copy kept here would be behind, unless each SUBSCRIBE waited for all peers.
+ */
 import { json, type Peer, type PeerId, type PeerState, type ReceivedMessage } from "../../index.js";
 import type { Binary } from "../resp/binary.js";
 import type { Kind, Subscriptions } from "../subscriptions.js";
@@ -25,6 +28,8 @@ interface Page {
 
 /** The census of one peer. Its promises never reject: a peer that does not answer has no living subscribers. */
 export class Census {
+  /** Resolves when the other peers know that they must ask this one, or have had their time. */
+  readonly announced: Promise<unknown>;
   readonly #peer: Peer;
   readonly #warn: (line: string) => void;
   /** Peers with an overdue answer. They are not asked until it comes, so a frozen peer causes one wait and not many. */
@@ -36,6 +41,11 @@ export class Census {
     this.#warn = warn;
     const stop = peer.answer(topic, (question) => answerOf(question, subscriptions));
     signal.addEventListener("abort", stop);
+    // A peer that knows of a subscription also knows of the earlier responders.
+    const marker = peer.listen(topic, () => {}, { signal });
+    this.announced = within(patienceMs, marker.ready())
+      .catch(() => {})
+      .finally(marker);
   }
 
   /** The number of subscribers of each name at other peers. A name without any may be missing. */
@@ -67,9 +77,17 @@ export class Census {
   }
 
   async #atOthers(work: (other: PeerState) => Promise<void>): Promise<void> {
-    const present = this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } });
-    const others = present.filter(({ isSelf, id }) => !isSelf && !this.#silent.has(id!));
+    const others = this.#servers().filter(({ isSelf, id }) => !isSelf && !this.#silent.has(id!));
     await Promise.all(others.map((other) => work(other).catch((error: Error) => this.#leftOut(other, error.message))));
+  }
+
+  #servers(): PeerState[] {
+    try {
+      return this.#peer.mayAnswer(topic);
+    } catch {
+      // The peer is closing, and its clients are about to be disconnected.
+      return [];
+    }
   }
 
   /** Undefined if that peer serves no Redis clients, is gone, or is silent. */
