@@ -88,7 +88,8 @@ export interface DirectoryConfig {
   readonly checkTimeoutMs: number;
   /**
    * Time between two checks of a random peer, ±25 %. They find deaths that no neighbor has seen. The time is four times
-   * as long after 30 s without changes, and eight times shorter after a failed check.
+   * as long after 30 s without changes. In a large network only every 16th may dial. A witness of a death makes a few
+   * checks in a hurry.
    */
   readonly sweepIntervalMs: number;
   /**
@@ -150,12 +151,15 @@ export const linkDefaults: LinkConfig = {
 export interface BroadcastConfig {
   /** Announcements go out when this many messages wait, ±25 % from peer to peer. */
   readonly ihaveBatchCount: number;
-  /** In a network of up to this many peers, a publisher sends to each one itself. Larger ones use trees. */
+  /**
+   * In a network of up to this many peers, a publisher builds links to its readers, and sends to each one itself. Trees
+   * reach those without a link, and all in larger networks.
+   */
   readonly straightPeersMax: number;
 }
 
 /** For networks with latencies of some ten milliseconds. */
-export const broadcastDefaults: BroadcastConfig = { ihaveBatchCount: 15, straightPeersMax: 40 };
+export const broadcastDefaults: BroadcastConfig = { ihaveBatchCount: 15, straightPeersMax: 256 };
 
 /** Tunables of publishing. */
 export interface PublishConfig {

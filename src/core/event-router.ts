@@ -87,6 +87,9 @@ export class EventRouter {
       case "duplicate":
         parts.counters.duplicates++;
         break;
+      case "relay":
+        parts.broadcast.relay(now, event.id, event.tree, event.isFor);
+        break;
       case "incomplete":
         parts.broadcast.announce(now, event);
         break;
@@ -268,7 +271,7 @@ export class EventRouter {
         break;
       case "changed":
         this.#stir(now);
-        parts.overlay.stir(now);
+        parts.overlay.memberChanged(now, event.change, event.record);
         parts.straight.moved(now);
         parts.state.moved(now, event.record.id);
         parts.topics.memberChanged(now, event.record.id);
@@ -290,6 +293,7 @@ export class EventRouter {
       case "compared": {
         const { record, theirs } = event;
         parts.directory.compared(now, record, theirs, parts.comparison.isOfNeighbor(theirs, parts.directory.changedAt));
+        if (parts.directory.isSplitLikely) parts.checker.hurry(now, 1);
         break;
       }
 
@@ -448,6 +452,7 @@ export class EventRouter {
     // Only peers that noticed the death themselves report it to the seeds.
     if (accusations.some(({ accuser }) => accuser === parts.self.contact.id)) {
       parts.classic.reportDeath(now, record.address);
+      parts.checker.hurry(now);
     }
     const neighbor = parts.neighbors.find(({ contact }) => contact.id === id);
     if (neighbor !== undefined && parts.keepalive.isUnresponsive(now, neighbor))

@@ -302,8 +302,19 @@ export interface Spread {
   readonly count: number;
 }
 
+/** Follows a straight batch that some peers do not get straight. The receiver passes it to those among its neighbors. */
+export interface Forward {
+  readonly type: "forward";
+  /** The first number of the batch. */
+  readonly seq: number;
+  /** The tree on which it goes on. */
+  readonly tree: PeerId;
+  /** Those peers, each as a 32-bit hash of its id and epoch. */
+  readonly to: readonly number[];
+}
+
 /** The messages of a standing link that belong to no channel. */
-export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread;
+export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread | Forward;
 
 /** Asks the receiver to dial this address, and to report whether the sender answers there. */
 export interface DialRequest {
@@ -651,7 +662,7 @@ export const straightCapability = 16;
 export const relayCapability = 64;
 /** The bit in the hello of a peer that can't be dialed. Seeds name other peers first. */
 export const undialableBit = 128;
-/** The capability bit of a peer that understands {@link TopicNews}, and compares the set `topics`. */
+/** The capability bit of a peer that understands {@link TopicNews} and {@link Forward}, and compares the set `topics`. */
 export const topicsCapability = 256;
 /** The capability bits that a peer names to its neighbors. */
 export const peerCapabilities =

@@ -32,6 +32,12 @@ export class Pace {
   }
 }
 
+/**
+ * In a network of up to this many peers, links stay once they are made, and a dial needs no budget. All 78 of them take
+ * a quarter of a second of processor time.
+ */
+export const smallNetworkMax = 13;
+
 /** A peer counts as still if nothing has changed for this long. */
 const stillAfterMs = 30_000;
 /** Pauses are this many times longer while a peer is still. */

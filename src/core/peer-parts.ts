@@ -37,7 +37,7 @@ import { Overlay, type OverlayEvent } from "./membership/overlay.js";
 import { Registration, type RegistrationEvent } from "./membership/registration.js";
 import { Relays, type RelaysEvent } from "./membership/relays.js";
 import { type Message, peerCapabilities, topicsCapability } from "./message.js";
-import { Pace, Stillness } from "./pace.js";
+import { Pace, Stillness, smallNetworkMax } from "./pace.js";
 import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
@@ -256,7 +256,8 @@ export class PeerParts {
       this.promptPace,
       io,
     );
-    const sources = { members, suspicion: this.suspicion, keepalive: this.keepalive, health, stillness, neighbors };
+    const { suspicion } = this;
+    const sources = { members, suspicion, keepalive: this.keepalive, health, stillness, neighbors, links };
     this.checker = new Checker(config.directory, helloOf({ contact, epoch, network }), sources, io);
     const { checkTimeoutMs } = config.directory;
     const dialing = { links, members, health, checkTimeoutMs, pace: this.promptPace, meetings: effects.meetings };
@@ -285,6 +286,7 @@ export class PeerParts {
         isSuspect: (id) => members.statusOf(id) === "suspect",
         isDirectoryKnown,
         topics: this.topics,
+        chooseTree: (now) => this.broadcast.chooseTree(now, epoch),
         sendDirect: (now, request) => this.direct.send(now, request),
       },
       io,
@@ -303,6 +305,7 @@ export class PeerParts {
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),
         knowsAll: this.holdsAll,
+        isCheap: (id) => !this.holdsAll || members.present <= smallNetworkMax || links.isStandingTo(id),
       },
       io,
     );

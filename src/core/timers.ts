@@ -76,6 +76,7 @@ const timerNames = [
   "write-held",
   "ask-all-readers",
   "dial-partners",
+  "build-links",
   "check-partners",
 
   // alarms.ts
@@ -103,6 +104,8 @@ const lagMaxMs = 180;
 /** A process is overloaded while its timers are this late on average. It then waits this many times as long. */
 const overloadedMs = 50;
 const overloadFactor = 4;
+/** A process is busy while its timers are this late on average. On a calm machine they are 1 to 2 ms late. */
+const busyMs = 10;
 
 /** The time of what is not due at all. */
 export const never = Number.POSITIVE_INFINITY;
@@ -173,6 +176,11 @@ export class Timers {
    */
   get slowdown(): number {
     return this.#lagMs < overloadedMs ? 1 : overloadFactor;
+  }
+
+  /** Whether this process competes for a processor. Work that nothing waits for should wait then. */
+  get isBusy(): boolean {
+    return this.#lagMs >= busyMs;
   }
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */

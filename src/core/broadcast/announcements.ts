@@ -62,6 +62,7 @@ interface Waiting {
 /** All announcements that wait. */
 export class Announcements {
   readonly #pace: Pace;
+  readonly #timers: Timers;
   readonly #timer: Timer;
   readonly #batchCount: number;
   readonly #waiting: Waiting[] = [];
@@ -74,6 +75,7 @@ export class Announcements {
    */
   constructor(config: BroadcastConfig, pace: Pace, jitter: number, timers: Timers, send: TimerHandler) {
     this.#pace = pace;
+    this.#timers = timers;
     this.#timer = timers.add("send-announcements", send);
     this.#batchCount = Math.max(1, Math.round(config.ihaveBatchCount * (0.75 + jitter / 2)));
   }
@@ -138,7 +140,8 @@ export class Announcements {
   /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
   #restlessMs(now: number): number {
     const sinceMs = now < this.#unrestUntil ? now - (this.#unrestUntil - unrestMs) : 0;
-    return Math.max(this.#pace.atMost(restlessMs), Math.floor(sinceMs / 4));
+    const firstMs = this.#timers.isBusy ? restlessMs * this.#timers.slowdown : this.#pace.atMost(restlessMs);
+    return Math.max(firstMs, Math.floor(sinceMs / 4));
   }
 
   /** The neighbors that must get their announcements now. The caller must {@link take} these. */

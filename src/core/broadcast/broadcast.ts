@@ -5,7 +5,7 @@
  * announcements only.
  */
 
-import { type Batch, lastOfBatch } from "../batch.js";
+import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { BroadcastConfig } from "../config.js";
 import { type Expected, type Fetch, untreed } from "../history/fetch.js";
 import { firstHand, type History } from "../history/history.js";
@@ -136,6 +136,19 @@ export class Broadcast {
     this.#io.emit(now, { type: "delivered", batch, round: 0, arrivedAt: now });
   }
 
+  /** The root of the tree for a batch of this peer. */
+  chooseTree(now: number, epoch: number): PeerId {
+    return this.#trees.choose(now, epoch).id;
+  }
+
+  /** Passes a batch that went straight on to the neighbors that did not get it so. One from a tree has gone on already. */
+  relay(now: number, id: MessageId, root: PeerId, isFor: (neighbor: Neighbor) => boolean): void {
+    const holders = this.#neighbors.filter((neighbor) => !isFor(neighbor));
+    const kept = holders.length === this.#neighbors.length ? undefined : this.#history.get(id);
+    if (kept === undefined || kept.from >= 0) return;
+    this.#spread(now, this.#trees.use(now, root), kept.batch, kept.round, undefined, { holders });
+  }
+
   /** A batch has come straight from its origin. */
   takeFirstHand(now: number, batch: Batch, ageMs: number): void {
     const isNew = this.#history.add(now, batch, 1, firstHand, ageMs);
@@ -224,7 +237,14 @@ export class Broadcast {
    *
    * @returns the neighbors that it was sent to
    */
-  #spread(now: number, tree: Tree, batch: Batch, round: number, from?: Neighbor, expected?: Expected): Neighbor[] {
+  #spread(
+    now: number,
+    tree: Tree,
+    batch: Batch,
+    round: number,
+    from?: Neighbor,
+    expected?: Pick<Expected, "holders">,
+  ): Neighbor[] {
     const eager: Neighbor[] = [];
     const lazy: Neighbor[] = [];
     for (const { neighbor, isEager } of tree.edges) {

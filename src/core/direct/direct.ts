@@ -130,6 +130,8 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   readonly #heard = new Map<string, Heard>();
   /** Those that need a receipt. */
   readonly #unconfirmed = new Set<Heard>();
+  /** Outboxes that wait for a free dial, oldest first. */
+  readonly #undialed = new Set<Outbox>();
   #hasLeft = false;
 
   constructor(self: PeerSelf, sources: DirectSources, io: PartIo<DirectEvent>) {
@@ -211,6 +213,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
         const outbox = this.#outboxes.get(keyOf(one.contact));
         if (outbox !== undefined) this.#transmit(now, outbox);
       } else this.close(one);
+      this.#dialNext(now);
     } else if (message.type === "direct" || message.type === "receipt") {
       this.#touch(now, one);
       this.take(now, link, one.contact.id, message);
@@ -251,6 +254,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   /** A link was idle, broke, or could not be made. Open messages are soon sent another way. */
   protected failed(now: number, { contact, state }: DirectLink, reason: DownReason): void {
     const outbox = this.#outboxes.get(keyOf(contact));
+    this.#dialNext(now);
     if (outbox === undefined || !this.#isPresent(contact)) return;
     if (state === "dialing") this.io.emit(now, { type: "dial-failed", contact, reason });
     outbox.retryAt = Math.min(outbox.retryAt, now + retryMs / 10);
@@ -321,7 +325,9 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     return outbox;
   }
 
-  #remove({ key, seq }: Outbox): void {
+  #remove(outbox: Outbox): void {
+    const { key, seq } = outbox;
+    this.#undialed.delete(outbox);
     this.#outboxes.delete(key);
     this.#lastSeqs.set(key, seq);
     if (this.#lastSeqs.size <= heardMax) return;
@@ -365,6 +371,16 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     return known?.links[0];
   }
 
+  /** A dial has ended, so the next receiver need not wait for its retry. */
+  #dialNext(now: number): void {
+    for (const outbox of this.#undialed) {
+      this.#undialed.delete(outbox);
+      if (this.#outboxes.get(outbox.key) !== outbox || this.#linksTo(outbox.to).length > 0) continue;
+      this.#transmit(now, outbox);
+      return;
+    }
+  }
+
   #touch(now: number, one: DirectLink): void {
     one.deadline = now + idleMs;
   }
@@ -378,6 +394,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     }
     if (added.length === window.length) this.#retryLater(now, outbox);
     const own = this.#linkTo(now, to);
+    if (own === undefined && this.#linksTo(to).length === 0) this.#undialed.add(outbox);
     const link = own ?? this.#sources.neighbors().find((neighbor) => neighbor === outbox.through)?.link;
     const unsent = link === outbox.link ? added : window;
     outbox.link = link;
@@ -411,7 +428,8 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   #retryLater(now: number, outbox: Outbox): void {
     const transferMs = Math.floor((outbox.window[0]?.batch.payloadBytes ?? 0) / slowBytesPerMs);
-    outbox.retryAt = now + Math.min(backoffMs(outbox.retries, retryMs, retryMaxMs) + transferMs, retryMaxMs);
+    const pauseMs = backoffMs(outbox.retries, retryMs * this.io.timers.slowdown, retryMaxMs);
+    outbox.retryAt = now + Math.min(pauseMs + transferMs, retryMaxMs);
   }
 
   /**

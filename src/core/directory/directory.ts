@@ -273,6 +273,11 @@ export class Directory implements ComparedSet {
     this.#partitions.compared(now, record, isSame || isOfNeighbor);
   }
 
+  /** See {@link Partitions.isLikely}. */
+  get isSplitLikely(): boolean {
+    return this.#partitions.isLikely;
+  }
+
   // Statements of other peers
 
   /** Whether a statement is authentic. This takes a tenth of a millisecond, so cheaper checks come first. */

@@ -6,6 +6,7 @@
 
 import type { Neighbor, PeerId } from "../identity.js";
 import { type Ended, listMax, type News } from "../message.js";
+import { Throttle } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { type Accusation, type PeerRecord, proofBytes, recordBytes } from "../record.js";
 import type { Timer } from "../timers.js";
@@ -22,6 +23,8 @@ const messageMaxBytes = 32_768;
 const holdPeers = 32;
 /** A refutation must cross the network within its grace, even if each hop holds it back. */
 const holdFactorMax = 4;
+/** Sends that are not held after a quiet time. A death takes two accusations, and a join a record and its topics. */
+const burst = 3;
 const accusationBytes = 44 + proofBytes;
 
 /** Sends one peer's news, and the directory entries that comparisons ask for. */
@@ -33,7 +36,7 @@ export class NewsSpreader {
   readonly #timer: Timer;
   readonly #records = new Map<string, Rumor<PeerRecord>>();
   readonly #accusations = new Map<string, Rumor<Accusation>>();
-  #toldAt = Number.NEGATIVE_INFINITY;
+  readonly #throttle = new Throttle(burst);
 
   /** @param holdMs - the shortest time between two sends. News is collected meanwhile */
   constructor(holdMs: number, table: DirectoryTable, neighbors: () => readonly Neighbor[], io: PartIo<never>) {
@@ -65,7 +68,7 @@ export class NewsSpreader {
   flush(now: number): void {
     this.#timer.clear();
     if (this.#records.size + this.#accusations.size === 0) return;
-    this.#toldAt = now;
+    this.#throttle.passed(now, this.holdMs);
     const records = [...this.#records.values()];
     const accusations = [...this.#accusations.values()];
     this.#records.clear();
@@ -95,7 +98,7 @@ export class NewsSpreader {
     const to = this.#neighbors().filter((neighbor) => neighbor !== from);
     if (to.length === 0) return;
     rumors.set(key, { word, to });
-    this.#timer.setBy(Math.max(now, this.#toldAt + this.#holdMs));
+    this.#timer.setBy(this.#throttle.nextAt(now));
   }
 
   #tell(

@@ -77,6 +77,11 @@ export class Partitions {
     }
   }
 
+  /** Whether the last comparison has found a difference that news does not explain. */
+  get isLikely(): boolean {
+    return this.#differences > 0;
+  }
+
   /** A seed has named these peers. Only a few peers call each stranger. The ids decide which ones. */
   named(now: number, contacts: readonly Contact[]): void {
     for (const contact of contacts) {

@@ -7,7 +7,9 @@
  *   (SWIM's indirect probes). They tell a dead peer from a bad path.
  * - A neighbor asks for it, or too few peers accuse a suspect.
  * - The sweep reaches the peer. Each peer regularly checks another one, because after many deaths at once some dead
- *   peers have no living neighbor.
+ *   peers have no living neighbor. It uses links that stand, and seldom dials, unless this peer has witnessed a death.
+ *
+ * Silence is also what overload looks like. So it starts no further checks by itself, and all checks have a budget.
  */
 
 import type { Address } from "../address.js";
@@ -16,12 +18,12 @@ import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
-import { isChannel } from "../links/standing-links.js";
+import { isChannel, type StandingLinks } from "../links/standing-links.js";
 import type { LocalHealth } from "../local-health.js";
 import type { Members } from "../members.js";
 import type { Hello, Message, Summary } from "../message.js";
 import type { Stillness } from "../pace.js";
-import { Budget, stillFactor } from "../pace.js";
+import { Budget, smallNetworkMax, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
 import { setRecent } from "../recent.js";
@@ -50,6 +52,7 @@ export interface CheckerSources {
   readonly keepalive: Keepalive;
   readonly health: LocalHealth;
   readonly stillness: Stillness;
+  readonly links: Pick<StandingLinks, "isStandingTo" | "takeRedial">;
   neighbors(): readonly Neighbor[];
 }
 
@@ -80,8 +83,16 @@ const untestedFactor = 3;
 /** The pause after a hang-up is this share of `checkTimeoutMs`. */
 const hangUpShare = 1 / 8;
 const indirectProbesMax = 3;
-/** After a failed check of a present peer, the sweep runs faster for this time: more peers may have died. */
-const troubleMs = 10_000;
+/**
+ * Quick checks of the sweep for each death that this peer witnesses. One death costs the network a few dozen. If half of
+ * all peers die, each of the dead is checked some ten times.
+ */
+const hurriedPerDeath = 8;
+const hurriedMax = 40;
+/** Without that, the sweep dials at one turn in this many. */
+const turnsPerDial = 16;
+/** The budget for checks that others ask for. After many deaths at once, each neighbor asks for a few. */
+const checksPerSecond = 4;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
 /** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
@@ -108,8 +119,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** Peers that are new at their address, and until when a failed dial says nothing about them. Oldest first. */
   readonly #untested = new Map<PeerId, number>();
   #isSweepOffset = false;
-  /** When a check of a present peer last failed. */
-  #missedAt = -never;
+  readonly #budget = new Budget(checksPerSecond, checksMax);
+  /** Turns of the sweep that are left to make in a hurry. */
+  #hurried = 0;
   #isRunning = false;
 
   constructor(config: DirectoryConfig, hello: Hello, sources: CheckerSources, io: PartIo<CheckerEvent>) {
@@ -161,14 +173,21 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
     if (this.#isUntested(now, id)) return;
     if (reason === "refused") this.#accuse(now, record, "refused", true);
-    else if (reason === "timeout") this.check(now, id);
+    else if (reason === "timeout" && this.#budget.take(now, 1)) this.check(now, id);
   }
 
   /** A neighbor asks for an indirect probe of `subject`. */
   requested(now: number, subject: PeerId): void {
     const { members } = this.#sources;
     const record = members.get(subject);
-    if (record !== undefined && members.isPresent(subject) && subject !== this.#hello.self.id) this.#begin(now, record);
+    if (record === undefined || !members.isPresent(subject) || subject === this.#hello.self.id) return;
+    if (this.all.some((check) => check.record.id === subject) || this.#budget.take(now, 1)) this.#begin(now, record);
+  }
+
+  /** This peer has witnessed a death, or a sign of a split. More peers may be affected. */
+  hurry(now: number, turns = hurriedPerDeath): void {
+    this.#hurried = Math.min(hurriedMax, this.#hurried + turns);
+    this.stirred(now);
   }
 
   /** Something has changed after a quiet time: the next sweep comes sooner. */
@@ -231,6 +250,10 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     super.timeout(now);
     for (const check of this.all) {
       if (check.redialAt > now) continue;
+      if (check.links.length > 0 && !this.#sources.links.takeRedial(now)) {
+        check.redialAt = never;
+        continue;
+      }
       check.links = [...check.links, this.io.dial(check.record.address, check.record.id, true)];
       check.redialAt = check.links.length >= dialsMax ? never : now + Math.ceil((check.deadline - now) / 2);
     }
@@ -243,17 +266,25 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   /** Checks the next present peer that is not a neighbor. */
   #sweep(now: number): void {
+    const isHurried = this.#hurried > 0;
+    if (isHurried) this.#hurried--;
     this.#sweepTimer.set(now + this.#sweepPauseMs(now));
     for (const [id, until] of this.#untested) {
       if (until > now) break;
       this.#untested.delete(id);
     }
     const record = this.#nextInSweep();
-    const factor = now - this.#missedAt < troubleMs ? 1 : routineFactor;
-    const check = record === undefined ? undefined : this.#begin(now, record, factor);
+    if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
+    const check = this.#begin(now, record, isHurried ? 1 : routineFactor);
     if (check === undefined) return;
     check.isRoutine ||= check.begunAt === now && !check.isUrgent;
     check.isUrgent = check.isComparing = true;
+  }
+
+  #isAffordable(id: PeerId): boolean {
+    const { members, links } = this.#sources;
+    if (members.present <= smallNetworkMax || links.isStandingTo(id)) return true;
+    return !this.io.timers.isBusy && this.io.random.below(turnsPerDial) === 0;
   }
 
   #isUntested(now: number, id: PeerId): boolean {
@@ -324,11 +355,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
-    // More checks would add to the overload that makes this peer doubt itself.
-    if (members.isPresent(id) && !(evidence === "silent" && health.isDoubtful(now))) {
-      this.#missedAt = now;
-      this.stirred(now);
-    }
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (!health.isDoubtful(now)) {
       const neighbor = this.#neighbor(id);
@@ -369,15 +395,15 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     return undefined;
   }
 
-  /** A network with standing links is small, so many neighbors watch each peer. While all agree, few sweeps suffice. */
+  /** Peers with standing links notice each other's ends. While all agree, few sweeps suffice. */
   #relax(now: number, { lower, upper }: Summary): void {
     const own = this.#sources.members.summary;
-    if (lower !== own.lower || upper !== own.upper || now - this.#missedAt < troubleMs) return;
+    if (lower !== own.lower || upper !== own.upper || this.#hurried > 0) return;
     this.#sweepTimer.set(now + nearly(this.io.random, this.#config.sweepIntervalMs * stillFactor));
   }
 
   #sweepPauseMs(now: number): number {
-    const factor = now - this.#missedAt < troubleMs ? hurryShare : this.#sources.stillness.factor(now);
+    const factor = this.#hurried > 0 ? hurryShare : this.#sources.stillness.factor(now);
     return nearly(this.io.random, this.#config.sweepIntervalMs * factor * this.io.timers.slowdown);
   }
 }

@@ -176,7 +176,10 @@ export class Suspicion {
       } else {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
-          this.#io.emit(now, { type: "unclear", record });
+          // A few accusers decide. If all observers dialed a slow peer, it would get slower.
+          const { observers } = this.#members;
+          const isChosen = observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
+          if (isChosen) this.#io.emit(now, { type: "unclear", record });
         }
         this.#timer.setBy(Math.min(one.checkAt, one.decideAt));
       }

@@ -84,6 +84,7 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
 export class Fetch {
   readonly #history: History;
   readonly #pace: Pace;
+  readonly #timers: Timers;
   readonly #timer: Timer;
   readonly #missing = new Map<string, Missing>();
   readonly #asked = new Map<Neighbor, Asked>();
@@ -96,6 +97,7 @@ export class Fetch {
     this.#isComing = isComing;
     this.#history = history;
     this.#pace = pace;
+    this.#timers = timers;
     this.#timer = timers.get("fetch-missing");
   }
 
@@ -105,7 +107,9 @@ export class Fetch {
   }
 
   get waitMs(): number {
-    return Math.min(Math.max(this.#pace.atMost(waitMs), Math.ceil(1.5 * this.#latenessMs)), waitMaxMs);
+    // While processes compete for processors, a batch that is late is not lost, and a repair would be as late.
+    const usualMs = this.#timers.isBusy ? waitMs * this.#timers.slowdown : this.#pace.atMost(waitMs);
+    return Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs);
   }
 
   /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */
@@ -199,7 +203,7 @@ export class Fetch {
   /** Gives up on neighbors whose time is over, and asks others. Those with the fewest open requests come first. */
   #look(now: number, missing: Missing, requests: Request[]): void {
     const { origin, epoch } = missing;
-    const answerMs = Math.min(Math.max(retryMs, Math.ceil(1.5 * this.#latenessMs)), retryMaxMs);
+    const answerMs = Math.min(Math.max(retryMs * this.#timers.slowdown, Math.ceil(1.5 * this.#latenessMs)), retryMaxMs);
     this.#tidy(missing);
     this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;

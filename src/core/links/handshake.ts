@@ -49,6 +49,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
   protected readonly timer: Timer;
   readonly #timeoutMs: number;
   readonly #hello: Hello;
+  readonly #overdueSince = new WeakMap<One, number>();
 
   /** @param timeoutMs - limit for a dial and its hello together, and then for each answer */
   constructor(timer: TimerName, timeoutMs: number, hello: Hello, io: PartIo<Event>) {
@@ -98,13 +99,22 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     for (const one of [...this.all]) {
       // The failure of one conversation may have ended others.
       if (one.deadline > now || !this.all.includes(one)) continue;
-      if (isLate) one.deadline = now + lateMs;
+      if (isLate || this.#isSpared(now, one)) one.deadline = now + lateMs;
       else {
         this.close(one);
         this.failed(now, one, "timeout");
       }
     }
     this.setTimer();
+  }
+
+  /** Overload may begin after a deadline was set. A new attempt would then be no quicker, so the old one goes on. */
+  #isSpared(now: number, one: One): boolean {
+    const { slowdown } = this.io.timers;
+    if (slowdown === 1 || one.state === "parting" || one.state === "greeted") return false;
+    const since = this.#overdueSince.get(one) ?? now;
+    this.#overdueSince.set(one, since);
+    return now - since < this.#timeoutMs * (slowdown - 1);
   }
 
   /** Sends a message, if there is one. Then the other side must answer in time, or (`parting`) close the link. */

@@ -5,7 +5,8 @@
  * already, such a link is a numbered channel of that connection, and needs no handshake. The link that made the
  * connection is channel 0. A connection may stay after its last channel, for batches that go straight to their readers.
  *
- * A connection can be dead without anybody knowing. So a channel that is not accepted soon becomes a real dial.
+ * A connection can be dead without anybody knowing. So a channel that is not accepted soon becomes a real dial. That has a
+ * budget: if many channels are late, the cause is load, and dials would add to it.
  *
  * A link to a peer that can't be dialed is *called*: it waits until that peer opens a connection (`calls.ts`).
  */
@@ -21,6 +22,7 @@ import {
   straightCapability,
   undialableBit,
 } from "../message.js";
+import { Budget } from "../pace.js";
 import type { Timer, Timers } from "../timers.js";
 import type { HelloSelf } from "./handshake.js";
 
@@ -110,6 +112,9 @@ interface Place {
 
 /** A channel that is not accepted within this time becomes a real dial. */
 const acceptMs = 1_000;
+/** The budget for such dials. The burst has room for all neighbors after a split. */
+const redialsPerSecond = 0.5;
+const redialsBurst = 8;
 /** Limit for the channels of one connection. The parts of two honest peers need fewer. */
 const channelsMax = 16;
 /** Time between two looks for connections that nobody needs. */
@@ -134,6 +139,8 @@ export class StandingLinks {
   owner!: LinkOwner;
   readonly #self: HelloSelf;
   readonly #effects: LinkEffects;
+  readonly #timers: Timers;
+  readonly #redials = new Budget(redialsPerSecond, redialsBurst);
   readonly #tendTimer: Timer;
   readonly #idleTimer: Timer;
   /** By the driver's id. */
@@ -158,6 +165,7 @@ export class StandingLinks {
   constructor(self: HelloSelf, effects: LinkEffects, timers: Timers) {
     this.#self = self;
     this.#effects = effects;
+    this.#timers = timers;
     this.#tendTimer = timers.add("tend-links", (now) => {
       this.#tendTimer.clear();
       this.#tend(now);
@@ -193,8 +201,9 @@ export class StandingLinks {
     const number = connection.nextNumber;
     connection.nextNumber += 2;
     this.#place(link, connection, number);
-    this.#opening.set(link, { ...target, deadline: this.now + acceptMs });
-    this.#tendTimer.setBy(this.now + acceptMs);
+    const deadline = this.now + acceptMs * this.#timers.slowdown;
+    this.#opening.set(link, { ...target, deadline });
+    this.#tendTimer.setBy(deadline);
     this.#say(connection, "open", number);
     return link;
   }
@@ -235,6 +244,16 @@ export class StandingLinks {
   to(id: PeerId, epoch: number): StandingLink | undefined {
     const connection = this.#usable(id);
     return connection?.hello?.epoch === epoch ? (connection as StandingLink) : undefined;
+  }
+
+  /** Whether a link to this peer would be a channel, and need no handshake. */
+  isStandingTo(id: PeerId): boolean {
+    return this.#usable(id) !== undefined;
+  }
+
+  /** Whether a part may dial once more, because an answer is late. */
+  takeRedial(now: number): boolean {
+    return this.#timers.slowdown === 1 && this.#redials.take(now, 1);
   }
 
   isOpen({ link }: Pick<StandingLink, "link">): boolean {
@@ -407,6 +426,7 @@ export class StandingLinks {
   #tend(now: number): void {
     for (const [link, { deadline }] of this.#opening) {
       if (deadline > now) this.#tendTimer.setBy(deadline);
+      else if (!this.takeRedial(now)) this.#tendTimer.setBy(now + acceptMs);
       else {
         const target = this.#opening.get(link)!;
         this.close(link);
@@ -586,4 +606,5 @@ const straightTypes: ReadonlySet<string> = new Set<StraightMessage["type"]>([
   "interest",
   "dropped",
   "spread",
+  "forward",
 ]);

@@ -17,7 +17,7 @@ import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Handshake, Handshakes, type HelloFailure, type HelloSelf } from "../links/handshake.js";
 import type { Direct, Hello, Message, Receipt } from "../message.js";
-import { Stillness } from "../pace.js";
+import { Budget, Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { jittered, nearly, sample } from "../random.js";
 import type { Timer } from "../timers.js";
@@ -43,6 +43,9 @@ const hurryMs = 250;
  * may all be near each other.
  */
 const exchangeAfterMs = 5_000;
+/** The budget for dials that would only fill the last place. Most of them end in a refusal, as most peers are full. */
+const spareDialsPerSecond = 1 / 15;
+const spareDialsBurst = 2;
 
 /**
  * How a neighbor was lost. `parted`: one side said goodbye. `closed`: the other side closed the link without a goodbye.
@@ -92,6 +95,8 @@ export interface OverlayQuestions extends ReconnectQuestions {
   /** The answer to a question of a peer that is not a neighbor; undefined if it gets none. */
   answerTo(now: number, message: Message): Message | undefined;
   isUndialable?(id: PeerId): boolean;
+  /** Whether a link to a peer needs no budget: it stands already, or the network is small. Default: true. */
+  isCheap?(id: PeerId): boolean;
   /** How many trees would need a repair without this neighbor. */
   usesOf(now: number, neighbor: Neighbor): number;
 }
@@ -107,6 +112,9 @@ export class Overlay {
   readonly #handshakes: Handshakes;
   readonly #reconnect: Reconnect;
   readonly #stillness = new Stillness();
+  readonly #spareDials = new Budget(spareDialsPerSecond, spareDialsBurst);
+  /** The peer for which a neighbor is about to drop this one. That peer has room, so it is asked first. */
+  #successor: Contact | undefined;
   /** Contacts to shuffle with next. */
   #toShuffle: Contact[] = [];
   /** The first shuffle after this time replaces a neighbor, see {@link exchangeAfterMs}. */
@@ -122,6 +130,8 @@ export class Overlay {
   #refusals = 0;
   /** Searches without success, in a row. */
   #fruitless = 0;
+  /** Peers that the directory has reported so far. */
+  #joins = 0;
 
   constructor(self: HelloSelf, config: OverlayConfig, ask: OverlayQuestions, io: PartIo<OverlayEvent>) {
     this.#self = self.contact;
@@ -216,6 +226,15 @@ export class Overlay {
     if (this.#stillness.stir(now)) this.#shuffleTimer.setBy(now + this.#io.random.below(shuffleMs));
   }
 
+  /** The directory has changed. It knows more contacts than shuffles bring, and knows sooner which have ended. */
+  memberChanged(now: number, change: string, { id, address }: Contact): void {
+    this.stir(now);
+    if (!this.#ask.knowsAll || !this.#isStarted) return;
+    if (change === "join") this.#views.sample({ id, address }, ++this.#joins);
+    else if (change === "leave") this.#views.forget(id);
+    if (change === "leave" || change === "dead") this.#reconnect.ended(now, { id, address }, this.#views.addresses);
+  }
+
   linkUp(now: number, link: LinkId, remote: Address): void {
     if (this.#isStarted) this.#handshakes.linkUp(now, link, remote);
     else this.#io.close(link);
@@ -292,6 +311,7 @@ export class Overlay {
         this.#learn(now, message.contacts);
         return true;
       case "shuffle-reply":
+        this.#successor = message.contacts.length === 1 ? message.contacts[0] : undefined;
         this.#learn(now, message.contacts);
         return true;
       case "disconnect":
@@ -323,6 +343,9 @@ export class Overlay {
   #hello(now: number, handshake: Handshake, hello: Hello): void {
     const { purpose, contact: expected } = handshake;
     const failure = this.#handshakes.hello(now, handshake, hello);
+    if (purpose !== "accepted" && this.#views.addresses.includes(handshake.address)) {
+      this.#reconnect.sighted(handshake.address, hello.self.id);
+    }
     // Another peer uses that address now.
     if (expected !== undefined && expected.id !== hello.self.id) this.#views.forget(expected.id);
     if (failure !== undefined) {
@@ -482,7 +505,12 @@ export class Overlay {
     const expendable = this.#views.expendable(ipOf(newcomer));
     const candidates = sample(this.#io.random, expendable, expendable.length);
     const uses = candidates.map((candidate) => this.#ask.usesOf(now, candidate));
-    this.#part(now, this.#replacedBy(now, newcomer) ?? candidates[uses.indexOf(Math.min(...uses))]!);
+    const dropped = this.#replacedBy(now, newcomer) ?? candidates[uses.indexOf(Math.min(...uses))]!;
+    // A newcomer has room. If the dropped neighbor links to it, nobody has to search, and nobody is refused.
+    const { id, address } = newcomer.contact!;
+    if (newcomer.purpose === "accepted")
+      this.#io.send(dropped.link, { type: "shuffle-reply", contacts: [{ id, address }] });
+    this.#part(now, dropped);
   }
 
   #replacedBy(now: number, newcomer: Handshake): Neighbor | undefined {
@@ -530,18 +558,27 @@ export class Overlay {
     const pauseMs = nearly(random, shuffleMs * this.#stillness.factor(now));
     this.#shuffleTimer.set(now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
     const contact = next ?? this.#views.anyContact();
-    if (contact === undefined || !this.#views.isFull || now < this.#exchangeAt) this.#shuffle(now, contact);
+    const isExchange = this.#views.isFull && now >= this.#exchangeAt && !this.#io.timers.isBusy;
+    if (contact === undefined || !isExchange) this.#shuffle(now, contact);
     else {
       this.#exchangeAt = Number.POSITIVE_INFINITY;
       this.#dial(now, "call", contact);
     }
   }
 
-  /** Shuffles with a contact, or with a neighbor if there is no contact. */
+  /**
+   * Shuffles with a contact, or else with a neighbor. A full directory has all contacts, so a shuffle is then worth a
+   * handshake only to find a nearer neighbor.
+   */
   #shuffle(now: number, contact: Contact | undefined): void {
     const neighbor = this.#views.anyNeighbor();
-    if (contact !== undefined) this.#dial(now, "shuffle", contact);
+    const isWorthDial = this.#views.hasFarNeighbors(now) && !this.#io.timers.isBusy;
+    if (contact !== undefined && (isWorthDial || this.#isCheap(contact))) this.#dial(now, "shuffle", contact);
     else if (neighbor !== undefined) this.#io.send(neighbor.link, this.#makeShuffle());
+  }
+
+  #isCheap(to: Contact | Address): boolean {
+    return typeof to === "string" || (this.#ask.isCheap?.(to.id) ?? true);
   }
 
   #makeShuffle(): Message {
@@ -573,8 +610,12 @@ export class Overlay {
     let searches = this.#handshakes.searches().filter(({ purpose }) => purpose === "search").length;
     while (searches < searchesMax && count + searches < neighborsMax) {
       if (this.#refusals >= refusalsMax && count > 0) break;
-      const next = this.#views.tryNext();
+      const successor = this.#successor;
+      this.#successor = undefined;
+      const next = this.#views.tryNext(successor);
       if (next === undefined) break;
+      const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && !this.#isCheap(next);
+      if (isSpare && (this.#io.timers.isBusy || !this.#spareDials.take(now, 1))) break;
       const address = typeof next === "string" ? next : next.address;
       const id = typeof next !== "string" && this.#ask.isUndialable?.(next.id) ? next.id : undefined;
       if (this.#handshakes.searches(id).some((one) => one.address === address)) continue;

@@ -4,10 +4,13 @@
  *
  * So a peer remembers addresses where a peer should be: those of lost neighbors, and those it was started with, if it
  * knows no peer there. It dials these addresses for a day, with growing pauses. One link between two parts joins them.
+ *
+ * The peer at a start address may name nobody itself. After a restart it is alone until it is dialed, so the pauses for
+ * these addresses stay short. A refused connection costs no handshake.
  */
 
 import type { Address } from "../address.js";
-import type { Contact, Neighbor } from "../identity.js";
+import type { Contact, Neighbor, PeerId } from "../identity.js";
 import type { Handshake, Handshakes } from "../links/handshake.js";
 import type { PartIo } from "../part.js";
 import { jittered } from "../random.js";
@@ -21,6 +24,11 @@ const pauseShare = 1 / 5;
 const pauseMinMs = 1_000;
 /** The longest pause between two dials of an address. Several peers of each part dial, so they meet much sooner. */
 const pauseMaxMs = 480_000;
+/**
+ * The longest pause for a start address whose peer has ended grows by this for each known peer. Most of them have the
+ * same start addresses, so together they dial about twice a second.
+ */
+const startPausePerPeerMs = 500;
 /** An address is forgotten after this time. */
 const forgetMs = 86_400_000;
 /** The pause before a start address is dialed for the first time. By then a peer that can join knows all others. */
@@ -41,6 +49,8 @@ interface Place {
   readonly since: number;
   callAt: number;
   calls: number;
+  /** Whether it is a start address whose peer has ended. */
+  isVacated?: boolean;
 }
 
 /** One peer's search for lost parts of the network. */
@@ -51,6 +61,8 @@ export class Reconnect {
   readonly #timer: Timer;
   /** Oldest first. */
   readonly #places = new Map<Address, Place>();
+  /** The peer that has last answered at each start address. That may be a name, which no record has. */
+  readonly #sightings = new Map<Address, PeerId>();
 
   constructor(handshakes: Handshakes, ask: ReconnectQuestions, io: PartIo<never>) {
     this.#handshakes = handshakes;
@@ -63,6 +75,24 @@ export class Reconnect {
   expect(now: number, addresses: readonly Address[]): void {
     for (const address of addresses) {
       if (this.#places.size < placesMax && !this.#places.has(address)) this.#add(now, address, settledMs);
+    }
+  }
+
+  /** A peer has answered at a start address. */
+  sighted(address: Address, id: PeerId): void {
+    this.#sightings.set(address, id);
+  }
+
+  /** A peer has left or died. If it was at one of the start addresses, its successor will be. */
+  ended(now: number, { id, address }: Contact, startAddresses: readonly Address[]): void {
+    for (const start of startAddresses) {
+      if (start !== address && this.#sightings.get(start) !== id) continue;
+      if (!this.#places.has(start) && this.#places.size >= placesMax) continue;
+      // At a random time of the whole pause: all peers have heard of the end at once.
+      const callAt = now + this.#io.random.below(this.#startPauseMs);
+      const lost = this.#places.get(start)?.lost;
+      this.#places.set(start, { lost, since: now, callAt, calls: 0, isVacated: true });
+      this.#setTimer();
     }
   }
 
@@ -85,9 +115,9 @@ export class Reconnect {
   answered({ address, epoch, contact }: Handshake): boolean {
     const place = this.#places.get(address);
     if (place === undefined) return false;
-    const { lost, calls } = place;
+    const { lost, calls, isVacated } = place;
     const isCutOff =
-      lost === undefined
+      lost === undefined || (isVacated && (lost.contact.id !== contact!.id || lost.epoch !== epoch))
         ? // Without full directories nearly all peers are unknown. Thousands of them must not link to the same three.
           (calls > 1 || this.#ask.knowsAll) && !this.#isKnown(({ id }) => id === contact!.id)
         : // A restarted process has joined by itself.
@@ -104,10 +134,11 @@ export class Reconnect {
   timeout(now: number): void {
     for (const [address, place] of this.#places) {
       if (place.callAt > now) continue;
-      const { lost, since } = place;
+      const { lost, since, isVacated } = place;
       const pauseMs = Math.min(pauseMaxMs, Math.max(pauseMinMs, Math.ceil((now - since) * pauseShare)));
-      place.callAt = now + jittered(this.#io.random, pauseMs);
-      if (now - since > forgetMs || (lost === undefined && this.#isKnown((one) => one.address === address))) {
+      place.callAt = now + jittered(this.#io.random, isVacated ? this.#startPauseMs : pauseMs);
+      const isSuccessor = (one: Contact): boolean => one.address === address && one.id !== lost?.contact.id;
+      if (now - since > forgetMs || ((lost === undefined || isVacated) && this.#isKnown(isSuccessor))) {
         this.#places.delete(address);
       } else if (this.#handshakes.all.every((one) => one.address !== address)) {
         if (this.#handshakes.dial(now, "recall", lost?.contact ?? address)) place.calls++;
@@ -119,6 +150,10 @@ export class Reconnect {
   #add(now: number, address: Address, pauseMs: number, lost?: Neighbor): void {
     this.#places.set(address, { lost, since: now, callAt: now + jittered(this.#io.random, pauseMs), calls: 0 });
     this.#setTimer();
+  }
+
+  get #startPauseMs(): number {
+    return Math.min(pauseMaxMs, Math.max(pauseMinMs, startPausePerPeerMs * [...this.#ask.known()].length));
   }
 
   #isKnown(isIt: (one: Contact) => boolean): boolean {

@@ -122,6 +122,11 @@ export class Views {
       .find((neighbor) => neighbor.rttMs >= Math.max(rttMs * nearerTimes, rttMs + nearerMs));
   }
 
+  /** Whether a much nearer contact could replace a neighbor. */
+  hasFarNeighbors(now: number): boolean {
+    return this.neighbors.filter(({ rttMs, since }) => rttMs > nearerMs && now - since >= measuringMs).length > farKept;
+  }
+
   /** A random neighbor; undefined if there is none. */
   anyNeighbor(): Neighbor | undefined {
     return this.#anyOf(this.neighbors);
@@ -147,6 +152,12 @@ export class Views {
       if (this.#ousted.length > oustedMax) this.#ousted.shift();
     }
     passive[index] = contact;
+  }
+
+  /** Offers the n-th of a stream of contacts. Each has the same chance to be in the passive view (reservoir sampling). */
+  sample(contact: Contact, n: number): void {
+    const max = this.#config.passiveViewMax;
+    if (this.passive.length < max || this.#random.below(n) < max) this.remember(contact);
   }
 
   /**
@@ -201,11 +212,13 @@ export class Views {
    * addresses are used only if neighbors are few, or there are no contacts: thousands of peers may know the same three
    * addresses.
    */
-  tryNext(): Contact | Address | undefined {
+  tryNext(preferred?: Contact): Contact | Address | undefined {
     const isUntried = (one: Contact | Address) => !this.#tried.has(keyOf(one));
     const addresses =
       this.isShort || this.passive.length === 0 ? this.addresses.filter((one) => !this.#isNeighbor(one)) : [];
-    const next = this.#anyOf(this.passive.filter(isUntried)) ?? this.#anyOf(addresses.filter(isUntried));
+    const untried = this.passive.filter(isUntried);
+    const isOffered = preferred !== undefined && untried.includes(preferred);
+    const next = isOffered ? preferred : (this.#anyOf(untried) ?? this.#anyOf(addresses.filter(isUntried)));
     if (next !== undefined) this.#tried.add(keyOf(next));
     return next;
   }

@@ -5,6 +5,7 @@
  * An unretained batch goes only to those that read it.
  */
 import type { Batch } from "../batch.js";
+import type { Forward } from "../message.js";
 import type { Timer, Timers } from "../timers.js";
 import type { Detours } from "./detours.js";
 import type { Partner } from "./partner.js";
@@ -35,6 +36,12 @@ export interface DispatchSources {
   readonly neighborsMax: number;
   isSuspect(partner: Partner): boolean;
   isObserver(partner: Partner): boolean;
+}
+
+/** The readers that get a batch straight, while a tree brings it to the others. */
+export interface StraightPart {
+  readonly readers: readonly Partner[];
+  readonly forward: Forward;
 }
 
 /** The publishing side of the straight way. */
@@ -99,13 +106,19 @@ export class Dispatch {
     return (reader.isCapable || reader.dials > firstDialsMax) && !this.#sources.isSuspect(reader);
   };
 
-  /** Sends a batch. `wantsReceipt`: one reader must confirm it at once. @returns the number of its readers */
-  send(now: number, batch: Batch, isRetained: boolean, wantsReceipt: boolean): number {
+  /**
+   * Sends a batch. `wantsReceipt`: one reader must confirm it at once.
+   *
+   * @param part - the readers that get a retained batch straight, and how they pass it on to the rest. Default: all
+   * @returns the number of its readers
+   */
+  send(now: number, batch: Batch, isRetained: boolean, wantsReceipt: boolean, part?: StraightPart): number {
     const { topics } = batch;
     const present = this.#partners.present(now);
-    const readers = isRetained ? present : present.filter((one) => one.reads(topics));
+    const readers = part?.readers ?? (isRetained ? present : present.filter((one) => one.reads(topics)));
     let isSpread = false;
     let audience = this.#partners.ownMark;
+    if (part !== undefined) for (const mark of part.forward.to) audience = (audience + mark) | 0;
     for (let i = 0; i < readers.length; i++) {
       const reader = readers[i]!;
       if (reader.link === undefined) this.#partners.connect(now, reader);
@@ -121,6 +134,7 @@ export class Dispatch {
       publishedAt: now,
       bytes: parcelBytesOf(batch),
       audience: audience >>> 0,
+      forward: part?.forward,
       isAwaited,
       asked,
       readers: readers.length,
@@ -141,12 +155,12 @@ export class Dispatch {
   }
 
   #give(now: number, reader: Partner, parcel: Parcel): void {
-    const { isRetained, asked, batch } = parcel;
+    const { isRetained, asked, batch, forward } = parcel;
     if (reader.reach === "legacy" || reader.reach === "unreachable") {
       if (!isRetained) this.detour(now, reader, parcel);
       return;
     }
-    const isDue = reader === asked || !isRetained || reader.reads(batch.topics, true);
+    const isDue = reader === asked || !isRetained || forward !== undefined || reader.reads(batch.topics, true);
     if (reader.add(now, parcel, isDue)) this.#holdTimer.setBy(now + holdMs);
     if (reader.queue.bytes >= backlogBytes && !this.#behind.has(reader)) this.#behind.set(reader, now);
     if (reader.link === undefined) this.#partners.connect(now, reader);

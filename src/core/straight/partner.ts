@@ -6,6 +6,7 @@
  */
 import { type Batch, lastOfBatch, unretainedSeqMin } from "../batch.js";
 import type { PeerProcess } from "../direct/outbox.js";
+import type { PeerId } from "../identity.js";
 import { Interest, type OwnInterest } from "../legacy/interest.js";
 import type { StandingLink, StandingLinks } from "../links/standing-links.js";
 import type { Dropped, InterestPage, Straight, StraightReceipt } from "../message.js";
@@ -48,6 +49,11 @@ const windowMaxBytes = 4_194_304;
 const receiptBytes = 524_288;
 /** Limit for the parcels of one partner. Beyond it, the oldest are dropped. */
 const queueMaxBytes = 33_554_432;
+
+/** A 32-bit hash of a process. */
+export function markOf(id: PeerId, epoch: number): number {
+  return hashOf(id, epoch, []).lower | 0;
+}
 
 /** Another process, as the straight way sees it. */
 export class Partner {
@@ -112,7 +118,7 @@ export class Partner {
 
   constructor(process: PeerProcess, sources: PartnerSources) {
     this.process = process;
-    this.mark = hashOf(this.process.id, this.process.epoch, []).lower | 0;
+    this.mark = markOf(process.id, process.epoch);
     this.#sources = sources;
   }
 
@@ -253,6 +259,7 @@ export class Partner {
         wantsReceipt,
         batch,
       });
+      if (parcel.forward !== undefined) this.#sources.links.sendStraight(link, parcel.forward);
     }
   }
 

@@ -8,7 +8,7 @@ import { type Conversation, Conversations, type HelloSelf, helloOf } from "../li
 import type { StandingLink, StandingLinks } from "../links/standing-links.js";
 import { type Hello, type Message, straightCapability } from "../message.js";
 import type { PartIo } from "../part.js";
-import { Partner, type PartnerSources } from "./partner.js";
+import { markOf, Partner, type PartnerSources } from "./partner.js";
 
 /** What the partners need of the other parts. */
 export interface PartnersSources extends PartnerSources {
@@ -21,6 +21,7 @@ export interface PartnersSources extends PartnerSources {
 
 interface Dial extends Conversation {
   readonly partner: Partner;
+  readonly since: number;
 }
 
 const dialTimeoutMs = 3_000;
@@ -34,6 +35,10 @@ const lagFactor = 4;
 /** The pause before the second dial to a partner. It doubles until the partner confirms something. */
 const redialMinMs = 100;
 const redialMaxMs = 30_000;
+/** The same for a dial that nothing waits for. */
+const rebuildMinMs = 5_000;
+/** A handshake around the world takes less. One that takes longer most likely leads nowhere. */
+const quickDialMs = 1_000;
 /** Limit for the partners that count as dead. One that returns is told its loss, so the longest absent go first. */
 const absentMax = 256;
 /** A process that speaks counts as present for this long, even if the directory does not say so yet. */
@@ -61,7 +66,7 @@ export class Partners extends Conversations<Dial> {
     super("dial-partners", dialTimeoutMs, helloOf(self), io);
     this.#self = self;
     this.#sources = sources;
-    this.ownMark = new Partner({ ...self.contact, epoch: self.epoch }, sources).mark;
+    this.ownMark = markOf(self.contact.id, self.epoch);
   }
 
   /** The partners so far. Unlike {@link present}, it makes none. */
@@ -136,15 +141,34 @@ export class Partners extends Conversations<Dial> {
       this.#nextDialAt = now + dialPauseMs + lagFactor * this.io.timers.lagMs;
       // The wait for a free dial was not its fault.
       if (partner.dials === 0 && partner.reach === "fine") partner.waitingSince = now;
-      partner.dialAt = now + backoffMs(partner.dials++, redialMinMs, redialMaxMs);
-      const address = addressOf(partner.process, this.#sources.members.get(id));
-      this.begin({
-        partner,
-        links: [this.io.dial(address, id, true)],
-        state: "dialing",
-        deadline: now + dialTimeoutMs,
-      });
+      this.#dial(now, partner, redialMinMs);
     }
+  }
+
+  /** Whether a link to a partner stands. It is used from now on. */
+  isLinked(now: number, partner: Partner): boolean {
+    if (partner.link !== undefined) return true;
+    const standing = this.#sources.links.to(partner.process.id, partner.process.epoch);
+    if (standing !== undefined) partner.attach(now, standing);
+    return standing !== undefined;
+  }
+
+  /** Whether a dial is under way that may still be quick. */
+  get isDialing(): boolean {
+    const { now } = this.#sources.links;
+    return this.all.some(({ since }) => now - since < quickDialMs * this.io.timers.slowdown);
+  }
+
+  /** Dials a partner for which nothing waits. */
+  build(now: number, partner: Partner): void {
+    if (!this.all.some((dial) => dial.partner === partner)) this.#dial(now, partner, rebuildMinMs);
+  }
+
+  #dial(now: number, partner: Partner, pauseMinMs: number): void {
+    const { id } = partner.process;
+    partner.dialAt = now + backoffMs(partner.dials++, pauseMinMs, redialMaxMs);
+    const links = [this.io.dial(addressOf(partner.process, this.#sources.members.get(id)), id, true)];
+    this.begin({ partner, links, state: "dialing", since: now, deadline: now + dialTimeoutMs });
   }
 
   /** Whether a partner still waits for its first dial. */
@@ -156,6 +180,10 @@ export class Partners extends Conversations<Dial> {
   receive(now: number, link: LinkId, message: Message): void {
     const dial = this.on(link)!;
     const { partner } = dial;
+    // The first frame tells both sides that the connection has a use. It would end with its channel otherwise.
+    const isBuilt = !partner.isAwaited && this.isLinked(now, partner);
+    if (isBuilt) partner.sendReceipt("nothing");
+    if (isBuilt) partner.heardAt = now;
     this.close(dial);
     if (message.type === "hello" && this.#isLegacy(partner, message)) {
       partner.reach = "legacy";

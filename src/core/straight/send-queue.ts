@@ -1,5 +1,6 @@
 /** The batches that one reader has not confirmed: first those that were written, then those that wait. */
 import type { Batch } from "../batch.js";
+import type { Forward } from "../message.js";
 
 /** A batch on its way to its readers. All their queues share it. */
 export interface Parcel {
@@ -11,6 +12,8 @@ export interface Parcel {
   readonly bytes: number;
   /** The sum over the processes that get it: see `Partners.audience`. */
   readonly audience: number;
+  /** Follows it on each link, if some peers must get it on a tree. */
+  readonly forward: Forward | undefined;
   /** Whether the publisher waits for its first receipt. */
   isAwaited: boolean;
   /** The reader that is asked for that receipt. Undefined: each one is. */

@@ -1,6 +1,7 @@
 /**
- * Straight to the reader: in a small network, a publisher sends each batch to every peer itself. Nobody relays,
- * announces or verifies it, because the link proves the origin.
+ * Straight to the reader: a publisher sends each batch itself to every peer that it has a link to. Nobody relays,
+ * announces or verifies it, because the link proves the origin. A tree reaches the rest, while `link-builder.ts` makes
+ * more links. In a small network the publisher dials all at once.
  *
  * Gossip is the safety net. If a reader stops confirming, the others announce what it lacks, and then trees take over.
  * `dispatch.ts` publishes, `partner.ts` holds what is due to one process, and `partners.ts` finds the links.
@@ -9,17 +10,19 @@
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
-import type { PeerId } from "../identity.js";
+import type { Neighbor, PeerId } from "../identity.js";
 import { OwnInterest } from "../legacy/interest.js";
 import type { StandingLink } from "../links/standing-links.js";
-import type { Direct, Hello, Straight, StraightMessage } from "../message.js";
+import { type Direct, type Forward, type Hello, listMax, type Straight, type StraightMessage } from "../message.js";
+import { smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { Gap, PeerSelf } from "../peer-events.js";
 import type { Timer } from "../timers.js";
 import type { Topics } from "../topics/topics.js";
 import { type DetourSources, Detours } from "./detours.js";
 import { Dispatch, holdMs } from "./dispatch.js";
-import type { Partner } from "./partner.js";
+import { LinkBuilder } from "./link-builder.js";
+import { markOf, type Partner } from "./partner.js";
 import { Partners, type PartnersSources } from "./partners.js";
 import { type Parcel, parcelBytesOf } from "./send-queue.js";
 
@@ -34,6 +37,13 @@ export type StraightEvent =
   | { readonly type: "readers-have-room" }
   /** Some peer may lack these messages, so they must be announced. */
   | ({ readonly type: "incomplete"; readonly count: number } & MessageId)
+  /** A batch that went straight must go on along a tree, to the neighbors that did not get it so. */
+  | {
+      readonly type: "relay";
+      readonly id: MessageId;
+      readonly tree: PeerId;
+      readonly isFor: (neighbor: Neighbor) => boolean;
+    }
   | { readonly type: "gap"; readonly gap: Gap };
 
 /** What the straight way needs of the other parts. */
@@ -41,6 +51,8 @@ export interface StraightSources
   extends Pick<PartnersSources, "links" | "members" | "neighbors">,
     Pick<DetourSources, "sendDirect"> {
   readonly topics: Topics;
+  /** The tree for a batch of this peer. */
+  chooseTree(now: number): PeerId;
   isSuspect(id: PeerId): boolean;
   isDirectoryKnown(): boolean;
 }
@@ -57,8 +69,10 @@ interface Round {
 const receiptDelayMs = 1_500;
 /** Deadlines are rounded up to this, so that they share their wake-ups. */
 const gridMs = 250;
-/** In a large network, a link without batches is closed after this time. */
-const idleMs = 60_000;
+/** A link without batches is closed after this time. It costs nothing meanwhile, and a new one costs a handshake. */
+const idleMs = 300_000;
+/** If a publisher ends within this time after a batch, some reader may lack that. */
+const recentMs = 60_000;
 /** How long a newcomer's list waits for a publisher that does not answer. */
 const collectMaxMs = 1_000;
 /** Limit for the batches that wait for the record of their publisher. */
@@ -74,6 +88,7 @@ export class StraightWay {
   readonly #interestTimer: Timer;
   readonly #checkTimer: Timer;
   readonly #dispatch: Dispatch;
+  readonly #builder: LinkBuilder;
   readonly #detours: Detours;
   readonly #interest = new OwnInterest();
   #rounds: Round[] = [];
@@ -115,6 +130,7 @@ export class StraightWay {
       isSuspect: (partner) => sources.isSuspect(partner.process.id),
       isObserver: (partner) => isObserver(sources.members.get(partner.process.id) ?? { tags: {} }),
     });
+    this.#builder = new LinkBuilder(this.partners, io);
     this.#interestTimer = io.timers.add("tell-interest", (now) => this.#tellInterest(now));
     this.#checkTimer = io.timers.add("check-partners", (now) => this.#check(now));
   }
@@ -123,6 +139,11 @@ export class StraightWay {
   get isSmall(): boolean {
     const { directory, broadcast } = this.#config;
     return directory.directory === "full" && this.#sources.members.present <= broadcast.straightPeersMax;
+  }
+
+  /** Whether the network is so small that all peers keep links to each other. */
+  get #isTiny(): boolean {
+    return this.isSmall && this.#sources.members.present <= smallNetworkMax;
   }
 
   /** A partner that confirms nothing for this long is stalled. After twice the time it is unreachable. */
@@ -138,7 +159,7 @@ export class StraightWay {
   /** Whether a connection to a process should stay while no part uses it. */
   wants(now: number, { self: { id }, epoch }: Hello): boolean {
     const { members } = this.#sources;
-    if (this.isSmall && members.isPresent(id) && members.get(id)!.epoch === epoch) return true;
+    if (this.#isTiny && members.isPresent(id) && members.get(id)!.epoch === epoch) return true;
     const partner = this.partners.find({ id, epoch });
     return partner?.isPresent === true && (partner.isAwaited || now - partner.heardAt < idleMs);
   }
@@ -155,10 +176,33 @@ export class StraightWay {
     const { members, neighbors } = this.#sources;
     // A tool that visits should not dial everybody for its one message.
     const isVisit = members.present > neighbors().length + 1 && isObserver({ tags: this.#self.tags ?? {} });
-    if (this.isSmall && this.#sources.isDirectoryKnown() && !isVisit && this.#dispatch.suits(now, batch))
-      return this.#dispatch.send(now, batch, true, isAwaited);
-    if (this.#dispatch.isHolding) this.#dispatch.writeHeld(now);
-    return undefined;
+    const suits = this.isSmall && this.#sources.isDirectoryKnown() && !isVisit && this.#dispatch.suits(now, batch);
+    const readers = suits ? this.#publishOnLinks(now, batch, isAwaited) : undefined;
+    if (readers === undefined && this.#dispatch.isHolding) this.#dispatch.writeHeld(now);
+    return readers;
+  }
+
+  /** Sends a batch on the links that work, and has a tree bring it to the rest. @returns undefined if they are too few */
+  #publishOnLinks(now: number, batch: Batch, isAwaited: boolean): number | undefined {
+    const all = this.partners.present(now);
+    const isServed = (one: Partner): boolean => one.reach === "fine" && this.partners.isLinked(now, one);
+    if (this.#isTiny || all.every(isServed)) return this.#dispatch.send(now, batch, true, isAwaited);
+    this.#builder.published(now);
+    const readers = all.filter(isServed);
+    // Each of the rest gets a copy from all its neighbors on the tree, which are two on average.
+    if (2 * readers.length < all.length || all.length - readers.length > listMax) return undefined;
+    // A peer of release 0.3 forwards nothing.
+    if (this.#sources.topics.isMixed) return undefined;
+    const to = all.filter((one) => !isServed(one)).map(({ mark }) => mark >>> 0);
+    const forward: Forward = { type: "forward", seq: batch.seq, tree: this.#sources.chooseTree(now), to };
+    this.#dispatch.send(now, batch, true, isAwaited, { readers, forward });
+    this.#relay(now, batch, forward);
+    return all.length;
+  }
+
+  #relay(now: number, { origin, epoch }: Pick<MessageId, "origin" | "epoch">, { seq, tree, to }: Forward): void {
+    const isFor = (neighbor: Neighbor): boolean => to.includes(markOf(neighbor.contact.id, neighbor.epoch) >>> 0);
+    this.#io.emit(now, { type: "relay", id: { origin, epoch, seq }, tree, isFor });
   }
 
   /** Sends a batch to the peers that subscribe to it. @returns their number, with those whose interest is unknown */
@@ -210,6 +254,7 @@ export class StraightWay {
       if (Number.isFinite(partner.owesSince)) partner.sendReceipt("nothing");
     }
     this.partners.leave();
+    this.#builder.stop();
     this.#hasLeft = true;
   }
 
@@ -283,6 +328,9 @@ export class StraightWay {
         if (gap !== undefined) this.#io.emit(now, { type: "gap", gap });
         break;
       }
+      case "forward":
+        this.#relay(now, { origin, epoch }, message);
+        break;
       case "spread":
         this.#io.emit(now, { type: "incomplete", origin, epoch, seq: message.seq, count: message.count });
         break;
@@ -496,7 +544,7 @@ export class StraightWay {
   #giveUp(now: number, partner: Partner): void {
     const { queue, isPresent, retainedAt, retainedSeq } = partner;
     if (isPresent) this.#spread(now, partner);
-    else if (now - retainedAt < idleMs) {
+    else if (now - retainedAt < recentMs) {
       this.#io.emit(now, {
         type: "incomplete",
         origin: partner.process.id,
