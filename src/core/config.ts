@@ -88,7 +88,7 @@ export interface DirectoryConfig {
   readonly checkTimeoutMs: number;
   /**
    * Time between two checks of a random peer, ±25 %. They find deaths that no neighbor has seen. The time is four times
-   * as long after 30 s without changes. In a large network only every 16th may dial. A witness of a death makes a few
+   * as long after 30 s without changes, and among more than 13 peers. There, only one in four may dial. A witness of a death makes a few
    * checks in a hurry.
    */
   readonly sweepIntervalMs: number;

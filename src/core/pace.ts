@@ -115,9 +115,9 @@ export class Throttle {
     this.#burst = burst;
   }
 
-  /** When the next step may pass. */
-  nextAt(now: number): number {
-    return Math.max(now, this.#emptyAt - (this.#burst - 1) * this.#pauseMs);
+  /** When the next step may pass. A step that is less urgent names a smaller burst. */
+  nextAt(now: number, burst = this.#burst): number {
+    return Math.max(now, this.#emptyAt - (burst - 1) * this.#pauseMs);
   }
 
   passed(now: number, pauseMs: number): void {

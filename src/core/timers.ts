@@ -104,6 +104,8 @@ const lagMaxMs = 180;
 /** A process is overloaded while its timers are this late on average. It then waits this many times as long. */
 const overloadedMs = 50;
 const overloadFactor = 4;
+/** A scheduler favors a process that sleeps much, so a few timers in time do not show that an overload is over. */
+const overloadLingerMs = 2_000;
 /** A process is busy while its timers are this late on average. On a calm machine they are 1 to 2 ms late. */
 const busyMs = 10;
 
@@ -164,6 +166,8 @@ export class Timers {
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
   #lagMs = 0;
+  #isOverloaded = false;
+  #overloadedUntil = -never;
 
   /** How late the last few timers were on average. */
   get lagMs(): number {
@@ -175,12 +179,18 @@ export class Timers {
    * Others are then mostly overloaded too, and that work would keep them so.
    */
   get slowdown(): number {
-    return this.#lagMs < overloadedMs ? 1 : overloadFactor;
+    return this.#isOverloaded ? overloadFactor : 1;
+  }
+
+  /** Several other peers answer late. This one may get its turns in time, and still shares their machine or network. */
+  noteOverload(now: number): void {
+    this.#overloadedUntil = now + overloadLingerMs;
+    this.#isOverloaded = true;
   }
 
   /** Whether this process competes for a processor. Work that nothing waits for should wait then. */
   get isBusy(): boolean {
-    return this.#lagMs >= busyMs;
+    return this.#lagMs >= busyMs || this.#isOverloaded;
   }
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
@@ -214,6 +224,8 @@ export class Timers {
    */
   run(now: number, afterEach?: TimerHandler): void {
     if (this.next <= now) this.#lagMs = Math.floor((3 * this.#lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
+    if (this.#lagMs >= overloadedMs) this.noteOverload(now);
+    this.#isOverloaded &&= now < this.#overloadedUntil;
     const { times } = this.#schedule;
     for (let place = 0; place < times.length; place++) {
       if (times[place]! > now) continue;

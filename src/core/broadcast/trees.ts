@@ -11,6 +11,7 @@
 
 import { bySlot, type Neighbor, type PeerId } from "../identity.js";
 import type { Beacon } from "../message.js";
+import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { Timer } from "../timers.js";
 
@@ -19,6 +20,12 @@ const borrowLinksMax = 3;
 /** The same limit for a peer whose own messages are at least `busyShare` of all that it sees lately. */
 const borrowLinksBusyMax = 1;
 const busyShare = 0.2;
+/**
+ * Batches that a peer publishes on a far tree before it grows its own. A new tree costs each peer some six frames of
+ * beacons and grafts, which is as much as six batches.
+ */
+const detoursBurst = 6;
+const detoursPerSecond = 0.2;
 /** A new tree grows after this time, or up to twice as long: another root may appear nearby in the meantime. */
 const growDelayMs = 1_000;
 /** Other peers publish on a new tree only after this time: by then all peers know it. */
@@ -92,6 +99,7 @@ export class Trees {
   readonly #trees = new Map<PeerId, Tree>();
   /** Former parents. They send until the new parents certainly do. */
   #formerParents: { readonly tree: Tree; readonly edge: Edge; readonly at: number }[] = [];
+  readonly #detours = new Budget(detoursPerSecond, detoursBurst);
   #uses = 0;
   /** The share of this peer's own messages among the latest 64 or so: 0 to 1. */
   #share = 0;
@@ -126,7 +134,9 @@ export class Trees {
     if (tree === undefined || tree.readyAt > now) {
       tree = this.#nearest(now, true) ?? tree ?? this.#root(now, true, now);
       const isGrowing = this.#growTimer.isOn;
-      if (!isGrowing && (tree.id === this.#self || tree.distance > this.#borrowMsMax)) {
+      // The budget runs out only for a peer that keeps publishing.
+      const isWorthIt = tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
+      if (!isGrowing && (tree.id === this.#self || (isWorthIt && !this.#io.timers.isBusy))) {
         this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
       }
     }

@@ -49,10 +49,11 @@ export class NewsSpreader {
 
   /**
    * The pause between two sends while news keeps coming. Every peer passes every piece of news on, so the pause grows
-   * with the network: all together then send about as many frames as a small one.
+   * with the network: all together then send about as many frames as a small one. A busy peer collects more, too.
    */
   get holdMs(): number {
-    return Math.ceil(this.#holdMs * Math.min(holdFactorMax, this.#table.present / holdPeers));
+    const factor = (this.#table.present / holdPeers) * (this.#io.timers.isBusy ? holdFactorMax : 1);
+    return Math.ceil(this.#holdMs * Math.min(holdFactorMax, factor));
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */

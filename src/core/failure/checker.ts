@@ -90,7 +90,7 @@ const indirectProbesMax = 3;
 const hurriedPerDeath = 8;
 const hurriedMax = 40;
 /** Without that, the sweep dials at one turn in this many. */
-const turnsPerDial = 16;
+const turnsPerDial = 4;
 /** The budget for checks that others ask for. After many deaths at once, each neighbor asks for a few. */
 const checksPerSecond = 4;
 /** Factor for the sweep's interval while it runs faster. */
@@ -403,7 +403,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   #sweepPauseMs(now: number): number {
-    const factor = this.#hurried > 0 ? hurryShare : this.#sources.stillness.factor(now);
+    const { members, stillness } = this.#sources;
+    const calmFactor = members.present > smallNetworkMax ? stillFactor : stillness.factor(now);
+    const factor = this.#hurried > 0 ? hurryShare : calmFactor;
     return nearly(this.io.random, this.#config.sweepIntervalMs * factor * this.io.timers.slowdown);
   }
 }

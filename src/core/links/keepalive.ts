@@ -33,6 +33,8 @@ const rising = 1 / 32;
  * retransmission is faster. Messages that a stopped process had sent before its stop arrive sooner.
  */
 const unresponsiveSignMs = 1_000;
+/** So many neighbors with late acks show overload. One may be slow by itself, and two may share a bad path. */
+const lateNeighborsMin = 3;
 /** Probes are numbered from 1 to this, and then from 1 again. */
 const noncesMax = 0x3fff_ffff;
 
@@ -64,6 +66,8 @@ interface Watched {
   /** When the current probe was last sent. */
   sentAt: number;
   ackedAt: number;
+  /** When its last ack came, if that was late. */
+  lateAt: number;
   /** When the oldest unanswered probe was sent. */
   unansweredSince: number;
   /** When the neighbor first sent something {@link unresponsiveSignMs} or more after `unansweredSince`. */
@@ -114,6 +118,7 @@ export class Keepalive {
       askedAt: now,
       sentAt: now,
       ackedAt: now,
+      lateAt: -never,
       unansweredSince: never,
       spokeSince: never,
       congestedSince: never,
@@ -227,6 +232,9 @@ export class Keepalive {
     }
     const isInTime = watched.silences === 0 && now - watched.unansweredSince <= inTimeMs;
     if (isInTime) this.#health.answered();
+    watched.lateAt = isInTime || isFirst ? -never : now;
+    const late = isInTime ? [] : this.#all.filter(({ lateAt }) => now - lateAt <= 3 * this.#config.probeIntervalMs);
+    if (late.length >= lateNeighborsMin) this.#io.timers.noteOverload(now);
     watched.nonce = watched.silences = watched.mark = watched.nextMark = 0;
     watched.ackedAt = now;
     watched.unansweredSince = watched.spokeSince = never;

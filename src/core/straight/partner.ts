@@ -34,8 +34,10 @@ export interface PartnerSources {
   isLegacy(process: PeerProcess): boolean;
   /** Whether the table is as new as the first unretained batch of this peer. */
   isTableFresh(): boolean;
-  /** Something is due at a later time: see {@link Partner.waitingSince} and {@link Partner.owesSince}. */
-  waits(now: number): void;
+  /** Something is due by this time: see {@link Partner.waitingSince} and {@link Partner.receiptAt}. */
+  checkBy(at: number): void;
+  /** How long a receipt waits for a batch to ride on. `isRetained`: gossip would repair all that it confirms. */
+  receiptDelayMs(process: PeerProcess, isRetained: boolean): number;
   confirmed(now: number, parcel: Parcel, by: Partner): void;
   /** The partner does not subscribe to an unretained parcel that had waited for its interest. */
   unwanted(now: number, parcel: Parcel): void;
@@ -75,10 +77,11 @@ export class Partner {
   confirmedVersion = 0;
   /** The last version of which a detour has warned it. */
   warnedVersion = 0;
-  /** Since when it has left something unconfirmed. */
+  /** Since when it has left something unconfirmed, and how long it may hold that receipt back. */
   waitingSince = never;
-  /** Since when this peer owes it a receipt. */
-  owesSince = never;
+  receiptDelayMs = 0;
+  /** When this peer must send it a receipt. */
+  receiptAt = never;
   /** Whether it has fallen too far behind to be waited for. */
   isLagging = false;
   /** When anything last came from it, when its last retained batch came, and the last number in that. */
@@ -91,6 +94,9 @@ export class Partner {
   dialAt = 0;
   readonly #sources: PartnerSources;
   #isAsking = false;
+  /** Whether only retained parcels are awaited, and the last parcel that was not one. */
+  #isWaitLazy = false;
+  #lastUnretained = 0;
   /** Whether it has been sent a retained parcel. Only then it knows that this peer may hold one for it. */
   #knowsPublisher = false;
   #interestVersion = 0;
@@ -210,6 +216,7 @@ export class Partner {
   add(now: number, parcel: Parcel, isDue: boolean): boolean {
     const { queue } = this;
     if (this.interest === undefined && this.#sources.isLegacy(this.process)) this.askForInterest(now);
+    if (!parcel.isRetained) this.#lastUnretained = parcel.number;
     if (!parcel.isRetained && !this.isInterestKnown) this.#unsureUpTo = parcel.number;
     const mayHold = !isDue && this.#knowsPublisher;
     this.#knowsPublisher ||= parcel.isRetained;
@@ -327,9 +334,14 @@ export class Partner {
 
   /** Starts the wait for a confirmation, unless one is under way. */
   wait(now: number): void {
-    if (this.waitingSince !== never) return;
-    this.waitingSince = now;
-    this.#sources.waits(now);
+    const isLazy = this.#lastUnretained < (this.queue.first?.number ?? 0) && !this.#isAsking && !this.#lacksInterest;
+    if (this.waitingSince !== never && (isLazy || !this.#isWaitLazy)) return;
+    const delayMs = this.#sources.receiptDelayMs(this.process, isLazy);
+    this.#isWaitLazy = isLazy;
+    // Where lazy receipts are no later than others, the wait that is under way goes on.
+    if (this.waitingSince === never || delayMs < this.receiptDelayMs) this.waitingSince = now;
+    this.receiptDelayMs = delayMs;
+    this.#sources.checkBy(now + delayMs);
   }
 
   // Reading
@@ -369,9 +381,9 @@ export class Partner {
     }
     this.#heardBytes += parcelBytesOf(batch);
     if (wantsReceipt || this.#heardBytes >= receiptBytes) this.sendReceipt("nothing");
-    else if (this.owesSince === never) {
-      this.owesSince = now;
-      this.#sources.waits(now);
+    else if (this.receiptAt === never || !isRetained) {
+      this.receiptAt = Math.min(this.receiptAt, now + this.#sources.receiptDelayMs(this.process, isRetained));
+      this.#sources.checkBy(this.receiptAt);
     }
     return isNew;
   }
@@ -409,7 +421,7 @@ export class Partner {
   }
 
   #takeHeard(): number {
-    this.owesSince = never;
+    this.receiptAt = never;
     this.#heardBytes = 0;
     return this.#heard;
   }

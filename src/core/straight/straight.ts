@@ -67,6 +67,9 @@ interface Round {
 
 /** A receipt waits this long for a batch in the other direction to ride on. */
 const receiptDelayMs = 1_500;
+/** For retained batches, that wait is as many times as long as the network has this many peers, up to a limit. */
+const peersPerLaziness = 6;
+const lazinessMax = 20;
 /** Deadlines are rounded up to this, so that they share their wake-ups. */
 const gridMs = 250;
 /** A link without batches is closed after this time. It costs nothing meanwhile, and a new one costs a handshake. */
@@ -112,7 +115,8 @@ export class StraightWay {
         topicsOf: ({ id, epoch }) => sources.topics.of(id, epoch),
         isLegacy: ({ id }) => sources.topics.isLegacy(id),
         isTableFresh: () => sources.topics.isFresh,
-        waits: (now) => this.#checkBy(now + receiptDelayMs),
+        checkBy: (at) => this.#checkBy(at),
+        receiptDelayMs: ({ id }, isRetained) => receiptDelayMs * (isRetained ? this.#lazinessFor(id) : 1),
         confirmed: (now, parcel, by) => this.#dispatch.received(now, parcel, by),
         unwanted: (_now, parcel) => this.#dispatch.unwanted(parcel),
         lost: (now, partner) => this.#giveUp(now, partner),
@@ -146,9 +150,21 @@ export class StraightWay {
     return this.isSmall && this.#sources.members.present <= smallNetworkMax;
   }
 
+  /**
+   * In a large network each publisher is seldom heard, so nearly every batch would cost each reader a frame for its
+   * receipt. Comparisons find a lost retained batch within seconds anyway, so these receipts wait longer there.
+   */
+  #lazinessFor(id: PeerId): number {
+    const { members, topics } = this.#sources;
+    if (members.present <= smallNetworkMax || topics.isLegacy(id)) return 1;
+    return Math.min(lazinessMax, members.present / peersPerLaziness);
+  }
+
   /** A partner that confirms nothing for this long is stalled. After twice the time it is unreachable. */
-  get #stalledMs(): number {
-    return (receiptDelayMs + gridMs + this.#config.links.probeTimeoutMs) * this.#io.timers.slowdown;
+  #stalledMsOf({ receiptDelayMs: delayMs }: Partner): number {
+    // The partner may count a few more peers than this one, and so be lazier.
+    const marginMs = gridMs + this.#config.links.probeTimeoutMs + (delayMs > receiptDelayMs ? delayMs / 2 : 0);
+    return (Math.max(delayMs, receiptDelayMs) + marginMs) * this.#io.timers.slowdown;
   }
 
   /** Whether a known peer can't be reached straight. */
@@ -251,7 +267,7 @@ export class StraightWay {
     for (const partner of this.partners.known()) partner.release(now);
     for (const partner of this.partners.known()) {
       if (partner.link === undefined || partner.queue.next !== undefined) this.#spread(now, partner);
-      if (Number.isFinite(partner.owesSince)) partner.sendReceipt("nothing");
+      if (Number.isFinite(partner.receiptAt)) partner.sendReceipt("nothing");
     }
     this.partners.leave();
     this.#builder.stop();
@@ -358,7 +374,7 @@ export class StraightWay {
       partner.attach(now, undefined);
       // Its publisher may have died in the middle of sending.
       const { id: origin, epoch } = partner.process;
-      if (now - partner.retainedAt < 2 * this.#stalledMs) {
+      if (now - partner.retainedAt < 2 * this.#stalledMsOf(partner)) {
         this.#io.emit(now, { type: "incomplete", origin, epoch, seq: 1, count: partner.retainedSeq });
       }
       if (partner.queue.all().some(({ isAwaited }) => isAwaited)) this.#dispatch.askAll(now, true);
@@ -509,15 +525,16 @@ export class StraightWay {
     this.partners.present(now);
     if (this.#untold.length > 0) this.#tellUntold(now);
     for (const partner of this.partners.known()) {
-      if (now >= partner.owesSince + receiptDelayMs) partner.sendReceipt("nothing");
+      if (now >= partner.receiptAt) partner.sendReceipt("nothing");
       if (!partner.isPresent || !partner.isAwaited) partner.waitingSince = Number.POSITIVE_INFINITY;
       else if (this.partners.isUndialed(partner)) partner.waitingSince = now;
       else {
         partner.wait(now);
         if (partner.link === undefined) this.partners.connect(now, partner);
       }
-      if (now >= partner.waitingSince + this.#stalledMs) this.#overdue(now, partner);
-      this.#checkBy(Math.min(partner.owesSince + receiptDelayMs, partner.waitingSince + this.#stalledMs));
+      const stalledMs = this.#stalledMsOf(partner);
+      if (now >= partner.waitingSince + stalledMs) this.#overdue(now, partner);
+      this.#checkBy(Math.min(partner.receiptAt, partner.waitingSince + stalledMs));
     }
     this.#report(now, true);
   }

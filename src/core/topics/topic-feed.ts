@@ -21,6 +21,8 @@ const pushedMaxBytes = 8_192;
 const turnMaxBytes = 262_144;
 /** Frames that go out at once after a quiet time. The acks of one poll come in about as many waves. */
 const burst = 10;
+/** Pages alone are collected sooner: when a fleet starts, all of its processes write one at the same time. */
+const pagesBurst = 3;
 
 /** What waits for one neighbor. */
 interface Due {
@@ -91,7 +93,7 @@ export class TopicFeed {
       if (neighbor === from) continue;
       // The versions begin again when a process restarts.
       lower(due.wanted.has(id) ? due.wanted : due.pushed, id, version);
-      this.#sendSoon(now);
+      this.#timer.setBy(this.#throttle.nextAt(now, pagesBurst));
     }
   }
 

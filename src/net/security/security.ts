@@ -5,6 +5,7 @@
  * TLS accepts every certificate. {@link Security.judge} then checks it, and untrusted connections are closed. So both
  * sides can name the cause. Host names are not checked.
  */
+
 import { constants } from "node:crypto";
 import type { Socket, TcpNetConnectOpts } from "node:net";
 import {
@@ -21,6 +22,7 @@ import type { PeerId } from "../../core/identity.js";
 import type { Hello } from "../../core/message.js";
 import type { CredentialsEvent } from "../../core/peer-events.js";
 import { secretDigits, secretsMax } from "../../core/record.js";
+import { preferredGroups } from "./key-exchange.js";
 
 /** What a handshake has proven about the other side. */
 export interface Proof {
@@ -111,7 +113,7 @@ export class Security {
 
   constructor(trust: Trust) {
     this.#trust = trust;
-    this.#context = createSecureContext(optionsOf(trust));
+    this.#context = dialContextOf(trust);
   }
 
   get id(): PeerId {
@@ -137,7 +139,7 @@ export class Security {
   replace(trust: Trust): void {
     const marks = this.marks.join();
     // This comes first, because it throws for files that TLS can't use. Then nothing has changed.
-    this.#context = createSecureContext(optionsOf(trust));
+    this.#context = dialContextOf(trust);
     this.#trust = trust;
     this.#server?.setSecureContext(optionsOf(trust));
     this.onDoubt?.();
@@ -191,9 +193,14 @@ export class Security {
   }
 }
 
+/** The dialer's first group counts, if the other side allows it. So only dials need a preference. */
+function dialContextOf(trust: Trust): SecureContext {
+  const context = createSecureContext(optionsOf(trust));
+  const ecdhCurve = preferredGroups(context);
+  return ecdhCurve === undefined ? context : createSecureContext({ ...optionsOf(trust), ecdhCurve });
+}
+
 function optionsOf({ credentials }: Trust): SecureContextOptions {
-  // No `ecdhCurve`: it would replace the groups of the operator's OpenSSL policy, and a runtime's post-quantum group.
-  // Without a policy, Node.js 20 prefers X25519 by itself.
   // No session tickets: a resumed session would reuse what was proven earlier.
   return { ...credentials, minVersion: "TLSv1.3", secureOptions: constants.SSL_OP_NO_TICKET };
 }

@@ -46,6 +46,8 @@ export class TlsAcceptor {
   /** Unfinished handshakes by {@link keyOf}, oldest first. */
   readonly #unproven = new Map<string, Unproven>();
   readonly #deadlines: HandshakeDeadlines<string>;
+  /** The socket whose handshake has begun in this turn, and those that wait for theirs. */
+  readonly #queue: Socket[] = [];
   readonly #bans = new HandshakeBans();
 
   constructor(security: Security, owner: TlsAcceptorOwner, overload: Overload) {
@@ -95,7 +97,23 @@ export class TlsAcceptor {
     // The server gets it like a new connection. Wrapping the socket by hand accepts any certificate on some runtimes.
     socket.pause();
     socket.unshift(first);
-    this.#server.emit("connection", socket);
+    socket.on("error", () => {
+      // `close` follows.
+    });
+    if (this.#queue.push(socket) === 1) this.#answerNext();
+  }
+
+  /**
+   * One handshake in each turn of the event loop. A peer that many dial at once would otherwise leave its probes and
+   * its application's messages unanswered until all of them are done.
+   */
+  #answerNext(): void {
+    const socket = this.#queue[0]!;
+    if (!socket.destroyed) this.#server.emit("connection", socket);
+    setImmediate(() => {
+      this.#queue.shift();
+      if (this.#queue.length > 0) this.#answerNext();
+    });
   }
 
   /** Closes all connections, proven or not. */
