@@ -229,6 +229,16 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.isDirectoryKnown;
   }
 
+  /** Whether this process is short of processor time, so that a handshake would be slow and would delay other work. */
+  get isBusy(): boolean {
+    return this.#parts.timers.isBusy;
+  }
+
+  /** Whether messages reach a peer without a handshake. */
+  isLinkedTo(id: PeerId): boolean {
+    return id === this.#parts.self.contact.id || this.#parts.links.isStandingTo(id);
+  }
+
   /** Views for dashboards and tests. */
   get inspection(): Inspection {
     return new Inspection(this.#parts);

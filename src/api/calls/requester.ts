@@ -116,6 +116,10 @@ export class Request extends Call<Answer | AnswerStream> {
       return choices[peers.indexOf(ownerOf(key, peers)!)];
     }
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
+    // While processors are short, a responder with nothing open is better than a handshake with another one.
+    choices = this.sources.schedule.runner.call((core) =>
+      core.isBusy ? preferred(choices, ({ busy, peer }) => busy === 0 && core.isLinkedTo(peer.id)) : choices,
+    );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);
     const one = choices[first]!;

@@ -233,7 +233,10 @@ export class Publisher {
 
   /** Fails overdue requests. */
   timeout(now: number): void {
-    if (this.#patientUntil <= now) this.#failOverdue(now);
+    // Under overload an ack is late, not lost. An error would make the application publish again, and add to the load.
+    const extraMs = this.#config.publishTimeoutMs * (this.#io.timers.slowdown - 1);
+    if (this.#patientUntil <= now) this.#failOverdue(now, now - extraMs);
+    if (extraMs > 0) this.#patientUntil = Math.max(this.#patientUntil, now + lateMs);
     this.#setTimer();
     this.#drain(now);
   }
@@ -273,15 +276,15 @@ export class Publisher {
     this.#deadlineTimer.set(Math.max(this.#deadline, this.#patientUntil));
   }
 
-  #failOverdue(now: number): void {
+  #failOverdue(now: number, dueBy: number): void {
     const code = this.#parts.broadcast.neighbors.length === 0 ? "alone" : "timeout";
-    while (this.#waiting[0] !== undefined && this.#waiting[0].deadline <= now) {
+    while (this.#waiting[0] !== undefined && this.#waiting[0].deadline <= dueBy) {
       const waiting = this.#takeFirst();
       if (waiting.request.allowAlone) this.#go(now, waiting);
       else this.#fail(now, waiting.request.token, code, code === "timeout" ? texts.slow : undefined);
     }
     for (const sent of this.#unconfirmed()) {
-      if (sent.deadline > now) continue;
+      if (sent.deadline > dueBy) continue;
       this.#settle(sent);
       const { token, allowAlone, batch } = sent;
       if (!allowAlone) this.#fail(now, token, "timeout");
@@ -338,7 +341,7 @@ export class Publisher {
       if (isAlone) return;
     }
     const token = ack ? request.token : undefined;
-    const askAllAt = now + askAllAfterMs;
+    const askAllAt = now + askAllAfterMs * this.#io.timers.slowdown;
     const resendAt = readers === undefined ? now : ack ? askAllAt : now + lazyReceiptMs;
     const mark = ++this.#lastMark;
     const neighbors = readers ?? holders.length;

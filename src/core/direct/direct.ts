@@ -90,6 +90,8 @@ const retryMs = 1_000;
 const retryMaxMs = 8_000;
 /** A link without confirmations is replaced after this many retries: three seconds at first. */
 const stuckRetries = 2;
+/** While this process is overloaded, nothing is sent again until a receiver has confirmed nothing for this long. */
+const overloadWaitMs = 12_000;
 /** A large message gets the time that it needs at this speed, before its link counts as stuck. */
 const slowBytesPerMs = 250;
 /** Messages have failed if their receiver confirms nothing for this long, even if it counts as alive. */
@@ -428,8 +430,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
 
   #retryLater(now: number, outbox: Outbox): void {
     const transferMs = Math.floor((outbox.window[0]?.batch.payloadBytes ?? 0) / slowBytesPerMs);
-    const pauseMs = backoffMs(outbox.retries, retryMs * this.io.timers.slowdown, retryMaxMs);
-    outbox.retryAt = now + Math.min(pauseMs + transferMs, retryMaxMs);
+    outbox.retryAt = now + Math.min(backoffMs(outbox.retries, retryMs, retryMaxMs) + transferMs, retryMaxMs);
   }
 
   /**
@@ -438,6 +439,12 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
    */
   #retry(now: number, outbox: Outbox): void {
     const { to } = outbox;
+    // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
+    const isSlow = this.io.timers.slowdown > 1 && outbox.deadline - now > sendTimeoutMs - overloadWaitMs;
+    if (isSlow && this.#linksTo(to).length > 0) {
+      outbox.retryAt = now + retryMs;
+      return;
+    }
     outbox.retries++;
     const used = outbox.link === undefined ? undefined : this.on(outbox.link);
     if (used === undefined) outbox.link = undefined;

@@ -35,6 +35,8 @@ const rising = 1 / 32;
 const unresponsiveSignMs = 1_000;
 /** So many neighbors with late acks show overload. One may be slow by itself, and two may share a bad path. */
 const lateNeighborsMin = 3;
+/** A neighbor whose acks were late gets twice their time for the next, but at most this many times `probeTimeoutMs`. */
+const slowFactor = 4;
 /** Probes are numbered from 1 to this, and then from 1 again. */
 const noncesMax = 0x3fff_ffff;
 
@@ -68,6 +70,8 @@ interface Watched {
   ackedAt: number;
   /** When its last ack came, if that was late. */
   lateAt: number;
+  /** How long its late acks have taken. It halves with each further ack. */
+  delayMs: number;
   /** When the oldest unanswered probe was sent. */
   unansweredSince: number;
   /** When the neighbor first sent something {@link unresponsiveSignMs} or more after `unansweredSince`. */
@@ -119,6 +123,7 @@ export class Keepalive {
       sentAt: now,
       ackedAt: now,
       lateAt: -never,
+      delayMs: 0,
       unansweredSince: never,
       spokeSince: never,
       congestedSince: never,
@@ -232,6 +237,7 @@ export class Keepalive {
     }
     const isInTime = watched.silences === 0 && now - watched.unansweredSince <= inTimeMs;
     if (isInTime) this.#health.answered();
+    watched.delayMs = Math.max(isInTime ? 0 : now - watched.unansweredSince, Math.floor(watched.delayMs / 2));
     watched.lateAt = isInTime || isFirst ? -never : now;
     const late = isInTime ? [] : this.#all.filter(({ lateAt }) => now - lateAt <= 3 * this.#config.probeIntervalMs);
     if (late.length >= lateNeighborsMin) this.#io.timers.noteOverload(now);
@@ -285,9 +291,13 @@ export class Keepalive {
   }
 
   /** When the next probe is due: after a silence, and from time to time even if the neighbor sends messages. */
-  #dueAt({ heardAt, ackedAt, unansweredSince, sentAt }: Watched): number {
+  #dueAt({ heardAt, ackedAt, unansweredSince, sentAt, delayMs }: Watched): number {
     const { probeIntervalMs, probeTimeoutMs } = this.#config;
-    const ackDueAt = unansweredSince === never ? 0 : sentAt + probeTimeoutMs * this.#health.patience;
+    const timeoutMs = Math.max(
+      probeTimeoutMs * this.#health.patience,
+      Math.min(2 * delayMs, slowFactor * probeTimeoutMs),
+    );
+    const ackDueAt = unansweredSince === never ? 0 : sentAt + timeoutMs;
     return Math.max(ackDueAt, Math.min(heardAt + probeIntervalMs, ackedAt + 3 * probeIntervalMs));
   }
 

@@ -76,6 +76,10 @@ export class Dispatch {
     return this.#holdTimer.isOn;
   }
 
+  get #askAllAfterMs(): number {
+    return askAllAfterMs * this.#sources.timers.slowdown;
+  }
+
   /** False while a healthy reader is far behind. One that stops reading is not waited for again. */
   hasRoom(now: number): boolean {
     if (this.#behind.size === 0) return true;
@@ -149,7 +153,7 @@ export class Dispatch {
     if (!isRetained) for (const absent of this.#partners.absent) if (absent.reads(topics)) absent.lose(parcel);
     if (parcel.isAwaited && readers.length > 0) {
       this.#awaited.add(parcel);
-      this.#askTimer.setBy(now + askAllAfterMs);
+      this.#askTimer.setBy(now + this.#askAllAfterMs);
     }
     return readers.length;
   }
@@ -200,7 +204,7 @@ export class Dispatch {
    */
   askAll(now: number, isUrgent = false): void {
     const [oldest] = this.#awaited;
-    const dueAt = (oldest?.publishedAt ?? Number.POSITIVE_INFINITY) + askAllAfterMs;
+    const dueAt = (oldest?.publishedAt ?? Number.POSITIVE_INFINITY) + this.#askAllAfterMs;
     this.#askTimer.set(dueAt > now ? dueAt : Number.POSITIVE_INFINITY);
     if (dueAt > now && !isUrgent) return;
     for (const parcel of this.#awaited) parcel.asked = undefined;

@@ -18,7 +18,7 @@ import {
   type TopicRole,
   topicsCapability,
 } from "../message.js";
-import { type Pace, Throttle } from "../pace.js";
+import { type Pace, smallNetworkMax, Throttle } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
 import type { Signatures } from "../signatures.js";
@@ -168,7 +168,7 @@ export class Topics implements ComparedSet {
   refreshOnce(now: number, end: (now: number) => void): void {
     if (this.#firstUsers === undefined && !this.isFresh) {
       this.#firstUsers = [];
-      if (!this.#polls.isCalm(now)) this.isFresh = true;
+      if (this.#members.present > smallNetworkMax || !this.#polls.isCalm(now)) this.isFresh = true;
       else {
         this.poll(now, "read", (then) => {
           this.isFresh = true;

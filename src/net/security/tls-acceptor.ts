@@ -13,6 +13,8 @@ import type { Proof, Security } from "./security.js";
 
 /** Time for the dialer's part of a handshake: one round trip, with room for retransmissions. */
 const handshakeTimeoutMs = 5_000;
+/** Handshakes that begin in one turn of the event loop: some 5 ms of work. */
+const turnHandshakesMax = 4;
 /** Limit of unfinished handshakes. Beyond it, the oldest is closed: a stranger can start one with a few bytes. */
 const unfinishedMax = 1_024;
 
@@ -46,8 +48,9 @@ export class TlsAcceptor {
   /** Unfinished handshakes by {@link keyOf}, oldest first. */
   readonly #unproven = new Map<string, Unproven>();
   readonly #deadlines: HandshakeDeadlines<string>;
-  /** The socket whose handshake has begun in this turn, and those that wait for theirs. */
+  /** Sockets that wait for their handshake. */
   readonly #queue: Socket[] = [];
+  #begunInTurn = 0;
   readonly #bans = new HandshakeBans();
 
   constructor(security: Security, owner: TlsAcceptorOwner, overload: Overload) {
@@ -100,20 +103,25 @@ export class TlsAcceptor {
     socket.on("error", () => {
       // `close` follows.
     });
-    if (this.#queue.push(socket) === 1) this.#answerNext();
+    this.#queue.push(socket);
+    this.#answerSome();
   }
 
   /**
-   * One handshake in each turn of the event loop. A peer that many dial at once would otherwise leave its probes and
+   * A few handshakes in each turn of the event loop. A peer that many dial at once would otherwise leave its probes and
    * its application's messages unanswered until all of them are done.
    */
-  #answerNext(): void {
-    const socket = this.#queue[0]!;
-    if (!socket.destroyed) this.#server.emit("connection", socket);
-    setImmediate(() => {
-      this.#queue.shift();
-      if (this.#queue.length > 0) this.#answerNext();
-    });
+  #answerSome(): void {
+    while (this.#queue.length > 0 && this.#begunInTurn < turnHandshakesMax) {
+      const socket = this.#queue.shift()!;
+      if (socket.destroyed) continue;
+      this.#server.emit("connection", socket);
+      if (this.#begunInTurn++ > 0) continue;
+      setImmediate(() => {
+        this.#begunInTurn = 0;
+        this.#answerSome();
+      });
+    }
   }
 
   /** Closes all connections, proven or not. */
