@@ -52,8 +52,9 @@ export class NewsSpreader {
    * with the network: all together then send about as many frames as a small one. A busy peer collects more, too.
    */
   get holdMs(): number {
-    const factor = (this.#table.present / holdPeers) * (this.#io.timers.isBusy ? holdFactorMax : 1);
-    return Math.ceil(this.#holdMs * Math.min(holdFactorMax, factor));
+    const { isBusy, slowdown } = this.#io.timers;
+    const factor = (this.#table.present / holdPeers) * (isBusy ? holdFactorMax : 1);
+    return Math.ceil(this.#holdMs * Math.min(holdFactorMax * Math.max(1, slowdown / 2), factor));
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */

@@ -3,7 +3,7 @@
  * (Leitão, Pereira, Rodrigues, DSN 2007): a few neighbors, and some contacts in reserve (`views.ts`). With five random
  * links per peer, a network stays connected even if half of all peers fail.
  * - **Search**: a peer that lacks neighbors asks its contacts. A full peer refuses, unless the other one has hardly any
- *   neighbors: then it drops one of its own. So a new peer needs only one address.
+ *   neighbors: then it drops one of its own, or names other peers. So a new peer needs only one address.
  * - **Shuffle**: peers exchange contacts with a random contact, over a new link (as in *CYCLON*: Voulgaris, Gavidia,
  *   van Steen, 2005). HyParView uses random walks. A new link also shows which contacts are dead.
  * - **Nearness**: a full peer replaces a neighbor by a much nearer one, because delays count, not hops. It keeps the
@@ -16,7 +16,7 @@ import type { OverlayConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Handshake, Handshakes, type HelloFailure, type HelloSelf } from "../links/handshake.js";
-import type { Direct, Hello, Message, Receipt } from "../message.js";
+import { type Direct, type Hello, type Message, type Receipt, topicsCapability } from "../message.js";
 import { Budget, Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { jittered, nearly, sample } from "../random.js";
@@ -43,6 +43,12 @@ const hurryMs = 250;
  * may all be near each other.
  */
 const exchangeAfterMs = 5_000;
+/**
+ * The budget for dropping a neighbor for another peer. Each new neighbor gets a copy of the directory, so the address
+ * that a whole fleet starts with would do little else. Beyond the budget it passes newcomers on to peers that it knows.
+ */
+const evictionsPerSecond = 2;
+const evictionsBurst = 3;
 /** The budget for dials that would only fill the last place. Most of them end in a refusal, as most peers are full. */
 const spareDialsPerSecond = 1 / 15;
 const spareDialsBurst = 2;
@@ -112,6 +118,7 @@ export class Overlay {
   readonly #handshakes: Handshakes;
   readonly #reconnect: Reconnect;
   readonly #stillness = new Stillness();
+  readonly #evictions = new Budget(evictionsPerSecond, evictionsBurst);
   readonly #spareDials = new Budget(spareDialsPerSecond, spareDialsBurst);
   /** The peer for which a neighbor is about to drop this one. That peer has room, so it is asked first. */
   #successor: Contact | undefined;
@@ -409,6 +416,11 @@ export class Overlay {
       if (this.#replacedBy(now, handshake) !== undefined) this.#dial(now, "near", contact);
       return true;
     }
+    if (message.type === "shuffle-reply") {
+      // A refusal follows.
+      for (const other of message.contacts) this.#views.remember(other);
+      return true;
+    }
     if (message.type !== "neighbor-reply") return false;
     if (!message.accepted) {
       this.#handshakes.close(handshake);
@@ -477,6 +489,12 @@ export class Overlay {
     if (priority === "low" && isFull && this.#replacedBy(now, handshake) === undefined) {
       this.#handshakes.say(now, handshake, "parting", { type: "neighbor-reply", accepted: false });
       this.#search(now);
+      return;
+    }
+    const mayRefer = this.#views.isFull && (handshake.capabilities & topicsCapability) !== 0;
+    if (mayRefer && !this.#evictions.take(now, 1)) {
+      this.#io.send(handshake.link, { type: "shuffle-reply", contacts: this.#views.tell() });
+      this.#handshakes.say(now, handshake, "parting", { type: "neighbor-reply", accepted: false });
       return;
     }
     for (const dial of this.#handshakes.searches(contact.id)) this.#handshakes.close(dial);
