@@ -642,7 +642,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       throw new HearsayError("bad-option", `atLeast must be an integer of at least 1, not ${atLeast}`);
     }
     this.#mustBeOpen();
-    const isEnough = () => this.#isDirectoryKnown && this.peers({ where: { status: "alive" } }).length >= atLeast;
+    // The count comes first: a list for each join would cost the square of the network's size.
+    const isEnough = () =>
+      this.#isDirectoryKnown &&
+      this.#runner.call((core) => core.present + core.neighbors().length >= atLeast) &&
+      this.peers({ where: { status: "alive" } }).length >= atLeast;
     await this.#until(isEnough, ["joined", "join", "alive", "link"], signal);
     return this.peers({ where: { status: "alive" } });
   }

@@ -18,6 +18,7 @@ export type PeerRequests = Pick<
   | "neighbors"
   | "peer"
   | "peers"
+  | "present"
   | "publish"
   | "restoreEntries"
   | "retained"

@@ -377,7 +377,7 @@ export class EventRouter {
     const { id, epoch, address } = record;
     const hasMoved = !hasRestarted && before!.address !== address;
     if (hasMoved) links.cutFrom(id, epoch, before!.address);
-    if (hasMoved || hasRestarted) checker.appeared(now, id);
+    if (hasMoved || hasRestarted) checker.appeared(now, record);
     if (before?.tags[relaysTag] === record.tags[relaysTag] && !hasMoved) return;
     relays.doubt(now, id);
     calls.outdate(now, id);

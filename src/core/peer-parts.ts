@@ -305,7 +305,7 @@ export class PeerParts {
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),
         knowsAll: this.holdsAll,
-        isCheap: (id) => !this.holdsAll || members.present <= smallNetworkMax || links.isStandingTo(id),
+        isLarge: () => this.holdsAll && members.present > smallNetworkMax,
       },
       io,
     );

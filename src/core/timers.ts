@@ -104,8 +104,12 @@ const lagMaxMs = 180;
 /** A process is overloaded while its timers are this late on average. It then waits this many times as long. */
 const overloadedMs = 50;
 const overloadFactor = 4;
-/** A scheduler favors a process that sleeps much, so a few timers in time do not show that an overload is over. */
-const overloadLingerMs = 2_000;
+/**
+ * A scheduler favors a process that sleeps much, so a few timers in time do not show that an overload is over.
+ * It counts as over after a calm as long as itself, within these limits.
+ */
+const lingerMinMs = 2_000;
+const lingerMaxMs = 8_000;
 /** A process is busy while its timers are this late on average. On a calm machine they are 1 to 2 ms late. */
 const busyMs = 10;
 
@@ -167,6 +171,7 @@ export class Timers {
 
   #lagMs = 0;
   #isOverloaded = false;
+  #overloadedSince = 0;
   #overloadedUntil = -never;
 
   /** How late the last few timers were on average. */
@@ -182,9 +187,11 @@ export class Timers {
     return this.#isOverloaded ? overloadFactor : this.#lagMs >= 2 * busyMs ? 2 : 1;
   }
 
-  /** Several other peers answer late. This one may get its turns in time, and still shares their machine or network. */
+  /** Other peers answer late, or many start at once. This one may get its turns in time, and still shares their machine or network. */
   noteOverload(now: number): void {
-    this.#overloadedUntil = now + overloadLingerMs;
+    if (!this.#isOverloaded) this.#overloadedSince = now;
+    const lingerMs = Math.min(lingerMaxMs, Math.max(lingerMinMs, now - this.#overloadedSince));
+    this.#overloadedUntil = now + lingerMs;
     this.#isOverloaded = true;
   }
 

@@ -97,6 +97,10 @@ const checksPerSecond = 4;
 const hurryShare = 1 / 8;
 /** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
 const routineFactor = 4;
+/** More starts than this are a wave. A rollout has fewer, and must not hide a frozen peer. */
+const startsPerSecond = 2;
+/** A process counts as starting for this long. A newcomer also hears of all older ones at once. */
+const startingMs = 30_000;
 /** Directory entries that one step of the sweep may skip. */
 const stepsMax = 64;
 
@@ -120,6 +124,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   readonly #untested = new Map<PeerId, number>();
   #isSweepOffset = false;
   readonly #budget = new Budget(checksPerSecond, checksMax);
+  readonly #starts = new Budget(startsPerSecond, smallNetworkMax);
   /** Turns of the sweep that are left to make in a hurry. */
   #hurried = 0;
   #isRunning = false;
@@ -148,7 +153,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   /** A peer has joined or moved. If it dies right now, those that have links to it still notice. */
-  appeared(now: number, id: PeerId): void {
+  appeared(now: number, { id, epoch }: PeerRecord): void {
+    // A process that starts needs much processor time, and so do its first neighbors. Where many do, all are slow.
+    if (now - epoch < startingMs && !this.#starts.take(now, 1)) this.io.timers.noteOverload(now);
     setRecent(this.#untested, id, now + untestedFactor * this.#config.checkTimeoutMs, sightingsMax);
   }
 
@@ -283,8 +290,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   #isAffordable(id: PeerId): boolean {
     const { members, links } = this.#sources;
-    if (members.present <= smallNetworkMax || links.isStandingTo(id)) return true;
-    return !this.io.timers.isBusy && this.io.random.below(turnsPerDial) === 0;
+    if (members.present <= smallNetworkMax) return true;
+    return !this.io.timers.isBusy && (links.isStandingTo(id) || this.io.random.below(turnsPerDial) === 0);
   }
 
   #isUntested(now: number, id: PeerId): boolean {

@@ -298,7 +298,9 @@ export class Keepalive {
       Math.min(2 * delayMs, slowFactor * probeTimeoutMs),
     );
     const ackDueAt = unansweredSince === never ? 0 : sentAt + timeoutMs;
-    return Math.max(ackDueAt, Math.min(heardAt + probeIntervalMs, ackedAt + 3 * probeIntervalMs));
+    // Probes are a third of all frames in a fleet, so they give way to the application.
+    const intervalMs = probeIntervalMs * Math.max(1, this.#io.timers.slowdown / 2);
+    return Math.max(ackDueAt, Math.min(heardAt + intervalMs, ackedAt + 3 * intervalMs));
   }
 
   /** Whether the links to all other neighbors are congested as well: then this peer's own network is slow. */

@@ -101,8 +101,8 @@ export interface OverlayQuestions extends ReconnectQuestions {
   /** The answer to a question of a peer that is not a neighbor; undefined if it gets none. */
   answerTo(now: number, message: Message): Message | undefined;
   isUndialable?(id: PeerId): boolean;
-  /** Whether a link to a peer needs no budget: it stands already, or the network is small. Default: true. */
-  isCheap?(id: PeerId): boolean;
+  /** Whether the directory has so many peers that links to them need a budget. Default: false. */
+  isLarge?(): boolean;
   /** How many trees would need a repair without this neighbor. */
   usesOf(now: number, neighbor: Neighbor): number;
 }
@@ -591,12 +591,8 @@ export class Overlay {
   #shuffle(now: number, contact: Contact | undefined): void {
     const neighbor = this.#views.anyNeighbor();
     const isWorthDial = this.#views.hasFarNeighbors(now) && !this.#io.timers.isBusy;
-    if (contact !== undefined && (isWorthDial || this.#isCheap(contact))) this.#dial(now, "shuffle", contact);
+    if (contact !== undefined && (isWorthDial || !this.#ask.isLarge?.())) this.#dial(now, "shuffle", contact);
     else if (neighbor !== undefined) this.#io.send(neighbor.link, this.#makeShuffle());
-  }
-
-  #isCheap(to: Contact | Address): boolean {
-    return typeof to === "string" || (this.#ask.isCheap?.(to.id) ?? true);
   }
 
   #makeShuffle(): Message {
@@ -632,7 +628,7 @@ export class Overlay {
       this.#successor = undefined;
       const next = this.#views.tryNext(successor);
       if (next === undefined) break;
-      const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && !this.#isCheap(next);
+      const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && this.#ask.isLarge?.();
       if (isSpare && (this.#io.timers.isBusy || !this.#spareDials.take(now, 1))) break;
       const address = typeof next === "string" ? next : next.address;
       const id = typeof next !== "string" && this.#ask.isUndialable?.(next.id) ? next.id : undefined;

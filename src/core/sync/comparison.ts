@@ -171,7 +171,8 @@ export class Comparison {
   }
 
   #nextTurn(now: number): number {
-    return now + nearly(this.#io.random, this.#intervalMs * this.#stillness.factor(now));
+    const factor = Math.max(this.#stillness.factor(now), this.#io.timers.slowdown);
+    return now + nearly(this.#io.random, this.#intervalMs * factor);
   }
 
   #versionsOf(name: SetName, neighbor: Neighbor): ComparedVersions | undefined {
