@@ -10,6 +10,7 @@ import { saysUnresponsive } from "./failure/suspicion.js";
 import type { Neighbor } from "./identity.js";
 import type { DropReason } from "./membership/overlay.js";
 import { failures } from "./membership/registration.js";
+import { smallNetworkMax } from "./pace.js";
 import type { PartEvent, PeerParts } from "./peer-parts.js";
 import { relaysOf, relaysTag } from "./undialable.js";
 
@@ -240,7 +241,7 @@ export class EventRouter {
         break;
       }
       case "unclear":
-        parts.checker.check(now, event.record.id);
+        parts.checker.secondOpinion(now, event.record.id, true);
         break;
       case "cleared":
         parts.directory.cleared(now, event.record);
@@ -273,6 +274,7 @@ export class EventRouter {
         this.#stir(now);
         parts.overlay.memberChanged(now, event.change, event.record);
         parts.straight.moved(now);
+        if (event.change === "join") this.#plantTree(now);
         parts.state.moved(now, event.record.id);
         parts.topics.memberChanged(now, event.record.id);
         this.#avoidRelay(event);
@@ -348,6 +350,16 @@ export class EventRouter {
     parts.effects.arrived(batch, round, arrivedAt);
     parts.gaps.arrived(batch);
     parts.sequencer.arrived(now, batch, arrivedAt);
+  }
+
+  /**
+   * The peer with the lowest id grows a tree once the network is too large for links between all. Otherwise each of the
+   * first publishers would find no tree, and flood.
+   */
+  #plantTree(now: number): void {
+    const { directory, broadcast, self } = this.#parts;
+    if (directory.table.present <= smallNetworkMax) return;
+    broadcast.plantTree(now, self.epoch, () => directory.hasLowestId);
   }
 
   #setRelays(now: number, relays: readonly Address[] | undefined): void {

@@ -542,7 +542,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.direct.take(now, link, neighbor.contact.id, message);
         break;
       case "probe-request":
-        parts.checker.requested(now, message.subject);
+        parts.checker.secondOpinion(now, message.subject, false);
         break;
       default:
         if (!parts.overlay.receive(now, link, message)) this.#router.drop(now, neighbor, "misbehaved");

@@ -187,6 +187,11 @@ export class Timers {
     return this.#isOverloaded ? overloadFactor : this.#lagMs >= 2 * busyMs ? 2 : 1;
   }
 
+  /** Whether {@link slowdown} is at its limit. */
+  get isOverloaded(): boolean {
+    return this.#isOverloaded;
+  }
+
   /** Other peers answer late, or many start at once. This one may get its turns in time, and still shares their machine or network. */
   noteOverload(now: number): void {
     if (!this.#isOverloaded) this.#overloadedSince = now;

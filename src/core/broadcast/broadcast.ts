@@ -136,6 +136,11 @@ export class Broadcast {
     this.#io.emit(now, { type: "delivered", batch, round: 0, arrivedAt: now });
   }
 
+  /** See {@link Trees.plant}. */
+  plantTree(now: number, epoch: number, isChosen: () => boolean): void {
+    this.#trees.plant(now, epoch, isChosen);
+  }
+
   /** The root of the tree for a batch of this peer. */
   chooseTree(now: number, epoch: number): PeerId {
     return this.#trees.choose(now, epoch).id;

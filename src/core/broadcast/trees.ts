@@ -28,6 +28,8 @@ const detoursBurst = 6;
 const detoursPerSecond = 0.2;
 /** A new tree grows after this time, or up to twice as long: another root may appear nearby in the meantime. */
 const growDelayMs = 1_000;
+/** A tree is planted after this time. While a fleet starts, a peer soon hears of one with a lower id. */
+const plantDelayMs = 250;
 /** Other peers publish on a new tree only after this time: by then all peers know it. */
 const restMs = 2_000;
 /** Two paths to a root count as equally long if they differ by less than this share. */
@@ -100,6 +102,8 @@ export class Trees {
   /** Former parents. They send until the new parents certainly do. */
   #formerParents: { readonly tree: Tree; readonly edge: Edge; readonly at: number }[] = [];
   readonly #detours = new Budget(detoursPerSecond, detoursBurst);
+  /** Set while a tree is about to be planted. */
+  #isStillChosen: (() => boolean) | undefined;
   #uses = 0;
   /** The share of this peer's own messages among the latest 64 or so: 0 to 1. */
   #share = 0;
@@ -132,11 +136,11 @@ export class Trees {
     this.#share += (1 - this.#share) / 64;
     let tree = this.#trees.get(this.#self);
     if (tree === undefined || tree.readyAt > now) {
-      tree = this.#nearest(now, true) ?? tree ?? this.#root(now, true, now);
+      tree = this.#nearest(now, true) ?? tree ?? this.#planted(now) ?? this.#root(now, true, now);
       const isGrowing = this.#growTimer.isOn;
       // The budget runs out only for a peer that keeps publishing.
       const isWorthIt = tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
-      if (!isGrowing && (tree.id === this.#self || (isWorthIt && !this.#io.timers.isBusy))) {
+      if (!isGrowing && (tree.id === this.#self || isWorthIt) && !this.#io.timers.isBusy) {
         this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
       }
     }
@@ -148,6 +152,9 @@ export class Trees {
   /** Grows this peer's own tree by beacons, unless another root is near now. A flooded tree gets beacons as well. */
   grow(now: number): void {
     this.#growTimer.clear();
+    const isChosen = this.#isStillChosen;
+    this.#isStillChosen = undefined;
+    if (isChosen !== undefined && (this.#trees.size > 0 || !isChosen())) return;
     let own = this.#trees.get(this.#self);
     if (own === undefined) {
       const nearest = this.#nearest(now, false);
@@ -155,6 +162,14 @@ export class Trees {
       own = this.#root(now, false, now + restMs);
     }
     this.#tell([own]);
+  }
+
+  /** Grows a tree soon if this peer knows none, and `isChosen` then. Others can publish on it from their first batch on. */
+  plant(now: number, epoch: number, isChosen: () => boolean): void {
+    if (this.#trees.size > 0 || this.#growTimer.isOn || !isChosen()) return;
+    this.#epoch = epoch;
+    this.#isStillChosen = isChosen;
+    this.#growTimer.set(now + plantDelayMs);
   }
 
   /** Another peer's message was delivered, so this peer's own share shrinks. */
@@ -299,7 +314,8 @@ export class Trees {
       tree.parent = neighbor;
     }
     if (isFirst) this.#io.send(neighbor.link, { type: "graft", tree: undefined });
-    const used = [...this.#trees.values()].filter((tree) => isInUse(neighbor.since, tree));
+    const now = neighbor.since;
+    const used = [...this.#trees.values()].filter((tree) => isInUse(now, tree) || now - tree.readyAt < inUseMs);
     this.#tellOne(neighbor, used);
   }
 
@@ -423,6 +439,11 @@ export class Trees {
       nearest = tree;
     }
     return nearest;
+  }
+
+  /** A tree that some peers may not know yet. They flood the batch, which is still less than a flood by all. */
+  #planted(now: number): Tree | undefined {
+    return this.#nearest(now, false);
   }
 
   #isOld(now: number, tree: Tree): boolean {

@@ -273,6 +273,11 @@ export class Directory implements ComparedSet {
     this.#partitions.compared(now, record, isSame || isOfNeighbor);
   }
 
+  /** Whether no present peer has a lower id than this one. */
+  get hasLowestId(): boolean {
+    return this.#partitions.hasLowestId;
+  }
+
   /** See {@link Partitions.isLikely}. */
   get isSplitLikely(): boolean {
     return this.#partitions.isLikely;

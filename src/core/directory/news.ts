@@ -34,6 +34,7 @@ export class NewsSpreader {
   readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<never>;
   readonly #timer: Timer;
+  readonly #topicsTimer: Timer;
   readonly #records = new Map<string, Rumor<PeerRecord>>();
   readonly #accusations = new Map<string, Rumor<Accusation>>();
   readonly #throttle = new Throttle(burst);
@@ -45,6 +46,7 @@ export class NewsSpreader {
     this.#neighbors = neighbors;
     this.#io = io;
     this.#timer = io.timers.add("send-news", (now) => this.flush(now));
+    this.#topicsTimer = io.timers.get("send-topics");
   }
 
   /**
@@ -71,6 +73,8 @@ export class NewsSpreader {
     this.#timer.clear();
     if (this.#records.size + this.#accusations.size === 0) return;
     this.#throttle.passed(now, this.holdMs);
+    // Pages of topics that wait share these writes.
+    if (this.#topicsTimer.isOn) this.#topicsTimer.setBy(now);
     const records = [...this.#records.values()];
     const accusations = [...this.#accusations.values()];
     this.#records.clear();

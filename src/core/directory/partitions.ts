@@ -57,9 +57,14 @@ export class Partitions {
     this.#pulseTimer.set(now + pulseMs);
   }
 
-  /** Whether this peer has the lowest id, and must renew its record. Most peers find a lower id after a few entries. */
+  /** Whether this peer must renew its record. */
   isPulseDue(now: number): boolean {
     this.#pulseTimer.set(now + pulseMs * this.#stillness.factor(now));
+    return this.hasLowestId;
+  }
+
+  /** Most peers find a lower id after a few entries. */
+  get hasLowestId(): boolean {
     for (const { id } of this.#table.records()) if (id < this.#ownId && this.#table.isPresent(id)) return false;
     return true;
   }

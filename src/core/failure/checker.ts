@@ -161,7 +161,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   // Reasons for a check
 
-  /** Checks a peer whose link failed, or that too few peers accuse. `hasSpoken`: the peer was active a moment ago. */
+  /** Checks a neighbor that is silent, or whose link has failed. `hasSpoken`: the peer was active a moment ago. */
   check(now: number, id: PeerId, hasSpoken = false): void {
     const { members } = this.#sources;
     const record = members.get(id);
@@ -180,15 +180,28 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
     if (this.#isUntested(now, id)) return;
     if (reason === "refused") this.#accuse(now, record, "refused", true);
-    else if (reason === "timeout" && this.#budget.take(now, 1)) this.check(now, id);
+    else if (reason === "timeout") this.secondOpinion(now, id, true);
   }
 
-  /** A neighbor asks for an indirect probe of `subject`. */
-  requested(now: number, subject: PeerId): void {
-    const { members } = this.#sources;
-    const record = members.get(subject);
-    if (record === undefined || !members.isPresent(subject) || subject === this.#hello.self.id) return;
-    if (this.all.some((check) => check.record.id === subject) || this.#budget.take(now, 1)) this.#begin(now, record);
+  /**
+   * Checks a peer that others find silent, or to which a dial has timed out. Under overload a slow handshake says
+   * nothing, and one more would make it slower. So only a link that stands is used then.
+   *
+   * @param isUrgent - whether neighbors are asked too if the check fails
+   */
+  secondOpinion(now: number, id: PeerId, isUrgent: boolean): void {
+    const { members, links } = this.#sources;
+    const record = members.get(id);
+    if (record === undefined || !members.isPresent(id) || id === this.#hello.self.id) return;
+    if (this.io.timers.isOverloaded && !links.isStandingTo(id) && !this.#isSaidGone(id)) return;
+    if (!this.all.some((check) => check.record.id === id) && !this.#budget.take(now, 1)) return;
+    const check = this.#begin(now, record);
+    if (check !== undefined) check.isUrgent ||= isUrgent;
+  }
+
+  /** A refused dial costs nothing, and is evidence under any load. */
+  #isSaidGone(id: PeerId): boolean {
+    return this.#sources.members.accusationsOf(id).some(({ evidence }) => evidence === "refused");
   }
 
   /** This peer has witnessed a death, or a sign of a split. More peers may be affected. */
@@ -265,6 +278,11 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       check.redialAt = check.links.length >= dialsMax ? never : now + Math.ceil((check.deadline - now) / 2);
     }
     this.setTimer();
+  }
+
+  /** A check gets its time from the local health, and that has a cap: overload must not hide a frozen peer for long. */
+  protected override get isExtensible(): boolean {
+    return false;
   }
 
   protected override get nextAt(): number {
@@ -363,7 +381,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
-    else if (!health.isDoubtful(now)) {
+    else if (!health.isDoubtful(now) && !(isRoutine && this.io.timers.isOverloaded)) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
       const isUnresponsive =

@@ -122,7 +122,8 @@ export class CatchUp {
   timeout(now: number): void {
     const { fetch, gaps } = this.#parts;
     const neighbors = this.#parts.neighbors();
-    this.#timer.set(neighbors.length === 0 ? Number.POSITIVE_INFINITY : now + lookMs);
+    const pauseMs = lookMs * this.#io.timers.slowdown;
+    this.#timer.set(neighbors.length === 0 ? Number.POSITIVE_INFINITY : now + pauseMs);
     let count = 0;
     for (const [key, past] of this.#past) {
       if (this.#isHere(past)) this.#past.delete(key);

@@ -108,8 +108,9 @@ export class Fetch {
 
   get waitMs(): number {
     // While processes compete for processors, a batch that is late is not lost, and a repair would be as late.
-    const usualMs = this.#timers.isBusy ? waitMs * this.#timers.slowdown : this.#pace.atMost(waitMs);
-    return Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs);
+    const { isBusy, slowdown } = this.#timers;
+    const usualMs = isBusy ? waitMs * slowdown ** 2 : this.#pace.atMost(waitMs);
+    return Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs * slowdown);
   }
 
   /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */

@@ -96,7 +96,7 @@ export class Gaps {
     for (const log of [...this.#history.holed]) {
       while (this.#history.hasTooManyHoles(log)) this.giveUp(now, log, log.seen.lowestHole!);
       for (const neighbor of this.#look(now, log)) unclear.get(neighbor)!.add(log.origin);
-      this.#timer.setBy(now + holeLookMs);
+      this.#timer.setBy(now + holeLookMs * this.#io.timers.slowdown);
     }
     for (const [neighbor, ids] of unclear) this.#ask(neighbor, [...ids]);
   }
@@ -177,7 +177,8 @@ export class Gaps {
   /** Gives up lost messages. @returns the neighbors that must still tell what they have */
   #look(now: number, log: EpochView): readonly Neighbor[] {
     const { holeAfterMs } = this.#config;
-    if (now < log.holedAt + holeLookMs) return [];
+    // Under overload, batches on different trees overtake each other by seconds.
+    if (now < log.holedAt + holeLookMs * this.#io.timers.slowdown) return [];
     const holes = holesOf(log.seen.bounds);
     const hole = this.#holes.get(log) ?? {
       since: now,

@@ -99,7 +99,8 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     for (const one of [...this.all]) {
       // The failure of one conversation may have ended others.
       if (one.deadline > now || !this.all.includes(one)) continue;
-      if (isLate || this.#isSpared(now, one)) one.deadline = now + lateMs;
+      if (this.#isExtended(now, one)) continue;
+      if (isLate) one.deadline = now + lateMs;
       else {
         this.close(one);
         this.failed(now, one, "timeout");
@@ -108,13 +109,14 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     this.setTimer();
   }
 
-  /** Overload may begin after a deadline was set. A new attempt would then be no quicker, so the old one goes on. */
-  #isSpared(now: number, one: One): boolean {
+  /** Under overload a new attempt would be no quicker, and would waste the work of this one. So this one goes on. */
+  #isExtended(now: number, one: One): boolean {
     const { slowdown } = this.io.timers;
-    if (slowdown === 1 || one.state === "parting" || one.state === "greeted") return false;
+    if (slowdown === 1 || !this.isExtensible || one.state === "parting" || one.state === "greeted") return false;
     const since = this.#overdueSince.get(one) ?? now;
     this.#overdueSince.set(one, since);
-    return now - since < this.#timeoutMs * (slowdown - 1);
+    one.deadline = Math.min(now + this.#timeoutMs, since + this.#timeoutMs * (slowdown - 1) ** 2);
+    return one.deadline > now;
   }
 
   /** Sends a message, if there is one. Then the other side must answer in time, or (`parting`) close the link. */
@@ -144,6 +146,11 @@ export abstract class Conversations<One extends Conversation, Event = never> {
 
   protected setTimer(): void {
     this.timer.set(this.nextAt);
+  }
+
+  /** Whether deadlines grow under overload. */
+  protected get isExtensible(): boolean {
+    return true;
   }
 
   /** When {@link timeout} must run next. */

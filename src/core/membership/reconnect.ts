@@ -140,6 +140,9 @@ export class Reconnect {
       const isSuccessor = (one: Contact): boolean => one.address === address && one.id !== lost?.contact.id;
       if (now - since > forgetMs || ((lost === undefined || isVacated) && this.#isKnown(isSuccessor))) {
         this.#places.delete(address);
+      } else if (lost === undefined && !isVacated && this.#io.timers.isOverloaded) {
+        // The record of the peer there is most likely on its way.
+        place.callAt = now + jittered(this.#io.random, settledMs);
       } else if (this.#handshakes.all.every((one) => one.address !== address)) {
         if (this.#handshakes.dial(now, "recall", lost?.contact ?? address)) place.calls++;
       }
