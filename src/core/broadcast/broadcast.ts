@@ -147,11 +147,16 @@ export class Broadcast {
   }
 
   /** Passes a batch that went straight on to the neighbors that did not get it so. One from a tree has gone on already. */
-  relay(now: number, id: MessageId, root: PeerId, isFor: (neighbor: Neighbor) => boolean): void {
-    const holders = this.#neighbors.filter((neighbor) => !isFor(neighbor));
-    const kept = holders.length === this.#neighbors.length ? undefined : this.#history.get(id);
+  relay(now: number, id: MessageId, root: PeerId, isFor: (id: PeerId, epoch: number) => boolean): void {
+    const lacking = this.#neighbors.filter(({ contact, epoch }) => isFor(contact.id, epoch));
+    const kept = lacking.length === 0 ? undefined : this.#history.get(id);
     if (kept === undefined || kept.from >= 0) return;
-    this.#spread(now, this.#trees.use(now, root), kept.batch, kept.round, undefined, { holders });
+    const tree = this.#trees.use(now, root);
+    // If the root has the batch, it reaches every peer from above.
+    const spared = tree.epoch === 0 || isFor(root, tree.epoch) ? undefined : tree.parent;
+    const holders = this.#neighbors.filter((neighbor) => !lacking.includes(neighbor));
+    this.#spread(now, tree, kept.batch, kept.round, spared, { holders });
+    if (spared !== undefined && lacking.includes(spared)) this.#announce(now, [spared], kept.batch, root);
   }
 
   /** A batch has come straight from its origin. */

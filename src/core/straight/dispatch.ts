@@ -207,11 +207,14 @@ export class Dispatch {
     const dueAt = (oldest?.publishedAt ?? Number.POSITIVE_INFINITY) + this.#askAllAfterMs;
     this.#askTimer.set(dueAt > now ? dueAt : Number.POSITIVE_INFINITY);
     if (dueAt > now && !isUrgent) return;
+    const isLeftOut = (partner: Partner): boolean =>
+      partner.queue.all().some(({ isAwaited, asked }) => isAwaited && asked !== partner);
+    const others = [...this.#partners.known()].filter((partner) => isUrgent || isLeftOut(partner));
     for (const parcel of this.#awaited) parcel.asked = undefined;
     this.#awaited.clear();
     this.writeHeld(now);
     let left = isUrgent ? Number.POSITIVE_INFINITY : this.#sources.neighborsMax;
-    for (const partner of this.#partners.known()) {
+    for (const partner of others) {
       if (left > 0 && partner.askForReceipt() && partner.reach === "fine") left--;
     }
   }

@@ -10,7 +10,7 @@
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
-import type { Neighbor, PeerId } from "../identity.js";
+import type { PeerId } from "../identity.js";
 import { OwnInterest } from "../legacy/interest.js";
 import type { StandingLink } from "../links/standing-links.js";
 import { type Direct, type Forward, type Hello, listMax, type Straight, type StraightMessage } from "../message.js";
@@ -42,7 +42,7 @@ export type StraightEvent =
       readonly type: "relay";
       readonly id: MessageId;
       readonly tree: PeerId;
-      readonly isFor: (neighbor: Neighbor) => boolean;
+      readonly isFor: (id: PeerId, epoch: number) => boolean;
     }
   | { readonly type: "gap"; readonly gap: Gap };
 
@@ -205,7 +205,7 @@ export class StraightWay {
     if (this.#isTiny || all.every(isServed)) return this.#dispatch.send(now, batch, true, isAwaited);
     this.#builder.published(now);
     const readers = all.filter(isServed);
-    // Each of the rest gets a copy from all its neighbors on the tree, which are two on average.
+    // The rest pass it on along the tree, mostly to peers that have it. With fewer links, the tree alone is cheaper.
     if (2 * readers.length < all.length || all.length - readers.length > listMax) return undefined;
     // A peer of release 0.3 forwards nothing.
     if (this.#sources.topics.isMixed) return undefined;
@@ -217,7 +217,7 @@ export class StraightWay {
   }
 
   #relay(now: number, { origin, epoch }: Pick<MessageId, "origin" | "epoch">, { seq, tree, to }: Forward): void {
-    const isFor = (neighbor: Neighbor): boolean => to.includes(markOf(neighbor.contact.id, neighbor.epoch) >>> 0);
+    const isFor = (id: PeerId, itsEpoch: number): boolean => to.includes(markOf(id, itsEpoch) >>> 0);
     this.#io.emit(now, { type: "relay", id: { origin, epoch, seq }, tree, isFor });
   }
 
