@@ -2,7 +2,7 @@
  * The changing subscriptions of a run, and its messages with `retain: false`.
  *
  * A peer gets such a message once, and in order. If its subscription was ready and has lasted, it gets the message or is
- * told of the loss, as long as the publisher runs.
+ * told of the loss, as long as the publisher runs. In the end, all peers know all subscriptions.
  */
 import { type Batch, unretainedSeqMin } from "../../core/batch.js";
 import type { Gap, PeerEvent } from "../../core/peer-events.js";
@@ -94,6 +94,10 @@ export class Unretained {
     for (const life of honest) {
       for (const [pattern, { knownTo, owed }] of this.#subscriptions.get(life) ?? []) {
         if (knownTo === undefined) return this.#violation(life, "all of it, or told", `is never ready for ${pattern}`);
+        const unaware = honest.find((other) => isAliveTo(other, life) && !knowsOf(other, life, pattern));
+        if (unaware !== undefined) {
+          return this.#violation(unaware, "everyone agrees", `does not know that peer ${life.number} reads ${pattern}`);
+        }
         const lacking = new Map<Life, number>();
         for (const { by, token, seq } of owed) {
           const { tokens, gaps } = this.#streamOf(life, keyOf(by));
@@ -166,6 +170,11 @@ function keyOf({ id: origin, epoch }: Life): LifeKey {
 function isAliveTo({ core }: Life, { id, epoch }: Life): boolean {
   const state = core.peer(id);
   return state?.status === "alive" && state.epoch === epoch;
+}
+
+/** Whether the table of topics has a subscription of another peer, if the table is in use. */
+function knowsOf({ core: { topics } }: Life, { id, epoch }: Life, pattern: string): boolean {
+  return topics.isMixed || (topics.of(id, epoch)?.match("subscribes", pattern) ?? 0) > 0;
 }
 
 function lostIn(gaps: readonly Gap[]): number {

@@ -202,4 +202,12 @@ export const mutations: readonly Mutation[] = [
     promise: "own name only",
     foundBy: 2_299,
   },
+  {
+    name: "a subscription is ready before any other peer knows of it",
+    file: "core/topics/polls.js",
+    from: "if (!this.#awaitsAny(kind, ids()))",
+    to: "if (now >= 0)",
+    promise: "all of it, or told",
+    foundBy: 1,
+  },
 ];

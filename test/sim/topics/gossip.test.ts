@@ -1,7 +1,7 @@
 /** How the logs of topics reach all peers, and what that costs. */
 import { describe, expect, test } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
-import { topicsCapability } from "../../../src/core/message.js";
+import type { PeerTuning } from "../../../src/core/config.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { workersMax } from "../../../src/core/topics/own-topics.js";
 import { forgeryMark } from "../../../src/sim/scenario/forgeries.js";
@@ -196,7 +196,8 @@ describe("many topics of one peer", () => {
 });
 
 seededRuns("calls and subscriptions work before, beside and after a peer without the table", 6, async (randomSeed) => {
-  const { world, peers } = await settled(5, { randomSeed });
+  const tuning: { directory?: PeerTuning["directory"] } = {};
+  const { world, peers } = await settled(5, { randomSeed, tuning });
   const [caller, server] = peers;
   let round = 0;
   const check = async (by: Peer, at: Peer) => {
@@ -212,11 +213,9 @@ seededRuns("calls and subscriptions work before, beside and after a peer without
   };
   const mixed = () => peers.map((peer) => world.of(peer).process.core.topics.isMixed);
   await check(caller, server);
+  // Like a peer of an older release, it passes no pages on.
+  tuning.directory = { directory: "neighbors" };
   const old = world.add();
-  world.alter = (message) =>
-    message.type === "hello" && message.self.id === old.id
-      ? { ...message, capabilities: message.capabilities & ~topicsCapability }
-      : message;
   await world.run(1_000);
   expect(mixed()).toEqual(peers.map(() => true));
   await check(caller, server);
