@@ -48,7 +48,7 @@ describe("docs/api", () => {
     const faults = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
     const promises = namesIn("src/sim/scenario/promises.ts", /^ {2}\| "([a-z ,]+)"/gm);
     expect(faults.length).toBeGreaterThan(18);
-    expect(promises).toHaveLength(11);
+    expect(promises).toHaveLength(12);
     expect(misdeeds).toHaveLength(8);
     const names = [...Object.keys(sim), ...faults, ...promises, ...misdeeds];
     expect(names.filter((name) => !text.includes(`\`${name}`))).toEqual([]);

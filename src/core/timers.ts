@@ -180,11 +180,11 @@ export class Timers {
   }
 
   /**
-   * Factor for waits that end in more work, such as a check or a repair: 1, and up to 4 while this process is overloaded.
+   * Factor for waits that end in more work, such as a check or a repair: 1, or 4 while this process is overloaded.
    * Others are then mostly overloaded too, and that work would keep them so.
    */
   get slowdown(): number {
-    return this.#isOverloaded ? overloadFactor : this.#lagMs >= 2 * busyMs ? 2 : 1;
+    return this.#isOverloaded ? overloadFactor : 1;
   }
 
   /** Whether {@link slowdown} is at its limit. */

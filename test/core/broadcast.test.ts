@@ -48,10 +48,20 @@ describe("the broadcast", () => {
     const before = forest.duplicates;
     for (let i = 0; i < 80; i++) {
       const origin = forest.random.below(150);
+      // A tree is worth its beacons only for a peer that keeps publishing.
+      for (let more = 0; more < 7; more++) forest.publish(origin, { runMs: 1 });
       expect(forest.lacking(forest.publish(origin), origin)).toBe(0);
     }
     expect(forest.peers[0]!.core.broadcast.trees.length).toBeGreaterThan(5);
-    expect(forest.duplicates - before).toBeLessThan(0.0075 * 80 * 149);
+    expect(forest.duplicates - before).toBeLessThan(0.0075 * 8 * 80 * 149);
+  });
+
+  seededRuns("peers that publish now and then grow no trees", 3, (randomSeed) => {
+    const forest = new Forest(randomSeed, 150);
+    forest.publish(0, { runMs: 10_000 });
+    const before = forest.sent("beacons");
+    for (let origin = 1; origin <= 25; origin++) expect(forest.lacking(forest.publish(origin), origin)).toBe(0);
+    expect([forest.peers[0]!.core.broadcast.trees.length, forest.sent("beacons")]).toEqual([1, before]);
   });
 
   seededRuns("keeps its trees whole under a busy stream: nothing is fetched, hardly a copy sent", 3, (randomSeed) => {

@@ -440,7 +440,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   #retry(now: number, outbox: Outbox): void {
     const { to } = outbox;
     // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
-    const isSlow = this.io.timers.slowdown > 1 && outbox.deadline - now > sendTimeoutMs - overloadWaitMs;
+    const isSlow = this.io.timers.isOverloaded && outbox.deadline - now > sendTimeoutMs - overloadWaitMs;
     if (isSlow && this.#linksTo(to).length > 0) {
       outbox.retryAt = now + retryMs;
       return;

@@ -54,9 +54,9 @@ export class NewsSpreader {
    * with the network: all together then send about as many frames as a small one. A busy peer collects more, too.
    */
   get holdMs(): number {
-    const { isBusy, slowdown } = this.#io.timers;
+    const { isBusy, isOverloaded } = this.#io.timers;
     const factor = (this.#table.present / holdPeers) * (isBusy ? holdFactorMax : 1);
-    return Math.ceil(this.#holdMs * Math.min(holdFactorMax * Math.max(1, slowdown / 2), factor));
+    return Math.ceil(this.#holdMs * Math.min(holdFactorMax * (isOverloaded ? 2 : 1), factor));
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */

@@ -155,7 +155,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** A peer has joined or moved. If it dies right now, those that have links to it still notice. */
   appeared(now: number, { id, epoch }: PeerRecord): void {
     // A process that starts needs much processor time, and so do its first neighbors. Where many do, all are slow.
-    if (now - epoch < startingMs && !this.#starts.take(now, 1)) this.io.timers.noteOverload(now);
+    const isWave = now - epoch < startingMs && !this.#starts.take(now, 1);
+    if (isWave && this.io.timers.isBusy) this.io.timers.noteOverload(now);
     setRecent(this.#untested, id, now + untestedFactor * this.#config.checkTimeoutMs, sightingsMax);
   }
 

@@ -17,6 +17,8 @@ import type { History } from "./history.js";
 const waitMs = 300;
 /** Upper limit for {@link waitMs} when batches come late. */
 const waitMaxMs = 2_000;
+/** The wait of an overloaded peer. A batch then takes up to a second for each hop of a tree. */
+const overloadWaitMs = 5_000;
 /** The next neighbor is asked if one sends nothing for this time, or for 1.5 times the longest recent delay. */
 const retryMs = 400;
 /** Upper limit for {@link retryMs} when batches come late. */
@@ -108,8 +110,8 @@ export class Fetch {
 
   get waitMs(): number {
     // While processes compete for processors, a batch that is late is not lost, and a repair would be as late.
-    const { isBusy, slowdown } = this.#timers;
-    const usualMs = isBusy ? waitMs * slowdown ** 2 : this.#pace.atMost(waitMs);
+    const { isBusy, isOverloaded, slowdown } = this.#timers;
+    const usualMs = isOverloaded ? overloadWaitMs : isBusy ? waitMs : this.#pace.atMost(waitMs);
     return Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs * slowdown);
   }
 

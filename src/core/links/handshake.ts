@@ -41,6 +41,9 @@ export interface Conversation {
   deadline: number;
 }
 
+/** Under overload, a step gets its time again this often. Some 30 s outlast a burst, and still end a dial to nowhere. */
+const extensionsMax = 9;
+
 /** The conversations of one part of a peer. */
 export abstract class Conversations<One extends Conversation, Event = never> {
   /** Oldest first. Read-only outside. */
@@ -111,11 +114,10 @@ export abstract class Conversations<One extends Conversation, Event = never> {
 
   /** Under overload a new attempt would be no quicker, and would waste the work of this one. So this one goes on. */
   #isExtended(now: number, one: One): boolean {
-    const { slowdown } = this.io.timers;
-    if (slowdown === 1 || !this.isExtensible || one.state === "parting" || one.state === "greeted") return false;
+    if (!this.io.timers.isOverloaded || !this.isExtensible || one.state === "parting" || one.state === "greeted") return false;
     const since = this.#overdueSince.get(one) ?? now;
     this.#overdueSince.set(one, since);
-    one.deadline = Math.min(now + this.#timeoutMs, since + this.#timeoutMs * (slowdown - 1) ** 2);
+    one.deadline = Math.min(now + this.#timeoutMs, since + this.#timeoutMs * extensionsMax);
     return one.deadline > now;
   }
 

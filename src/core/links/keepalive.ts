@@ -299,7 +299,7 @@ export class Keepalive {
     );
     const ackDueAt = unansweredSince === never ? 0 : sentAt + timeoutMs;
     // Probes are a third of all frames in a fleet, so they give way to the application.
-    const intervalMs = probeIntervalMs * Math.max(1, this.#io.timers.slowdown / 2);
+    const intervalMs = probeIntervalMs * (this.#io.timers.isOverloaded ? 2 : 1);
     return Math.max(ackDueAt, Math.min(heardAt + intervalMs, ackedAt + 3 * intervalMs));
   }
 

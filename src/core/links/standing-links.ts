@@ -253,7 +253,7 @@ export class StandingLinks {
 
   /** Whether a part may dial once more, because an answer is late. */
   takeRedial(now: number): boolean {
-    return this.#timers.slowdown === 1 && this.#redials.take(now, 1);
+    return !this.#timers.isOverloaded && this.#redials.take(now, 1);
   }
 
   isOpen({ link }: Pick<StandingLink, "link">): boolean {

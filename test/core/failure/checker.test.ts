@@ -36,6 +36,7 @@ function scene() {
   const table = new DirectoryTable(directoryDefaults, new Timers(), () => {});
   table.put(1_000, record);
   const neighbors = others.map((id, index) => ({ link: 100 + index, contact: { id } }) as unknown as Neighbor);
+  const links = { isStanding: false, hasRedials: true };
   const sources = {
     members: table,
     suspicion: {
@@ -47,13 +48,14 @@ function scene() {
     health: new LocalHealth(),
     stillness: new Stillness(),
     neighbors: () => neighbors,
+    links: { isStandingTo: () => links.isStanding, takeRedial: () => links.hasRedials },
   } as unknown as CheckerSources;
   const part = partIo<CheckerEvent>();
   const checker = new Checker(directoryDefaults, helloOf(), sources, part.io);
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);
-  return { checker, health: sources.health, table, neighbors, accused, found, ...part, run };
+  return { checker, health: sources.health, table, links, neighbors, accused, found, ...part, run };
 }
 
 /** The first link that is dialed. */
@@ -97,24 +99,52 @@ describe("a check", () => {
     io.timers.get("check-next-peer").set(1_000);
     run(1_000);
     io.timers.get("check-next-peer").clear();
-    if (isAsked) checker.requested(1_000, record.id);
+    if (isAsked) checker.secondOpinion(1_000, record.id, false);
     run(1_000 + factor * directoryDefaults.checkTimeoutMs - 1);
     expect([accused, dialed.length]).toEqual([[], 3]);
     run(1_000 + factor * directoryDefaults.checkTimeoutMs);
     expect(accused).toEqual(["silent"]);
   });
 
-  test.each([
-    ["hurries the sweep", false],
-    ["leaves the sweep alone if this peer doubts itself", true],
-  ])("that gets no answer %s", (_name, isDoubtful) => {
-    const { checker, health, io, run } = scene();
+  test("that gets no answer leaves the sweep alone, which only a death hurries", () => {
+    const { checker, io, run } = scene();
     const sweep = io.timers.get("check-next-peer");
     sweep.set(100_000);
     checker.check(1_000, record.id);
-    if (isDoubtful) health.hearsNobody(1_000);
     run(1_000 + directoryDefaults.checkTimeoutMs);
-    expect(sweep.at === 100_000).toBe(isDoubtful);
+    expect(sweep.at).toBe(100_000);
+    checker.hurry(3_000);
+    expect(sweep.at).toBeLessThan(3_000 + directoryDefaults.sweepIntervalMs / 4);
+  });
+
+  test("dials once if the budget for further dials is used up", () => {
+    const { checker, links, dialed, accused, run } = scene();
+    links.hasRedials = false;
+    checker.check(1_000, record.id);
+    run(10_000);
+    expect([dialed.length, accused]).toEqual([1, ["silent"]]);
+  });
+
+  test.each([
+    [false, 0],
+    [true, 1],
+  ])("for another peer needs a standing link under overload (%s: %i checks)", (isStanding, checks) => {
+    const { checker, links, io } = scene();
+    links.isStanding = isStanding;
+    io.timers.noteOverload(1_000);
+    checker.secondOpinion(1_000, record.id, true);
+    checker.dialFailed(1_000, record, "timeout");
+    expect(checker.checkCount).toBe(checks);
+  });
+
+  test("for other peers has a budget", () => {
+    const { checker } = scene();
+    for (let asked = 0; asked < 100; asked++) {
+      checker.secondOpinion(1_000, record.id, false);
+      checker.linkUp(1_000, asked);
+      checker.receive(1_000, asked, helloOf(subject));
+    }
+    expect(checker.checkCount).toBe(16);
   });
 
   test("that is refused, or answered by another peer, accuses at once", () => {
@@ -129,7 +159,7 @@ describe("a check", () => {
 
   test("that fails for a missed peer is repeated by neighbors, and one that a neighbor asks for is not", () => {
     const { checker, neighbors, accused, sent, run } = scene();
-    checker.requested(1_000, subject!);
+    checker.secondOpinion(1_000, subject!, false);
     run(10_000);
     expect([accused, sent]).toEqual([["silent"], []]);
     checker.check(10_000, subject!);

@@ -15,22 +15,45 @@ async function starve(world: StraightWorld, peer: Peer, forMs: number, atEach = 
   }
 }
 
-test("a publisher dials its readers one after the other", async () => {
+test("a publisher builds its links one after the other, and no message waits for one", async () => {
   const { world } = await settled(24);
   await world.run(20_000);
   const newcomer = world.add();
   await world.run(500);
-  const { got } = world.read(world.strangerTo(newcomer));
+  const readers = world.peers.map((peer) => world.read(peer));
+  const dials = () => newcomer.counters().dials!;
+  const before = dials();
   void world.publish(newcomer, "news");
-  const dials: number[] = [];
+  await world.run(50);
+  expect([readers.map(({ got }) => got), dials()]).toEqual([readers.map(() => [1]), before]);
+  const steps: number[] = [];
   for (let step = 0; step < 100; step++) {
-    const before = world.network.counters.dials;
-    await world.run(3);
-    dials.push(world.network.counters.dials - before);
+    const earlier = dials();
+    await world.run(50);
+    steps.push(dials() - earlier);
   }
-  expect(dials.filter((count) => count > 0).length).toBeGreaterThan(8);
-  expect(Math.max(...dials)).toBeLessThanOrEqual(2);
-  expect(got).toEqual([1]);
+  expect(steps.filter((count) => count > 0).length).toBeGreaterThan(15);
+  expect(Math.max(...steps)).toBe(1);
+  world.frames = [];
+  await world.stream(newcomer, 1, 100);
+  expect([world.count(["straight"]), world.count(["gossip", "forward"])]).toEqual([24, 0]);
+});
+
+test("a tree brings a batch to just those readers that have no link to its publisher", async () => {
+  const { world, publisher } = await settled(24);
+  await world.stream(publisher, 10, 1_000);
+  const stranger = world.strangerTo(publisher);
+  const { got } = world.read(stranger, "news", { history: "none" });
+  await world.run(100);
+  world.separate(publisher, stranger);
+  await world.stream(publisher, 20, 500);
+  const before = got.length;
+  world.frames = [];
+  await world.stream(publisher, 4, 50);
+  expect(got.length - before).toBe(4);
+  expect(world.count(["straight"])).toBe(4 * 22);
+  expect(world.count(["gossip"], stranger)).toBeGreaterThanOrEqual(4);
+  expect(world.count(["gossip"])).toBeLessThanOrEqual(4 * 5);
 });
 
 test("a late receipt is asked of five more readers, not of all", async () => {
