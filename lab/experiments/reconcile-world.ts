@@ -99,7 +99,12 @@ export class ReconcilePeer {
     this.#serve = new Serve(this.history, io);
     this.#gaps = new Gaps(config, this.history, this.fetch, neighbors, io);
     this.#inventory = new Inventory(config, this.history, this.fetch, this.#gaps, io);
-    const sets = { directory: nothing, messages: this.#inventory, entries: nothing, topics: { ...nothing, versionsFor: () => undefined } };
+    const sets = {
+      directory: nothing,
+      messages: this.#inventory,
+      entries: nothing,
+      topics: { ...nothing, versionsFor: () => undefined },
+    };
     this.#comparison = new Comparison(config.reconcileIntervalMs, sets, io);
   }
 

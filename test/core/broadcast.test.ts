@@ -49,11 +49,11 @@ describe("the broadcast", () => {
     for (let i = 0; i < 80; i++) {
       const origin = forest.random.below(150);
       // A tree is worth its beacons only for a peer that keeps publishing.
-      for (let more = 0; more < 7; more++) forest.publish(origin, { runMs: 1 });
+      for (let more = 0; more < 15; more++) forest.publish(origin, { runMs: 1 });
       expect(forest.lacking(forest.publish(origin), origin)).toBe(0);
     }
     expect(forest.peers[0]!.core.broadcast.trees.length).toBeGreaterThan(5);
-    expect(forest.duplicates - before).toBeLessThan(0.0075 * 8 * 80 * 149);
+    expect(forest.duplicates - before).toBeLessThan(0.0075 * 16 * 80 * 149);
   });
 
   seededRuns("peers that publish now and then grow no trees", 3, (randomSeed) => {

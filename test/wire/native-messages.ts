@@ -243,6 +243,12 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     removed: fc.array(text),
   }),
   dropped: fc.record({ type: fc.constant("dropped" as const), number, count: number, seq: number }),
+  forward: fc.record({
+    type: fc.constant("forward" as const),
+    seq: number,
+    tree: peerId,
+    to: fc.array(fc.integer({ min: 0, max: 0xffff_ffff }), { maxLength: 8 }),
+  }),
   spread: fc.record({ type: fc.constant("spread" as const), seq: number, count: number }),
   "dial-request": fc.record({ type: fc.constant("dial-request" as const), address }),
   "dial-report": fc.record({

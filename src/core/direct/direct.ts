@@ -66,6 +66,8 @@ export interface DirectSources {
 
 interface DirectLink extends Conversation {
   readonly contact: PeerProcess;
+  /** Messages of others that wait until the link is up. */
+  forwarded?: (Direct | Receipt)[];
 }
 
 /** What was received from one process of a peer. */
@@ -110,6 +112,9 @@ const parkedMax = 100_000;
 const receiptDelayMs = 50;
 /** A receipt for a reply waits this long for the next question to ride on. A closing responder waits for it. */
 const replyReceiptDelayMs = 5;
+/** Limits for the messages of others that wait for one link. With all dials, that is 16 MiB at most. */
+const forwardedMax = 64;
+const forwardedMaxBytes = 4_096;
 /** Processes of peers whose last number is remembered. */
 const heardMax = 100_000;
 
@@ -212,6 +217,10 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
       ) {
         one.state = "greeted";
         this.#touch(now, one);
+        for (const waiting of one.forwarded?.splice(0) ?? []) {
+          this.io.send(link, waiting);
+          if (waiting.type === "direct") waiting.batch.release?.();
+        }
         const outbox = this.#outboxes.get(keyOf(one.contact));
         if (outbox !== undefined) this.#transmit(now, outbox);
       } else this.close(one);
@@ -456,14 +465,25 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     this.#transmit(now, outbox);
   }
 
-  /** Forwards a message to a peer that its sender can't reach. Nothing is stored, because the sender tries again. */
+  /** Forwards a message to a peer that its sender can't reach. What is lost here, the sender sends again. */
   #passOn(now: number, from: PeerId, message: Direct | Receipt): void {
     const { members } = this.#sources;
     const to = members.get(message.to);
     const isFirstHop = message.type === "receipt" ? message.by === from : message.batch.origin === from;
     if (!isFirstHop || to === undefined || !members.isPresent(to.id)) return;
     const link = this.#sources.neighbors().find(({ contact }) => contact.id === to.id)?.link ?? this.#linkTo(now, to);
-    if (link !== undefined) this.io.send(link, message);
+    if (link !== undefined) {
+      this.io.send(link, message);
+      return;
+    }
+    // The sender takes another neighbor at each retry, so without this its first message might never get through.
+    const [opening] = this.#linksTo(to);
+    const isSmall = message.type === "receipt" || message.batch.payloadBytes <= forwardedMaxBytes;
+    if (opening === undefined || !isSmall) return;
+    opening.forwarded ??= [];
+    if (opening.forwarded.length >= forwardedMax) return;
+    if (message.type === "direct") message.batch.hold?.();
+    opening.forwarded.push(message);
   }
 
   #heardDirect(now: number, link: LinkId, from: PeerId, message: Direct): void {

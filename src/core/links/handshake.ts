@@ -114,7 +114,8 @@ export abstract class Conversations<One extends Conversation, Event = never> {
 
   /** Under overload a new attempt would be no quicker, and would waste the work of this one. So this one goes on. */
   #isExtended(now: number, one: One): boolean {
-    if (!this.io.timers.isOverloaded || !this.isExtensible || one.state === "parting" || one.state === "greeted") return false;
+    if (!this.io.timers.isOverloaded || !this.isExtensible || one.state === "parting" || one.state === "greeted")
+      return false;
     const since = this.#overdueSince.get(one) ?? now;
     this.#overdueSince.set(one, since);
     one.deadline = Math.min(now + this.#timeoutMs, since + this.#timeoutMs * extensionsMax);
