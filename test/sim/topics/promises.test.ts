@@ -108,6 +108,21 @@ describe("with a frozen bystander", () => {
   });
 });
 
+seededRuns("drain waits for slow requests that were sent before their responder ended", 6, async (randomSeed) => {
+  const bandwidth = { linkBytesPerS: 1_000_000 };
+  const { world, peers } = await settled(12, { randomSeed, bandwidth, isSettlingByItself: false });
+  const [caller] = peers;
+  // Polls take other links than the request.
+  const leaver = world.strangerTo(caller);
+  const stop = leaver.answer("t", () => "");
+  await world.until(caller.request("t"));
+  const codes = [1, 2, 3].map(() => codeOf(caller.request("t", new Uint8Array(500_000))));
+  caller.answer("t", () => "");
+  stop();
+  await world.until(leaver.drain());
+  expect(await world.until(Promise.all(codes))).toEqual(codes.map(() => "resolved"));
+});
+
 test("ready() repeats a poll whose acks were lost", async () => {
   const { world, peers } = await settled(5);
   world.alterNews(() => ({ acks: [] }));
