@@ -354,11 +354,11 @@ export class EventRouter {
 
   /**
    * The peer with the lowest id grows a tree once the network is too large for links between all. Otherwise each of the
-   * first publishers would find no tree, and flood.
+   * first publishers would find no tree, and flood. With the straight way turned off, trees grow as in Plumtree.
    */
   #plantTree(now: number): void {
-    const { directory, broadcast, self } = this.#parts;
-    if (directory.table.present <= smallNetworkMax) return;
+    const { directory, broadcast, straight, self } = this.#parts;
+    if (!straight.isSmall || directory.table.present <= smallNetworkMax) return;
     broadcast.plantTree(now, self.epoch, () => directory.hasLowestId);
   }
 

@@ -52,6 +52,7 @@ const timerNames = [
   "tidy-entries", // IDLE if the maps have entries: every 60 s
   "work-on-entries",
   "end-copy-search",
+  "offer-copy",
   "expire-flushes",
 
   // broadcast/, history/
@@ -169,6 +170,8 @@ export class Timers {
   readonly #schedule = new Schedule();
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
+  /** When timers last ran. For a part that sets one, but is not told the time. */
+  ranAt = 0;
   #lagMs = 0;
   #isOverloaded = false;
   #overloadedSince = 0;
@@ -235,6 +238,7 @@ export class Timers {
    * @param afterEach - runs after each handler
    */
   run(now: number, afterEach?: TimerHandler): void {
+    this.ranAt = now;
     if (this.next <= now) this.#lagMs = Math.floor((3 * this.#lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
     if (this.#lagMs >= overloadedMs) this.noteOverload(now);
     this.#isOverloaded &&= now < this.#overloadedUntil;

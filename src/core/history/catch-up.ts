@@ -66,6 +66,7 @@ export class CatchUp {
   readonly #distances = new WeakMap<Neighbor, number>();
   readonly #listed = new WeakSet<Neighbor>();
   #distance = 0;
+  #isDistanceUntold = false;
   #hasSearched = false;
   #isListed = false;
   #isDone = false;
@@ -124,6 +125,8 @@ export class CatchUp {
     const neighbors = this.#parts.neighbors();
     const pauseMs = lookMs * this.#io.timers.slowdown;
     this.#timer.set(neighbors.length === 0 ? Number.POSITIVE_INFINITY : now + pauseMs);
+    if (this.#isDistanceUntold) for (const neighbor of neighbors) this.#askForList(neighbor);
+    this.#isDistanceUntold = false;
     let count = 0;
     for (const [key, past] of this.#past) {
       if (this.#isHere(past)) this.#past.delete(key);
@@ -161,7 +164,9 @@ export class CatchUp {
     if (distance >= distanceMax || (this.#isListed && this.#past.size === 0)) this.#finish(now);
     else if (distance !== this.#distance) {
       this.#distance = distance;
-      for (const neighbor of neighbors) this.#askForList(neighbor);
+      // In a fleet that starts together, each step costs a frame on every link. A busy peer tells at its next look.
+      this.#isDistanceUntold = this.#io.timers.isBusy;
+      if (!this.#isDistanceUntold) for (const neighbor of neighbors) this.#askForList(neighbor);
     }
   }
 

@@ -20,6 +20,8 @@ const searchMinMs = 2_000;
 /** It looks longer while dials are under way, but dead addresses may be dialed for ever. */
 const searchMaxMs = 10_000;
 const searchStepMs = 250;
+/** In a fleet that starts together, each step of the count costs a frame on every link. A busy peer pauses so long. */
+const busyOfferMs = 100;
 /** A neighbor that offers this many times the entries of the copied one is copied too: that one had started alone. */
 const largerFactor = 1.1;
 
@@ -45,7 +47,8 @@ interface Source {
 /** One peer's way to its first copy. */
 export class FirstCopy {
   readonly #sources: FirstCopySources;
-  readonly #io: Pick<PartIo<never>, "send">;
+  readonly #io: Pick<PartIo<never>, "send" | "timers">;
+  readonly #offerTimer: Timer;
   readonly #neighbors = new Map<Neighbor, Source>();
   #distance = 1;
   /** The largest offer of a whole copy that has arrived; undefined before the first. */
@@ -56,9 +59,10 @@ export class FirstCopy {
   #linkedAt: number | undefined;
   #hasSearched = false;
 
-  constructor(sources: FirstCopySources, io: Pick<PartIo<never>, "send">) {
+  constructor(sources: FirstCopySources, io: Pick<PartIo<never>, "send" | "timers">) {
     this.#sources = sources;
     this.#io = io;
+    this.#offerTimer = io.timers.add("offer-copy", () => this.#offerAll());
   }
 
   /** Whether all entries from before this peer's start have arrived. */
@@ -157,10 +161,17 @@ export class FirstCopy {
   #setDistance(distance: number): void {
     if (distance === this.#distance) return;
     this.#distance = distance;
-    for (const neighbor of this.#neighbors.keys()) this.#offer(neighbor);
+    const { isBusy, slowdown, ranAt } = this.#io.timers;
+    if (isBusy && !this.isDone) this.#offerTimer.setBy(ranAt + busyOfferMs * slowdown);
+    else this.#offerAll();
     if (!this.isDone) return;
     this.#neighbors.clear();
     this.#sources.timer.clear();
+  }
+
+  #offerAll(): void {
+    this.#offerTimer.clear();
+    for (const neighbor of this.#neighbors.keys()) this.#offer(neighbor);
   }
 
   #offer(neighbor: Neighbor): void {
