@@ -49,6 +49,12 @@ const exchangeAfterMs = 5_000;
  */
 const evictionsPerSecond = 2;
 const evictionsBurst = 3;
+/**
+ * The budget for contacts that turn out to be gone. The burst finds a living one after 95 % of all peers have died. The
+ * last survivor would otherwise dial the dead several times a second. Seeds and given addresses are not limited.
+ */
+const failedDialsPerSecond = 0.5;
+const failedDialsBurst = 100;
 /** The budget for dials that would only fill the last place. Most of them end in a refusal, as most peers are full. */
 const spareDialsPerSecond = 1 / 15;
 const spareDialsBurst = 2;
@@ -119,6 +125,7 @@ export class Overlay {
   readonly #reconnect: Reconnect;
   readonly #stillness = new Stillness();
   readonly #evictions = new Budget(evictionsPerSecond, evictionsBurst);
+  readonly #failedDials = new Budget(failedDialsPerSecond, failedDialsBurst);
   readonly #spareDials = new Budget(spareDialsPerSecond, spareDialsBurst);
   /** The peer for which a neighbor is about to drop this one. That peer has room, so it is asked first. */
   #successor: Contact | undefined;
@@ -633,6 +640,7 @@ export class Overlay {
       const address = typeof next === "string" ? next : next.address;
       const id = typeof next !== "string" && this.#ask.isUndialable?.(next.id) ? next.id : undefined;
       if (this.#handshakes.searches(id).some((one) => one.address === address)) continue;
+      if (typeof next !== "string" && !this.#failedDials.take(now, 0)) continue;
       if (!this.#handshakes.dial(now, "search", next)) {
         // There were too many dials lately. But contacts are left, so this peer is not lonely.
         if (searches === 0) this.#searchLater(now);
@@ -674,6 +682,7 @@ export class Overlay {
       }
     } else if (contact === undefined) this.#io.emit(now, { type: "address-failed", address, reason });
     else if (state !== "asked") {
+      if (purpose === "search") this.#failedDials.spend(now, 1);
       // A lost peer that is still missing is not a change.
       if (purpose !== "recall") this.stir(now);
       this.#io.emit(now, { type: "dial-failed", contact, reason });

@@ -150,7 +150,7 @@ export class Dispatch {
     if (isRetained) this.#uplink.sent(now, parcel);
     if (asked !== undefined) this.#give(now, asked, parcel);
     for (let i = 0; i < readers.length; i++) if (readers[i] !== asked) this.#give(now, readers[i]!, parcel);
-    if (!isRetained) for (const absent of this.#partners.absent) if (absent.reads(topics)) absent.lose(parcel);
+    if (!isRetained) for (const absent of this.#partners.absent) if (absent.reads(topics, true)) absent.lose(parcel);
     if (parcel.isAwaited && readers.length > 0) {
       this.#awaited.add(parcel);
       this.#askTimer.setBy(now + this.#askAllAfterMs);

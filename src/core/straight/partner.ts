@@ -156,13 +156,13 @@ export class Partner {
     return this.#isAsking || this.#lacksInterest || this.queue.first?.isRetained !== false || this.isInterestKnown;
   }
 
-  /** Whether it may subscribe to one of these topics. `isRetained`: a wrong "no" would only delay the batch. */
-  reads(topics: readonly string[], isRetained = false): boolean {
+  /** Whether it may subscribe to one of these topics. `trustsTable`: even if that may be behind. */
+  reads(topics: readonly string[], trustsTable = false): boolean {
     if (this.#interestVersion < this.#outdatedBelow || this.interest?.hasAny(topics)) return true;
     const known = this.#sources.topicsOf(this.process);
     if (known !== undefined)
       for (let i = 0; i < topics.length; i++) if (known.match("subscribes", topics[i]!)) return true;
-    return !(this.isInterestKnown || (isRetained && known !== undefined));
+    return !(this.isInterestKnown || (trustsTable && known !== undefined));
   }
 
   /** More is known of its subscriptions. Parcels that have waited for that are written or dropped. */

@@ -232,7 +232,10 @@ export class Partners extends Conversations<Dial> {
     const { members, neighbors } = this.#sources;
     const present = new Set<Partner>();
     for (const record of members.records()) {
-      if (record.id !== this.#self.contact.id && members.isPresent(record.id)) present.add(this.#of(record));
+      if (record.id === this.#self.contact.id) continue;
+      if (members.isPresent(record.id)) present.add(this.#of(record));
+      // A subscriber that counts as dead may return, and must then be told what it has lost.
+      else if (this.#sources.topicsOf(record) !== undefined && this.find(record) === undefined) this.#of(record);
     }
     for (const neighbor of neighbors()) {
       const partner = this.#of({ ...neighbor.contact, epoch: neighbor.epoch });

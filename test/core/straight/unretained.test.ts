@@ -74,6 +74,18 @@ describe("a message with retain: false", () => {
 });
 
 describe("a loss is told with its count", () => {
+  test("by a publisher whose first message comes while the reader counts as dead", async () => {
+    const { world, reader, other } = await settled(6);
+    const { subscription, lost } = world.read(reader);
+    await world.until(subscription.ready());
+    world.network.partition([[reader.address]]);
+    await world.run(10_000);
+    await world.stream(other, 3, 500, { retain });
+    world.network.heal();
+    await world.run(30_000);
+    expect(lost()).toBe(3);
+  });
+
   test.each(["partition", "freeze"])("after a %s, and only to readers", async (fault) => {
     const { world, publisher, reader, other } = await settled(6);
     const [{ got, lost }, bystander] = [world.read(reader), world.read(other, "weather")];
