@@ -82,7 +82,7 @@ export interface DirectoryConfig {
   readonly directory: "full" | "neighbors";
   /** Limit for peers in the directory. Further peers are ignored. */
   readonly entriesMax: number;
-  /** The first news is passed on at once. News that follows within this time is collected, and sent together. */
+  /** The first news is passed on at once. Among 32 peers, further news is collected for this time: see `news.ts`. */
   readonly newsHoldMs: number;
   /** Time limit for a checked peer, from the dial to its hello. */
   readonly checkTimeoutMs: number;
@@ -163,7 +163,7 @@ export const broadcastDefaults: BroadcastConfig = { ihaveBatchCount: 15, straigh
 
 /** Tunables of publishing. */
 export interface PublishConfig {
-  /** Time limit from the request to the first acknowledgement, waiting included. */
+  /** Time limit from the request to the first acknowledgement, waiting included. Four times as long under overload. */
   readonly publishTimeoutMs: number;
   /** Limit for payload bytes that are sent but not acknowledged. More must wait. */
   readonly windowMaxBytes: number;

@@ -46,6 +46,19 @@ test("an idle peer runs only the timers that the list marks as idle", () => {
 });
 
 test.each([
+  [1_000, 2_000],
+  [5_000, 5_000],
+  [60_000, 8_000],
+])("an overload of %i ms counts as over after a calm of %i ms", (overloadMs, calmMs) => {
+  const timers = new Timers();
+  for (let now = 0; now <= overloadMs; now += 500) timers.noteOverload(now);
+  timers.run(overloadMs + calmMs - 1);
+  expect(timers.isOverloaded).toBe(true);
+  timers.run(overloadMs + calmMs);
+  expect(timers.isOverloaded).toBe(false);
+});
+
+test.each([
   [[5_000], 1],
   [[0, 100, 0, 0, 100, 0, 0, 100], 1],
   [[100, 100, 100], 4],

@@ -56,9 +56,9 @@ export const scenes: readonly Scene[] = [
     name: "straight",
     title: "Straight to the reader",
     story:
-      "In a network of up to 40 peers, a publisher sends its message to every peer itself: one hop, and one copy for " +
-      "each. The thin lines join neighbors, which repair what gets lost. At 15 s forty more peers start, and messages " +
-      "take a tree. At 35 s forty peers leave, and messages go straight again.",
+      "A publisher sends its message itself to every peer that it has a link to: one hop, and one copy for each. The " +
+      "thin lines join neighbors, which repair what gets lost. At 15 s forty more peers start. Messages take a tree " +
+      "to them, while publishers build links. At 35 s forty peers leave, and messages go straight again.",
     parts: {
       peers: 12,
       workload: { everyMs: 2_000 },

@@ -2,8 +2,9 @@
 import { createPublicKey, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import tls from "node:tls";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { certifiedKeyOf, issueCertificate } from "../../../src/net/security/certificate.js";
+import { clientHelloOf, groupsOf, reordered } from "../../../src/net/security/key-exchange.js";
 import { createIdentity, idOfKeyBytes } from "../../../src/net/security/keys.js";
 import { authorityName, authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
@@ -28,6 +29,21 @@ test("a peer sends one certificate, without that of its authority", async () => 
   const certificate = socket.getPeerCertificate(true);
   expect(certificate.issuer.CN).toBe(issuer.name);
   expect(certificate.issuerCertificate).toBeUndefined();
+});
+
+describe("X25519 comes first", () => {
+  const groupsWith = (ecdhCurve: string) => groupsOf(clientHelloOf(tls.createSecureContext({ ecdhCurve })));
+
+  test("among the groups that are allowed, which all stay", () => {
+    expect(reordered(groupsWith("P-384:P-256:X25519"))).toBe("X25519:P-384:P-256");
+  });
+
+  test("not if it is forbidden, and not before a post-quantum group", () => {
+    expect(groupsWith("P-384:P-256")).toEqual([24, 23]);
+    expect(reordered([24, 23])).toBeUndefined();
+    const x25519MlKem768 = 0x11ec;
+    expect(reordered([x25519MlKem768, 29, 23])).toBeUndefined();
+  });
 });
 
 test("the operator chooses the group of the key exchange", async () => {

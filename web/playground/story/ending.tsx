@@ -5,7 +5,7 @@ const questions: readonly (readonly [question: string, answer: string])[] = [
   [
     "Why does the sender not tell everybody itself?",
     "It would have to know all others, and send each of them a copy. If it broke down halfway, the rest would never hear the news. " +
-      "With up to 40 peers the copies are cheap, so there Hearsay does tell everybody, and gossip only repairs. This story showed how larger networks work.",
+      "With up to 256 peers the copies are cheap, so there a steady publisher does tell everybody, and gossip only repairs. This story showed how larger networks work.",
   ],
   [
     "What does a tree save, and what does it risk?",
