@@ -1,8 +1,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { BuildOptions } from "rolldown";
+import { compact } from "./build/compact.js";
 import { declarations } from "./build/declarations.js";
-import { isPackage, licenses, smallPackages } from "./build/packages.js";
+import { isPackage, licenses } from "./build/packages.js";
 import packageJson from "./package.json" with { type: "json" };
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
@@ -47,6 +48,7 @@ const commonJs = {
   dir: "lib",
   format: "cjs",
   comments: false,
+  minify: false,
   entryFileNames: "[name].cjs",
   chunkFileNames: "chunks/[name]-[hash].cjs",
 } as const;
@@ -59,7 +61,7 @@ export default [
     input: { ...entries, "cli/main": "src/cli/main.ts" },
     // Entries are files beside the chunks that hold their sources. A test sees to it that they export the same.
     preserveEntrySignatures: "allow-extension",
-    plugins: [smallPackages(), licenses()],
+    plugins: [compact(), licenses()],
     output: {
       dir: "lib",
       format: "esm",
@@ -101,7 +103,7 @@ export default [
   {
     ...common,
     input: entries,
-    plugins: [declarations("dist")],
+    plugins: [compact(), declarations("dist")],
     // Only the command line gains by loading the metrics late.
     checks: { ...common.checks, ineffectiveDynamicImport: false },
     output: {
@@ -109,17 +111,12 @@ export default [
       // Without a group, the bundler's helpers land in the chunk of the admin endpoint, and every entry loads it.
       codeSplitting: { groups: [{ name: "packages", test: /[/\\]node_modules[/\\]/, entriesAware: true }] },
       chunkFileNames: ({ name }) => `chunks/${name.replace(/~.*/, "")}-[hash].cjs`,
-      // Local names are short, or this second copy would be a fifth of the package. Those of functions stay, for stacks.
-      minify: {
-        compress: { target: "node20", keepNames: { function: true, class: true } },
-        mangle: { keepNames: true },
-        codegen: { removeWhitespace: false },
-      },
     },
   },
   {
     ...forAdapters,
-    output: { dir: "lib", format: "esm", comments: false, chunkFileNames: "chunks/[name]-[hash].js" },
+    plugins: [compact()],
+    output: { dir: "lib", format: "esm", comments: false, minify: false, chunkFileNames: "chunks/[name]-[hash].js" },
   },
-  { ...forAdapters, plugins: [declarations("dist")], output: commonJs },
+  { ...forAdapters, plugins: [compact(), declarations("dist")], output: commonJs },
 ] satisfies BuildOptions[];

@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { build as buildPage } from "vite";
 import bundles from "../rolldown.config.js";
+import { compressPages } from "./compress-pages.js";
 
 /** Runs the compiler in a process of its own. It prints its errors itself. */
 async function compile(): Promise<boolean> {
@@ -23,6 +24,7 @@ for (const folder of ["dist", "lib"]) rmSync(folder, { recursive: true, force: t
 const compiled = compile();
 // One after the other: they append to one file of licences, whose order must not be left to chance.
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
+await compressPages();
 await import("./lab.js");
 // The bundles take their declarations from the compiler.
 if (!(await compiled)) process.exit(1);

@@ -5,7 +5,6 @@
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import type { Plugin } from "rolldown";
-import { minify } from "rolldown/utils";
 
 const folderOfAll = "lib";
 const licensesFile = `${folderOfAll}/THIRD-PARTY-LICENSES.md`;
@@ -18,6 +17,11 @@ export function isPackage(specifier: string): boolean {
 /** The folder of the package that a module belongs to. It has forward slashes on every system. */
 function packageFolderOf(id: string): string | undefined {
   return /(?:\b[A-Za-z]:)?(?:\/.*)?\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id.replaceAll("\\", "/"))?.[0];
+}
+
+/** The name of the package that a module belongs to. The project's own modules have none. */
+export function packageNameOf(id: string): string | undefined {
+  return packageFolderOf(id)?.replace(/.*\/node_modules\//, "");
 }
 
 /** Writes the licence of each bundled package to one file. */
@@ -55,17 +59,4 @@ function withoutRepeats(license: string, earlier: string): string {
     const first = earlier.split(/^## /m).find((section) => words(section).includes(words(terms)));
     return first === undefined ? terms : `[The same terms as printed above for ${first.split("\n")[0]}.]`;
   });
-}
-
-/** Minifies chunks that contain only third-party packages. The project's own code stays readable. */
-export function smallPackages(): Plugin {
-  return {
-    name: "small-packages",
-    async renderChunk(code, { fileName, moduleIds }) {
-      const names = new Set(moduleIds.map((id) => packageFolderOf(id)?.replace(/.*\/node_modules\//, "")));
-      if (names.size === 0 || names.has(undefined)) return null;
-      const { code: small } = await minify(fileName, code, { module: true });
-      return `// ${[...names].join(", ")}: see ../THIRD-PARTY-LICENSES.md\n${small}`;
-    },
-  };
 }

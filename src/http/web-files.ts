@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { type Dirent, existsSync, readdirSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
+import { brotliDecompressSync } from "node:zlib";
 import type { Context } from "hono";
 import { getMimeType } from "hono/utils/mime";
 
@@ -37,7 +38,11 @@ export class WebFiles {
       // No symbolic links: they might lead out of the folder.
       if (!entry.isFile() || entry.name.startsWith(".")) continue;
       const file = join(entry.parentPath, entry.name);
-      this.#files.set(`/${relative(folder, file).split(sep).join("/")}`, file);
+      const name = `/${relative(folder, file).split(sep).join("/")}`;
+      this.#files.set(name, file);
+      // The package has its large files only as `<name>.br`, to stay small.
+      const plainName = name.replace(/\.br$/, "");
+      if (!this.#files.has(plainName)) this.#files.set(plainName, file);
     }
   }
 
@@ -75,7 +80,9 @@ export class WebFiles {
 }
 
 async function readWebFile(file: string, name: string): Promise<WebFile> {
-  const bytes = new Uint8Array(await readFile(file));
+  const stored = await readFile(file);
+  const isCompressed = file.endsWith(".br") && !name.endsWith(".br");
+  const bytes = new Uint8Array(isCompressed ? brotliDecompressSync(stored) : stored);
   const etag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`;
   const isHashed = hashedName.test(name) && /\d/.test(name);
   const cacheControl = isHashed ? "public, max-age=31536000, immutable" : "no-cache";

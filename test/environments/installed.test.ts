@@ -4,17 +4,18 @@
  * Other runtimes, and the programs that check packages, are in a folder that `HEARSAY_RUNTIMES` names: `.ci/run` says what is in
  * it. Without it they are skipped.
  */
-import { execFile } from "node:child_process";
-import { readdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readdir, readFile, writeFile } from "node:fs/promises";
+import { join, relative } from "node:path";
 import { promisify } from "node:util";
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { tempFolder } from "../support/cleanup.js";
 import { pack } from "../support/pack.js";
 import { hasNoOthers, others, within } from "./runtimes.js";
 
 const execute = promisify(execFile);
-const bytesMax = 5_000_000;
+const bytesMax = 4_000_000;
 
 const news = `
   const listen = { host: "127.0.0.1" };
@@ -47,6 +48,11 @@ const programs = {
     const files = readdirSync(folder);
     for (const name of files) await import(new URL(name, folder));
     console.log(files.length > 10);`,
+  "dashboard.mjs": `
+    import { createPeer } from "hearsay";
+    import { serveAdmin } from "hearsay/admin";
+    const peer = await createPeer({ listen: { host: "127.0.0.1" } });
+    console.log((await serveAdmin(peer, { host: "127.0.0.1", port: 0 })).url);`,
   "wrong.mjs": `import { createPeer } from "hearsay"; await createPeer({ sedes: [] });`,
 };
 
@@ -71,8 +77,25 @@ async function run(program: string, ...args: readonly string[]): Promise<string>
   return stdout;
 }
 
+/** Starts a program that prints the URL of its server, and expects from it each file of a folder of the build. */
+async function expectServed(built: string, program: string, ...args: readonly string[]): Promise<void> {
+  const server = spawn(program, args, { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
+  onTestFinished(() => void server.kill("SIGKILL"));
+  const [printed] = await once(server.stdout, "data");
+  const [url] = /http:\/\/[\d.:]+/.exec(String(printed))!;
+  const entries = await readdir(built, { recursive: true, withFileTypes: true });
+  const files = entries.filter((entry) => entry.isFile() && !entry.name.endsWith(".br"));
+  expect(files.length).toBeGreaterThan(3);
+  for (const { parentPath, name } of files) {
+    const file = join(parentPath, name);
+    const response = await fetch(`${url}/${relative(built, file)}`);
+    expect((await response.text()) === (await readFile(file, "utf8")), file).toBe(true);
+    if (name.endsWith(".js")) expect(response.headers.get("content-type")).toContain("javascript");
+  }
+}
+
 describe("npm install hearsay", () => {
-  test("adds one package of less than 5 MB, with its manual", async () => {
+  test("adds one package of less than 4 MB, with its manual", async () => {
     expect(installed).toMatch(/^added 1 package in/m);
     expect((await readdir(join(folder, "node_modules"))).filter((name) => !name.startsWith("."))).toEqual(["hearsay"]);
     expect(unpackedBytes).toBeLessThan(bytesMax);
@@ -84,6 +107,14 @@ describe("npm install hearsay", () => {
 
   test("brings the command line", async () => {
     expect(await run("node_modules/.bin/hearsay", "--help")).toContain("Usage: hearsay");
+  });
+
+  test("brings the dashboard", async () => {
+    await expectServed("lib/web", process.execPath, "dashboard.mjs");
+  });
+
+  test("brings the playground", async () => {
+    await expectServed("lib/playground", "node_modules/.bin/hearsay", "playground");
   });
 
   test.each(["news.mjs", "news.cjs"])("is enough for Node.js to run %s", async (name) => {
@@ -112,6 +143,10 @@ describe.skipIf(hasNoOthers)("with what HEARSAY_RUNTIMES holds", { timeout: 120_
 
   test.each(programs)("%s runs %s", async (_name, file, [program, ...args]) => {
     expect(await run(program, ...args, file)).toBe("hello\n");
+  });
+
+  test.each(Object.entries(others))("%s serves the dashboard", async (_name, [program, ...args]) => {
+    await expectServed("lib/web", program, ...args, "dashboard.mjs");
   });
 
   test("Jest runs a test that requires it", async () => {
