@@ -272,7 +272,13 @@ export class PeerParts {
     this.dialability = new Dialability(self, self.testsAddress ?? false, { ...dialing, anyRelay, neighbors }, io);
     this.direct = new DirectMessages(
       self,
-      { members, signatures, neighbors, maxPayloadBytes: config.maxPayloadBytes },
+      {
+        members,
+        signatures,
+        neighbors,
+        isLinkedTo: (id) => links.isStandingTo(id),
+        maxPayloadBytes: config.maxPayloadBytes,
+      },
       io,
     );
     this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);

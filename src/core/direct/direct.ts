@@ -62,6 +62,7 @@ export interface DirectSources {
   readonly signatures: Signatures;
   readonly maxPayloadBytes: number;
   neighbors(): readonly Neighbor[];
+  isLinkedTo(id: PeerId): boolean;
 }
 
 interface DirectLink extends Conversation {
@@ -471,6 +472,8 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     const to = members.get(message.to);
     const isFirstHop = message.type === "receipt" ? message.by === from : message.batch.origin === from;
     if (!isFirstHop || to === undefined || !members.isPresent(to.id)) return;
+    // Under overload the sender's own dial is slow, and one from here would make it slower.
+    if (this.io.timers.isOverloaded && !this.#sources.isLinkedTo(to.id)) return;
     const link = this.#sources.neighbors().find(({ contact }) => contact.id === to.id)?.link ?? this.#linkTo(now, to);
     if (link !== undefined) {
       this.io.send(link, message);

@@ -52,7 +52,7 @@ export interface CheckerSources {
   readonly keepalive: Keepalive;
   readonly health: LocalHealth;
   readonly stillness: Stillness;
-  readonly links: Pick<StandingLinks, "isStandingTo" | "takeRedial">;
+  readonly links: Pick<StandingLinks, "isStandingTo" | "takeRedial" | "wasHeardSince">;
   neighbors(): readonly Neighbor[];
 }
 
@@ -375,14 +375,16 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     else if (silences.has(reason)) this.#missed(now, check, "silent");
   }
 
-  #missed(now: number, { record, isUrgent, isRoutine, hasSpoken, state }: Check, evidence: Evidence): void {
-    const { members, health, keepalive } = this.#sources;
+  #missed(now: number, { record, isUrgent, isRoutine, hasSpoken, state, begunAt }: Check, evidence: Evidence): void {
+    const { members, health, keepalive, links } = this.#sources;
     const { id, address, epoch } = record;
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
+    // Under overload, a peer that sends anything is behind with its reading. Keepalive finds one that never catches up.
+    const isExcused = this.io.timers.isOverloaded && (isRoutine || links.wasHeardSince(id, begunAt));
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
-    else if (!health.isDoubtful(now) && !(isRoutine && this.io.timers.isOverloaded)) {
+    else if (!health.isDoubtful(now) && !isExcused) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
       const isUnresponsive =

@@ -83,6 +83,8 @@ class Connection {
   isCongested = false;
   /** Something went unanswered, and nothing has arrived since. */
   isDoubted = false;
+  /** When its last frame came. */
+  heardAt = Number.NEGATIVE_INFINITY;
   /** It gets no new users, and ends with its last channel. */
   isRetired = false;
   /** The channels that frames belong to at the moment, in each direction. */
@@ -251,6 +253,11 @@ export class StandingLinks {
     return this.#usable(id) !== undefined;
   }
 
+  /** Whether a frame has come from a peer since then, on any standing link. */
+  wasHeardSince(id: PeerId, since: number): boolean {
+    return this.#byPeer.get(id)?.some(({ heardAt }) => heardAt >= since) ?? false;
+  }
+
   /** Whether a part may dial once more, because an answer is late. */
   takeRedial(now: number): boolean {
     return !this.#timers.isOverloaded && this.#redials.take(now, 1);
@@ -386,6 +393,7 @@ export class StandingLinks {
     const connection = this.#connections.get(link);
     if (connection === undefined) return false;
     connection.isDoubted = false;
+    connection.heardAt = now;
     if (connection.channels.size > 0) for (const user of connection.channels.values()) this.owner.heard(now, user);
     if (connection.isStanding && straightTypes.has(message.type)) {
       this.owner.receiveStraight(now, connection as StandingLink, message as StraightMessage);

@@ -36,7 +36,7 @@ function scene() {
   const table = new DirectoryTable(directoryDefaults, new Timers(), () => {});
   table.put(1_000, record);
   const neighbors = others.map((id, index) => ({ link: 100 + index, contact: { id } }) as unknown as Neighbor);
-  const links = { isStanding: false, hasRedials: true };
+  const links = { isStanding: false, hasRedials: true, wasHeard: false };
   const sources = {
     members: table,
     suspicion: {
@@ -48,7 +48,11 @@ function scene() {
     health: new LocalHealth(),
     stillness: new Stillness(),
     neighbors: () => neighbors,
-    links: { isStandingTo: () => links.isStanding, takeRedial: () => links.hasRedials },
+    links: {
+      isStandingTo: () => links.isStanding,
+      takeRedial: () => links.hasRedials,
+      wasHeardSince: () => links.wasHeard,
+    },
   } as unknown as CheckerSources;
   const part = partIo<CheckerEvent>();
   const checker = new Checker(directoryDefaults, helloOf(), sources, part.io);
@@ -135,6 +139,18 @@ describe("a check", () => {
     checker.secondOpinion(1_000, record.id, true);
     checker.dialFailed(1_000, record, "timeout");
     expect(checker.checkCount).toBe(checks);
+  });
+
+  test.each([
+    [false, ["silent"]],
+    [true, []],
+  ])("under overload accuses only a peer that sends nothing (heard: %s)", (wasHeard, expected) => {
+    const { checker, links, io, accused, run } = scene();
+    links.wasHeard = wasHeard;
+    io.timers.noteOverload(1_000);
+    checker.check(1_000, record.id);
+    run(1_000 + directoryDefaults.checkTimeoutMs);
+    expect(accused).toEqual(expected);
   });
 
   test("for other peers has a budget", () => {
