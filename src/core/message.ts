@@ -259,7 +259,17 @@ export interface Straight {
   readonly audience: number;
   readonly isRetained: boolean;
   readonly wantsReceipt: boolean;
+  /** Set if some peers don't get the batch straight. Only for receivers with {@link topicsCapability}. */
+  readonly forward?: Forward | undefined;
   readonly batch: Batch;
+}
+
+/** Asks the receiver of a straight batch to pass it on to some peers, as far as they are its neighbors. */
+export interface Forward {
+  /** The tree on which it goes on. */
+  readonly tree: PeerId;
+  /** Those peers, each as a 32-bit hash of its id and epoch. */
+  readonly to: readonly number[];
 }
 
 /** Confirms straight batches up to the number `heard`, and the receiver's interest up to `version`. */
@@ -302,19 +312,8 @@ export interface Spread {
   readonly count: number;
 }
 
-/** Follows a straight batch that some peers do not get straight. The receiver passes it to those among its neighbors. */
-export interface Forward {
-  readonly type: "forward";
-  /** The first number of the batch. */
-  readonly seq: number;
-  /** The tree on which it goes on. */
-  readonly tree: PeerId;
-  /** Those peers, each as a 32-bit hash of its id and epoch. */
-  readonly to: readonly number[];
-}
-
 /** The messages of a standing link that belong to no channel. */
-export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread | Forward;
+export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread;
 
 /** Asks the receiver to dial this address, and to report whether the sender answers there. */
 export interface DialRequest {

@@ -218,16 +218,21 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     action: fc.constantFrom(...(["open", "accept", "use", "close"] as const)),
     number,
   }),
-  straight: fc.record({
-    type: fc.constant("straight" as const),
-    number,
-    heard: number,
-    ageMs: fc.nat(),
-    audience: fc.nat(0xffff_ffff),
-    isRetained: fc.boolean(),
-    wantsReceipt: fc.boolean(),
-    batch,
-  }),
+  straight: fc
+    .tuple(
+      fc.record({
+        type: fc.constant("straight" as const),
+        number,
+        heard: number,
+        ageMs: fc.nat(),
+        audience: fc.nat(0xffff_ffff),
+        isRetained: fc.boolean(),
+        wantsReceipt: fc.boolean(),
+        batch,
+      }),
+      fc.option(fc.record({ tree: peerId, to: fc.array(fc.nat(0xffff_ffff), { maxLength: 8 }) })),
+    )
+    .map(([straight, forward]) => (forward === null ? straight : { ...straight, forward })),
   "straight-receipt": fc.record({
     type: fc.constant("straight-receipt" as const),
     heard: number,
@@ -243,12 +248,6 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     removed: fc.array(text),
   }),
   dropped: fc.record({ type: fc.constant("dropped" as const), number, count: number, seq: number }),
-  forward: fc.record({
-    type: fc.constant("forward" as const),
-    seq: number,
-    tree: peerId,
-    to: fc.array(fc.integer({ min: 0, max: 0xffff_ffff }), { maxLength: 8 }),
-  }),
   spread: fc.record({ type: fc.constant("spread" as const), seq: number, count: number }),
   "dial-request": fc.record({ type: fc.constant("dial-request" as const), address }),
   "dial-report": fc.record({

@@ -614,5 +614,4 @@ const straightTypes: ReadonlySet<string> = new Set<StraightMessage["type"]>([
   "interest",
   "dropped",
   "spread",
-  "forward",
 ]);

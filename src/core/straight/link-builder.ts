@@ -47,7 +47,8 @@ export class LinkBuilder {
     if (unlinked.length === 0) return;
     const next = unlinked.find(({ dialAt, reach }) => now >= dialAt && reach !== "legacy");
     // A slow handshake is waited for. More of them would only make it slower.
-    if (next !== undefined && !this.#partners.isDialing) this.#partners.build(now, next);
+    const hasRoom = !this.#partners.isDialing && !this.#io.timers.isOverloaded;
+    if (next !== undefined && hasRoom) this.#partners.build(now, next);
     this.#pause(now);
   }
 

@@ -264,9 +264,9 @@ export class Partner {
         audience,
         isRetained,
         wantsReceipt,
+        forward: parcel.forward,
         batch,
       });
-      if (parcel.forward !== undefined) this.#sources.links.sendStraight(link, parcel.forward);
     }
   }
 

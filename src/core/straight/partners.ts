@@ -156,7 +156,7 @@ export class Partners extends Conversations<Dial> {
   /** Whether a dial is under way that may still be quick. */
   get isDialing(): boolean {
     const { now } = this.#sources.links;
-    return this.all.some(({ since }) => now - since < quickDialMs * this.io.timers.slowdown);
+    return this.all.some(({ since }) => now - since < quickDialMs);
   }
 
   /** Dials a partner for which nothing waits. */

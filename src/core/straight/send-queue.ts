@@ -12,7 +12,7 @@ export interface Parcel {
   readonly bytes: number;
   /** The sum over the processes that get it: see `Partners.audience`. */
   readonly audience: number;
-  /** Follows it on each link, if some peers must get it on a tree. */
+  /** Set if some peers must get it on a tree. */
   readonly forward: Forward | undefined;
   /** Whether the publisher waits for its first receipt. */
   isAwaited: boolean;

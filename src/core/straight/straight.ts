@@ -210,15 +210,15 @@ export class StraightWay {
     // A peer of release 0.3 forwards nothing.
     if (this.#sources.topics.isMixed) return undefined;
     const to = all.filter((one) => !isServed(one)).map(({ mark }) => mark >>> 0);
-    const forward: Forward = { type: "forward", seq: batch.seq, tree: this.#sources.chooseTree(now), to };
+    const forward: Forward = { tree: this.#sources.chooseTree(now), to };
     this.#dispatch.send(now, batch, true, isAwaited, { readers, forward });
     this.#relay(now, batch, forward);
     return all.length;
   }
 
-  #relay(now: number, { origin, epoch }: Pick<MessageId, "origin" | "epoch">, { seq, tree, to }: Forward): void {
-    const isFor = (id: PeerId, itsEpoch: number): boolean => to.includes(markOf(id, itsEpoch) >>> 0);
-    this.#io.emit(now, { type: "relay", id: { origin, epoch, seq }, tree, isFor });
+  #relay(now: number, id: MessageId, { tree, to }: Forward): void {
+    const isFor = (peer: PeerId, epoch: number): boolean => to.includes(markOf(peer, epoch) >>> 0);
+    this.#io.emit(now, { type: "relay", id, tree, isFor });
   }
 
   /** Sends a batch to the peers that subscribe to it. @returns their number, with those whose interest is unknown */
@@ -344,9 +344,6 @@ export class StraightWay {
         if (gap !== undefined) this.#io.emit(now, { type: "gap", gap });
         break;
       }
-      case "forward":
-        this.#relay(now, { origin, epoch }, message);
-        break;
       case "spread":
         this.#io.emit(now, { type: "incomplete", origin, epoch, seq: message.seq, count: message.count });
         break;
@@ -418,13 +415,11 @@ export class StraightWay {
       this.#sources.links.cut(standing.link);
     } else if (!partner.take(now, message)) return;
     else if (!isRetained) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
-    else
-      this.#io.emit(now, {
-        type: "first-hand",
-        batch,
-        ageMs,
-        isForAll: (audience | 0) === this.partners.audience(now),
-      });
+    else {
+      const isForAll = (audience | 0) === this.partners.audience(now);
+      this.#io.emit(now, { type: "first-hand", batch, ageMs, isForAll });
+      if (message.forward !== undefined) this.#relay(now, batch, message.forward);
+    }
   }
 
   /** An application must know a peer before it gets its messages. So they wait for the record, with all behind them. */

@@ -5,11 +5,13 @@
 
 import {
   dialOutcomes,
+  type Forward,
   interestPageMax,
   listMax,
   type Message,
   pageMax,
   prefixesMax,
+  type Straight,
   type Watermark,
 } from "../../core/message.js";
 import { address } from "./address.js";
@@ -104,14 +106,7 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   direct: withBatch("direct", 34, { ...directFields, proof: optional(proof) }),
   receipt: plain("receipt", 35, { to: peerId, toEpoch: varint, by: peerId, byEpoch: varint, seq: varint }),
   channel: plain("channel", 132, { action: choice("open", "accept", "use", "close"), number: varint }),
-  straight: withBatch("straight", 133, {
-    number: varint,
-    heard: varint,
-    ageMs: growing,
-    audience: u32,
-    isRetained: choice(false, true),
-    wantsReceipt: choice(false, true),
-  }),
+  straight: straightCodec(),
   "straight-receipt": plain("straight-receipt", 134, {
     heard: varint,
     version: varint,
@@ -126,7 +121,6 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   }),
   dropped: plain("dropped", 136, { number: varint, count: varint, seq: varint }),
   spread: plain("spread", 137, { seq: varint, count: varint }),
-  forward: plain("forward", 138, { seq: varint, tree: peerId, to: list(u32, listMax) }),
   "dial-request": plain("dial-request", 150, { address }),
   "dial-report": plain("dial-report", 151, { address, outcome: choice(...dialOutcomes) }),
   // The name of a meeting has the form of an id.
@@ -161,6 +155,38 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   }),
 };
 
+/** The byte of `wantsReceipt` also says whether a `forward` follows, so that the frame of release 0.3 stays valid. */
+function straightCodec(): Codec<Straight> {
+  const head = record<Omit<Straight, "wantsReceipt" | "forward" | "batch">>({
+    type: { write() {}, read: () => "straight" },
+    number: varint,
+    heard: varint,
+    ageMs: growing,
+    audience: u32,
+    isRetained: choice(false, true),
+  });
+  const forward = record<Forward>({ tree: peerId, to: list(u32, listMax) });
+  return {
+    code: 133,
+    carriesBatch: true,
+    open: false,
+    write(to, message) {
+      head.write(to, message);
+      to.u8(Number(message.wantsReceipt) + (message.forward === undefined ? 0 : 2));
+      if (message.forward !== undefined) forward.write(to, message.forward);
+    },
+    read(from) {
+      const message = head.read(from) as { -readonly [Name in keyof Straight]: Straight[Name] };
+      const flags = from.u8();
+      if (flags > 3) from.fail("bad-value", `${flags} stands for nothing`);
+      message.wantsReceipt = (flags & 1) !== 0;
+      if ((flags & 2) !== 0) message.forward = forward.read(from);
+      message.batch = readBatch(from);
+      return message;
+    },
+  };
+}
+
 /** A type without a batch. */
 function plain<Type extends Message["type"]>(
   type: Type,
@@ -175,7 +201,7 @@ function plain<Type extends Message["type"]>(
 }
 
 /** A type that ends with a batch, which fills the rest of the frame. */
-function withBatch<Type extends "gossip" | "repair" | "direct" | "straight">(
+function withBatch<Type extends "gossip" | "repair" | "direct">(
   type: Type,
   code: number,
   fields: FieldsOf<Omit<MessageOf<Type>, "batch">>,

@@ -36,7 +36,7 @@ test("a publisher builds its links one after the other, and no message waits for
   expect(Math.max(...steps)).toBeLessThanOrEqual(2);
   world.frames = [];
   await world.stream(newcomer, 1, 100);
-  expect([world.count(["straight"]), world.count(["gossip", "forward"])]).toEqual([24, 0]);
+  expect([world.count(["straight"]), world.count(["gossip"])]).toEqual([24, 0]);
 });
 
 test("a tree brings a batch to just those readers that have no link to its publisher", async () => {
