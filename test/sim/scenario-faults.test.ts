@@ -48,12 +48,12 @@ describe("a scenario's bandwidth", () => {
     expect(unlimited).toBeLessThan(100);
     // The first one sends 200 kB to each of some neighbors, so its uplink needs at least two seconds for the first copy.
     const narrow = { ...quiet.network, bandwidth: { peerBytesPerS: 100_000 } };
-    // Links break under such a load, so the time depends on chance: the five copies alone take ten seconds.
+    // The five copies take ten seconds. Links break under such a load, and a second set of copies would take ten more.
     const limited = Array.from({ length: 15 }, (_, run) =>
       lastMs({ ...quiet, randomSeed: run + 1, network: narrow, steps: [burst] }),
     ).sort((a, b) => a - b);
     expect(limited[0]).toBeGreaterThan(2_000);
-    expect(limited[7]).toBeLessThan(20_000);
+    expect(limited.at(-1)).toBeLessThan(17_000);
   });
 
   test("lets a stream of large messages through without a pause, each once", () => {

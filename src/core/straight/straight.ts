@@ -368,6 +368,10 @@ export class StraightWay {
     const partner = this.partners.find({ id: standing.hello.self.id, epoch: standing.hello.epoch });
     if (partner === undefined || this.#hasLeft) return;
     if (partner.link === standing && !isOpen) {
+      // Receipts for the head of a long backlog hide a stall. The next link must not carry that backlog again.
+      const { first, writtenBytes } = partner.queue;
+      const isBehind = writtenBytes > 0 && now - first!.publishedAt > this.#stalledMsOf(partner);
+      if (isBehind && partner.reach === "fine") this.#overdue(now, partner);
       partner.attach(now, undefined);
       // Its publisher may have died in the middle of sending.
       const { id: origin, epoch } = partner.process;
