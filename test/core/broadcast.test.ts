@@ -53,7 +53,7 @@ describe("the broadcast", () => {
       expect(forest.lacking(forest.publish(origin), origin)).toBe(0);
     }
     expect(forest.peers[0]!.core.broadcast.trees.length).toBeGreaterThan(5);
-    expect(forest.duplicates - before).toBeLessThan(0.0075 * 16 * 80 * 149);
+    expect(forest.duplicates - before).toBeLessThan(0.0075 * 80 * 149);
   });
 
   seededRuns("peers that publish now and then grow no trees", 3, (randomSeed) => {
