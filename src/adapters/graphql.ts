@@ -15,7 +15,8 @@ export interface HearsayPubSubOptions {
   /** Converts a payload to text or bytes. Default: bytes stay bytes, and all else becomes JSON. */
   readonly serializer?: (payload: unknown) => string | Uint8Array;
   /** Converts the serializer's text or Buffer to a payload. If it throws, subscribers get what it got. */
-  deserializer?(content: string | Buffer): unknown;
+  // biome-ignore lint/suspicious/noExplicitAny: the serializer decides which of the two it is.
+  deserializer?(content: any): unknown;
   /** Returns the trigger to subscribe to. Default: `triggerName`, unchanged. */
   triggerTransform?(triggerName: string, options: HearsaySubscribeOptions): string;
 }

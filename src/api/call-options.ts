@@ -16,6 +16,8 @@ export interface SendOptions extends NoteOptions {
    * of release 0.2 gets the parts. Default: false.
    */
   readonly inParts?: boolean | undefined;
+  /** Ends the wait with `aborted`. The message may still arrive, unless the signal had fired before the call. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of `Peer.enqueue`. */
@@ -135,13 +137,12 @@ export interface CloseOptions {
 const noteOptions = { headers: true, expiresInMs: true } as const;
 const waitOptions = { timeoutMs: true, signal: true } as const;
 /** The names that `send` accepts. */
-export const sendOptions: Known<SendOptions> = { ...noteOptions, inParts: true };
+export const sendOptions: Known<SendOptions> = { ...noteOptions, inParts: true, signal: true };
 /** The names that `enqueue` accepts. */
 export const enqueueOptions: Known<EnqueueOptions> = {
   to: true,
   retain: true,
   ack: true,
-  signal: true,
   ...sendOptions,
 };
 /** The names that `request` accepts. */
@@ -177,7 +178,6 @@ export const publishOptions = {
   allowAlone: true,
   ack: true,
   retain: true,
-  signal: true,
   ...sendOptions,
 } as const satisfies Known<PublishOptions>;
 /** The names that `ask` accepts. */

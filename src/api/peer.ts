@@ -63,6 +63,7 @@ import { checkTopic } from "./topic.js";
 import type { TopicState } from "./topic-counts.js";
 import type { TopicFilter } from "./topic-filter.js";
 import type {
+  AnsweredValue,
   AnswerOf,
   AnyTopics,
   PayloadAnd,
@@ -103,6 +104,8 @@ export interface PeerTraits {
 export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** 32 hex digits. New at each start, unless the option `identity` is set. */
   readonly id: PeerId;
+  /** Address that other peers use to reach this one. Without `advertise`, it follows the machine's IP. */
+  declare readonly address: Address;
   /** Name of the network. */
   readonly network: string;
   readonly #copies: PayloadCopies;
@@ -126,13 +129,18 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#isObserver = traits.isObserver ?? false;
     this.#runner = runner;
     this.#inbox = inbox;
+    Object.defineProperty(this, "address", Peer.#addressProperty);
     inbox.start(runner, traits.id, traits.maxPayloadBytes);
   }
 
-  /** Address that other peers use to reach this one. Without `advertise`, it follows the machine's IP. */
-  get address(): Address {
-    return this.#runner.address;
-  }
+  /** An own property, so that `JSON.stringify` and a spread have it. All peers share the getter, and so their shape. */
+  static readonly #addressProperty: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get(this: Peer): Address {
+      return this.#runner.address;
+    },
+  };
 
   /**
    * Sends a message to all peers. Resolves when at least one other peer has it, so that it outlives this process.
@@ -185,7 +193,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @returns a promise that resolves when that peer has the message
    * @throws HearsayError as a rejection: `gone` if that peer has died or left, or is unknown; `busy` if too many
    *   messages wait for it; `timeout` if it confirms nothing for 30 seconds (the message may still arrive);
-   *   `bad-topic`, `bad-payload`, `too-large`, `closed`
+   *   `bad-topic`, `bad-payload`, `too-large`, `aborted`, `closed`
    */
   send<Topic extends TopicOf<Topics>>(
     to: string | undefined,
@@ -197,7 +205,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       checkNames(checked, sendOptions);
       this.#mustBeOpen();
       if (typeof to !== "string") throw new HearsayError("gone", "the receiver must be the id of a native peer");
-      return this.#inbox.sender.send(to, topic, payload, checked);
+      const send = (): Promise<void> => this.#inbox.sender.send(to, topic, payload, checked);
+      if (checked.signal === undefined) return send();
+      return abortable(checked.signal, ({ resolve, reject }) => {
+        send().then(resolve, reject);
+        return () => {};
+      });
     });
   }
 
@@ -441,10 +454,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   answer<Name extends TopicOrPattern<Topics>>(
     topic: Name,
-    responder: QuestionHandler<
-      ReadValue<Topics, Name>,
-      PayloadOf<Name extends keyof Topics ? AnswerOf<Topics[Name]> : unknown>
-    >,
+    responder: QuestionHandler<ReadValue<Topics, Name>, PayloadOf<AnsweredValue<Topics, Name>>>,
   ): () => void;
   answer(topic: string, responder: QuestionHandler): () => void {
     checkTopic(topic);

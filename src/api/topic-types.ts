@@ -49,8 +49,23 @@ export type PayloadAnd<Value, Options> =
     ? [payload?: PayloadOf<Value> | undefined, options?: Options | undefined]
     : [payload: PayloadOf<Value>, options?: Options | undefined];
 
-/** The value of the messages that a name stands for. A pattern stands for unknown ones. */
-export type ReadValue<Topics, Name> = Name extends keyof Topics ? ValueOf<Topics[Name]> : unknown;
+/**
+ * The value of the messages that a name stands for. A pattern stands for unknown ones.
+ *
+ * `Topics` is tested first: the compiler defers a condition on a generic name, and then accepts no value for it.
+ */
+export type ReadValue<Topics, Name> = unknown extends Topics
+  ? unknown
+  : Name extends keyof Topics
+    ? ValueOf<Topics[Name]>
+    : unknown;
+
+/** The value of the answers that a name stands for. */
+export type AnsweredValue<Topics, Name> = unknown extends Topics
+  ? unknown
+  : Name extends keyof Topics
+    ? AnswerOf<Topics[Name]>
+    : unknown;
 
 /** A topic of the list, or a pattern. */
 export type TopicOrPattern<Topics> = TopicOf<Topics> | `${string}${"*" | "?" | "["}${string}`;

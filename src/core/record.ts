@@ -91,9 +91,9 @@ export interface PeerState extends PeerProfile {
   readonly rttMs: number | undefined;
   readonly isSelf: boolean;
   /** Whether it was started with `observer: true`, as tools are. Such a peer never owns a key. */
-  readonly isObserver: boolean;
+  readonly isObserver?: AddedBoolean;
   /** False if it has found that others can't dial its address, as behind a NAT. It is a full member all the same. */
-  readonly isDialable: boolean;
+  readonly isDialable?: AddedBoolean;
 }
 
 /** Limit for the tags of one peer. */
@@ -169,3 +169,10 @@ function utf8Bytes(text: string): number {
   }
   return bytes;
 }
+
+/**
+ * A boolean that a peer always sets, but that literals written for release 0.2 lack. Only with `any` can a field be
+ * optional, and yet be read as a `boolean`.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: see above.
+type AddedBoolean = any;

@@ -26,7 +26,13 @@ export interface PeerOptions extends SecurityOptions {
    * Where to listen: an object, or a text such as `"0.0.0.0:7946-7955"`. Of a range, the first free port is taken.
    * Default: any free port, on all interfaces with a secret or `insecure`, otherwise on loopback.
    */
-  readonly listen?: string | { readonly port?: number; readonly lastPort?: number; readonly host?: string };
+  readonly listen?: {
+    readonly port?: number;
+    readonly lastPort?: number;
+    readonly host?: string;
+    /** @deprecated Not an option. It lets a text fit this type: a union with `string` could not be spread. */
+    readonly charAt?: (index: number) => string;
+  };
   /**
    * Where others reach this peer: an IP or a name, with or without a port. Default: the IP that it listens on. If it
    * listens on all interfaces: the local IP of the route to the other peers, also after that has changed.

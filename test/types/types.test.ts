@@ -4,19 +4,24 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { hasNoOthers, within } from "../environments/runtimes.js";
 
 /** All that the compiler says of a project; nothing, when all is well. */
-async function complaintsOf(project: string): Promise<string> {
-  const compiling = promisify(execFile)("node_modules/.bin/tsc", ["-p", project]);
+async function complaintsOf(project: string, compiler = "node_modules/.bin/tsc"): Promise<string> {
+  const compiling = promisify(execFile)(compiler, ["-p", project]);
   const { stdout } = await compiling.catch((error: Error & { readonly stdout: string }) => ({
     stdout: error.stdout || error.message,
   }));
   return stdout;
 }
 
-test("natural code and code for release 0.2 compile, and wrong topics and payloads do not", async () => {
+test("natural code and code for each release compile, and wrong topics and payloads do not", async () => {
   expect(readdirSync("test/types/programs")).toContain("topics.ts");
   expect(await complaintsOf("test/types/programs")).toBe("");
+});
+
+test.skipIf(hasNoOthers)("so it is with the oldest supported TypeScript", async () => {
+  expect(await complaintsOf("test/types/programs", within("typescript/bin/tsc"))).toBe("");
 });
 
 test("the examples compile with the settings of the sources", async () => {
