@@ -70,7 +70,7 @@ export class Messenger {
     // A peer that is gone needs no message, and whoever closes this peer knows.
     if (code === "gone" || code === "closed" || error === this.#lastError) return;
     this.#lastError = error;
-    process.emitWarning(`a message may not have reached other peers: ${message}`, "HearsayWarning");
+    warn(`a message may not have reached other peers: ${message}`);
   };
 
   /**
@@ -91,7 +91,7 @@ export class Messenger {
         const content = contentOf(message, begun);
         call = content && read(content, message, delivery);
       } catch (error) {
-        process.emitWarning(`message ${message.id} on "${message.topic}" can't be read: ${error}`, "HearsayWarning");
+        warn(`message ${message.id} on "${message.topic}" can't be read: ${error}`);
       }
       return call?.();
     };
@@ -119,4 +119,10 @@ function contentOf(message: ReceivedMessage, begun: Map<string, Uint8Array[]>): 
   if (flags & isLast) return Buffer.concat(parts);
   if (parts.length < partsMax) begun.set(way, parts);
   return undefined;
+}
+
+/** Topics, and the payloads that a parser's error quotes, come from others: they must not control a terminal. */
+function warn(text: string): void {
+  const escaped = (character: string): string => `\\x${character.codePointAt(0)!.toString(16).padStart(2, "0")}`;
+  process.emitWarning(text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escaped), "HearsayWarning");
 }

@@ -97,6 +97,8 @@ export function isLinkLocal(ip: string): boolean {
 export function canonicalIp(text: string): string | undefined {
   if (isIPv4(text)) return text;
   const bare = text.startsWith("[") && text.endsWith("]") ? text.slice(1, -1) : text;
+  // One template, such as `[$(POD_IP)]:7946`, then serves both families.
+  if (isIPv4(bare)) return bare;
   if (bare.includes(":")) {
     const groups = expandIPv6(bare);
     return groups === undefined ? undefined : compressIPv6(groups);

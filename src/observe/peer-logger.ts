@@ -31,7 +31,7 @@ export function checkLogger(logger: Logger | undefined): void {
 export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: string) => void {
   const { id: self, address, network } = peer;
   const log = (level: Level, event: string, line: string, fields: object = {}) =>
-    write(logger, level, line, { event, self, ...fields });
+    write(logger, level, printable(line), { event, self, ...fields });
   // One limit for each kind of warning, so that a flood of one hides no other.
   const limits = new Map<string, Warnings>();
   const limitOf = (level: Level, event: string) => {
@@ -57,9 +57,9 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: s
       for (const limit of limits.values()) limit.flush();
     }),
   );
-  log("info", "listening", `Listening at ${address} as ${self}, in "${printable(network)}"`, { address, network });
+  log("info", "listening", `Listening at ${address} as ${self}, in "${network}"`, { address, network });
   return (warning) => {
-    if (limitOf("warn", "warning").admit()) log("warn", "warning", printable(warning));
+    if (limitOf("warn", "warning").admit()) log("warn", "warning", warning);
   };
 }
 

@@ -3,6 +3,7 @@ import { readFile, stat } from "node:fs/promises";
 import { BlockList, isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { HearsayError } from "../index.js";
+import { checkCredential } from "../net/security/credential.js";
 import type { RedisOptions, RedisTlsOptions } from "./options.js";
 
 /** Checked options, with their defaults. */
@@ -41,7 +42,7 @@ export async function settingsOf(options: RedisOptions): Promise<Settings> {
     throw badOption(`maxClients must be an integer of at least 1, not ${maxClients}`);
   }
   const place = placeOf(options);
-  const password = await passwordOf(options.password);
+  const password = await passwordOf(options.password, onWarning);
   if ("host" in place && !isLoopback(place.host) && !insecure && (password === undefined || tls === undefined)) {
     const lacks = [...(password === undefined ? ["a password"] : []), ...(tls === undefined ? ["TLS"] : [])];
     const danger = `other machines can reach the Redis port on ${place.host}, so it needs ${lacks.join(" and ")}`;
@@ -84,13 +85,18 @@ function isLoopback(host: string): boolean {
   return isIP(host) !== 0 && loopback.check(host, isIP(host) === 6 ? "ipv6" : "ipv4");
 }
 
-async function passwordOf(given: RedisOptions["password"]): Promise<string | undefined> {
+async function passwordOf(given: RedisOptions["password"], warn: Settings["onWarning"]): Promise<string | undefined> {
   const source = given ?? (process.env[passwordVariable]?.trim() || undefined);
   if (source === undefined) return undefined;
   const password = typeof source === "string" ? source : (await readText("password", source.file)).trim();
   if (password === "") throw badOption("the Redis password is empty");
   if (/[\r\n]/.test(password)) throw badOption("the Redis password has more than one line");
   if (Buffer.byteLength(password) > passwordMaxBytes) throw badOption("the Redis password is longer than 16 KiB");
+  const remedies = {
+    path: "give the password itself, or name its file with password: { file } or --redis-password-file",
+    pem: 'use a random text, such as one from "hearsay secret"',
+  };
+  checkCredential(password, given === undefined ? passwordVariable : "the Redis password", remedies, warn);
   return password;
 }
 

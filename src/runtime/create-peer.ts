@@ -28,6 +28,7 @@ import { logTo } from "../observe/peer-logger.js";
 import { PeerReporter, parseQuestion, reportTopic } from "../observe/peer-report.js";
 import type { PeerWatch, WatchOptions } from "../observe/peer-watch.js";
 import { reportedLinks, watches } from "../observe/peer-watch.js";
+import { printable } from "../observe/words.js";
 import { nextEpoch } from "../storage/epoch.js";
 import { loadIdentity } from "../storage/identity-file.js";
 import { SnapshotFile } from "../storage/snapshot-file.js";
@@ -92,7 +93,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const witnesses = { id: identity.id, network, addresses: others, signal, security };
   const epoch = options.identity === undefined ? now() : await nextEpoch(options.identity, witnesses);
   const inbox = new PeerInbox();
-  inbox.warn = (message) => process.emitWarning(message, "HearsayWarning");
+  inbox.warn = (message) => process.emitWarning(printable(message), "HearsayWarning");
   const refusals = new Refusals();
   const reporter = new PeerReporter();
   const joining = new Joining(others, security !== undefined);

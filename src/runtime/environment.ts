@@ -6,6 +6,7 @@
  */
 import { HearsayError } from "../api/errors.js";
 import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress, parseWireAddress } from "../core/address.js";
+import { warnOfQuotes } from "../net/security/credential.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 
 /** The default name of a network. */
@@ -48,6 +49,8 @@ export const environment = {
   },
   /** `HEARSAY_NETWORK`: the network's name. Without the variable, the default name. */
   get network(): string {
+    // Any text is a name, so nothing else would notice them.
+    warnOfQuotes(process.env.HEARSAY_NETWORK ?? "", "HEARSAY_NETWORK");
     const read = (text: string) => (Buffer.byteLength(text) <= maxNetworkBytes ? text : undefined);
     return variable("HEARSAY_NETWORK", read, `a name of at most ${maxNetworkBytes} bytes`) ?? defaultNetwork;
   },
@@ -56,7 +59,9 @@ export const environment = {
 /** Where to listen. `HEARSAY_LISTEN` fills in the missing parts. */
 export function listenPlace(place: ListenPlace = {}): ListenPlace {
   const { port, lastPort = place.lastPort } = place.port === undefined ? (environment.listen ?? {}) : place;
-  return { port, host: place.host ?? environment.listen?.host, ...(lastPort === undefined ? {} : { lastPort }) };
+  // The system takes an IP only without brackets.
+  const host = typeof place.host === "string" ? place.host.replace(/^\[(.+)\]$/, "$1") : place.host;
+  return { port, host: host ?? environment.listen?.host, ...(lastPort === undefined ? {} : { lastPort }) };
 }
 
 /**

@@ -46,6 +46,7 @@ test("beside a healthy service it finds nothing, and the network sees only an ob
     "# As PowerShell writes it",
     "  ",
     `HEARSAY_SEEDS=localhost:${seed.port}`,
+    `HEARSAY_NETWORK=${service.network}`,
     `export HEARSAY_SECRET="${secret}"`,
   ];
   const file = `\ufeff${[...lines, `HEARSAY_LISTEN=${service.address}`].join("\r\n")}\r\n`;
@@ -61,6 +62,39 @@ test("beside a healthy service it finds nothing, and the network sees only an ob
   expect(seen).toEqual([]);
   expect(seed.size).toBe(2);
   expect(readFileSync(`${identity}.epoch`, "utf8")).toBe(epoch);
+});
+
+test("with an env file, the shell's secret does not hide that the service has none", async () => {
+  const { address } = await startPeer({ secret });
+  writeFileSync(join(workshop.folder, "open.env"), `HEARSAY_PEERS=${address}\n`);
+  const found = await doctor(withSecret, "--env-file", "open.env");
+  expect(found.causes).toEqual(["problem reach secret-only-there"]);
+  expect(found.text).toMatch(/not used: the shell's .*HEARSAY_SECRET/);
+});
+
+test("it names misspelt variables, and lines that programs read differently", async () => {
+  const lines = [
+    ...["HEARSAY_SECERT=x", "hearsay_seeds=x", "HEARSAY_COLOR=red", "DATABASE_URL=x"],
+    ...["HEARSAY_ADVERTISE", "HEARSAY_NETWORK=shop # ours"],
+  ];
+  writeFileSync(join(workshop.folder, "typos.env"), lines.join("\n"));
+  const { causes, text } = await doctor({}, "--env-file", "typos.env");
+  expect(causes.filter((cause) => cause.endsWith("unknown-variable"))).toHaveLength(3);
+  expect(text).toContain("HEARSAY_SECERT use HEARSAY_SECRET");
+  expect(text).toContain("hearsay_seeds use HEARSAY_SEEDS");
+  expect(text).toContain("HEARSAY_COLOR remove it");
+  expect(text).toContain("HEARSAY_ADVERTISE sets no value");
+  expect(text).toContain("HEARSAY_NETWORK has a #");
+  expect(text).toContain('network "shop"');
+
+  const ofKubernetes = { HEARSAY_PORT: "tcp://10.0.0.1:7946", HEARSAY_SEEDS_SERVICE_HOST: "10.0.0.1" };
+  const inShell = await doctor({ ...ofKubernetes, HEARSAY_PEER: "x", HEARSAY_SECRET: '"a passphrase in quotes"' });
+  expect(inShell.causes).toEqual([
+    "warning settings unknown-variable",
+    "warning settings no-contacts",
+    "warning security quoted-secret",
+  ]);
+  expect(inShell.text).toContain("HEARSAY_PEER use HEARSAY_PEERS");
 });
 
 describe.each([

@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { PassThrough } from "node:stream";
 import { afterEach, expect, test, vi } from "vitest";
 import { printedLog } from "../../src/cli/terminal/log-print.js";
 import { Output, type OutputOptions } from "../../src/cli/terminal/output.js";
@@ -30,4 +32,25 @@ test("--log-level says how much of the log is printed, as lines or as JSON", () 
   expect(printed({ json: true })).toEqual(["listening", "registered", "renewed", warning, "warning"]);
   expect(printed({ json: true, logLevel: "info" })).toEqual(["listening", "registered", warning, "warning"]);
   expect(printed({ json: true, logLevel: "error" })).toEqual(["listening"]);
+});
+
+test.each([
+  ["stdout", false, /^\((\d+) lines are missing here\)$/],
+  ["stderr", false, /^\((\d+) lines are missing here\)$/],
+  ["stdout", true, /"event":"log-dropped","count":(\d+)/],
+] as const)("a log on %s that nobody reads is bounded, and says what it lacks; JSON: %s", async (name, json, note) => {
+  const pipe = new PassThrough();
+  vi.spyOn(process, name, "get").mockReturnValue(pipe as never);
+  const output = new Output({ json });
+  const log = printedLog<{ type: string }>(output, () => ({ text: "x".repeat(10_000) }), name);
+  for (let count = 0; count < 1_000; count++) {
+    log.onEvent({ type: "registered" }, "info");
+    log.onLine("x".repeat(10_000));
+  }
+  expect(pipe.writableLength).toBeLessThan(4_300_000);
+  const [drained, read] = [once(pipe, "drain"), pipe.toArray()];
+  await drained;
+  pipe.end();
+  const lines = (await read).join("").trimEnd().split("\n");
+  expect(lines.length - 1 + Number(note.exec(lines.at(-1)!)?.[1])).toBe(1_000);
 });

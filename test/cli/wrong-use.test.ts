@@ -131,6 +131,8 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
 test("values of options: what is taken, and what is said about the rest", () => {
   const time = durationValue(100, 86_400_000);
   expect(["250ms", "5s", "1.5m", "1 h", "1d"].map(time)).toEqual([250, 5_000, 90_000, 3_600_000, 86_400_000]);
+  expect(["1m30s", "1h 2m 3s", "1s500ms"].map(time)).toEqual([90_000, 3_723_000, 1_500]);
+  expect(() => time("1m30")).toThrow("with its unit");
   expect(() => time("5")).toThrow("Did you mean 5s?");
   expect(() => time("5parsecs")).toThrow("Known units are ms, s, m, h and d");
   for (const text of ["0s", "2d", "99ms"]) expect(() => time(text)).toThrow("from 100ms to 1d");

@@ -128,3 +128,13 @@ test("console is a logger, and what lacks a method is refused", async () => {
   });
   await expect(createPeer({ listen, logger: true as never })).rejects.toMatchObject({ code: "bad-option" });
 });
+
+test("a topic in a line has no control characters", async () => {
+  const { logger, lines } = consoleLog();
+  const peer = await startTestPeer({ listen, logger });
+  const topic = "a\u009b2J\u202eb";
+  peer.subscribe(topic, { bufferMax: 1, overflow: "drop-oldest" });
+  await Promise.all(["one", "two", "three"].map((text) => peer.publish(topic, text, { allowAlone: true })));
+  await until(() => lines.some((line) => line.includes("dropped")), "the overflow is logged");
+  expect(lines.find((line) => line.includes("dropped"))).toContain(String.raw`"a\x9b2J\x202eb"`);
+});

@@ -17,7 +17,10 @@ export function doctorCommand(): Command {
   )
     .addOption(new Option("--port <number>", "port of the service; the command never takes it").argParser(portValue))
     .option("--identity <file>", "identity file of the service; it is only read")
-    .option("--env-file <file>", "file with the service's variables, one NAME=value per line")
+    .option(
+      "--env-file <file>",
+      "file with the service's variables, one NAME=value per line; the shell's are then not used",
+    )
     .addOption(secondsOption("--timeout <time>", "longest wait for each name, address and answer", 3))
     .addHelpText("after", doctorExamples)
     .action(lazyAction(async () => (await import("./doctor/run-doctor.js")).runDoctor));

@@ -43,22 +43,35 @@ export function countsValue(min: number, max: number): (text: string) => readonl
   return (text) => [...new Set(text.split(",").map((part) => count(part.trim())))];
 }
 
-/** Parses a time with its unit, such as `250ms`, `5s`, `1.5m` or `1h`. Returns milliseconds. */
+/** Parses a time with its unit, such as `250ms`, `5s`, `1.5m` or `1m30s`. Returns milliseconds. */
 export function durationValue(minMs: number, maxMs: number): (text: string) => number {
   return (text) => {
-    if (!/^\d+(?:\.\d+)? *[a-z]+$/i.test(text)) {
-      const hint = /^\d+(?:\.\d+)?$/.test(text) ? ` Did you mean ${text}s?` : "";
-      throw new InvalidArgumentError(`Expected a number with its unit, such as 250ms, 5s or 2m.${hint}`);
-    }
-    const duration = ms(text as ms.StringValue) as number | undefined;
-    if (duration === undefined || Number.isNaN(duration)) {
-      throw new InvalidArgumentError("Known units are ms, s, m, h and d, such as in 250ms, 5s or 2m.");
-    }
+    const duration = readDuration(text);
     if (duration < minMs || duration > maxMs) {
       throw new InvalidArgumentError(`Expected a time from ${ms(minMs)} to ${ms(maxMs)}.`);
     }
     return Math.round(duration);
   };
+}
+
+/** Several parts must come from the largest unit to the smallest: anything else is more likely a typing error. */
+function readDuration(text: string): number {
+  const expected = "Expected a number with its unit, such as 250ms, 5s or 2m.";
+  if (!/^(?:\d+(?:\.\d+)? *[a-z]+ *)+$/i.test(text) || /\de\d/i.test(text)) {
+    throw new InvalidArgumentError(/^\d+(?:\.\d+)?$/.test(text) ? `${expected} Did you mean ${text}s?` : expected);
+  }
+  let duration = 0;
+  let lastUnitMs = Number.POSITIVE_INFINITY;
+  for (const [, count, unit] of text.matchAll(/([\d.]+) *([a-z]+)/gi)) {
+    const unitMs = ms(`1${unit}` as ms.StringValue) as number | undefined;
+    if (unitMs === undefined) {
+      throw new InvalidArgumentError("Known units are ms, s, m, h and d, such as in 250ms, 5s or 2m.");
+    }
+    if (unitMs >= lastUnitMs) throw new InvalidArgumentError(`${expected} Larger units come first: 1m30s.`);
+    duration += Number(count) * unitMs;
+    lastUnitMs = unitMs;
+  }
+  return duration;
 }
 
 /** Parses `--latency`: a time or a range, such as `10ms..50ms`. Returns milliseconds. */

@@ -14,6 +14,7 @@ import type { LogLevel } from "../../observe/journal-options.js";
 import { printable } from "../../observe/words.js";
 import { exitFailed } from "../exit-codes.js";
 import { Failure } from "../failure.js";
+import { BoundedLog } from "./bounded-log.js";
 import { printableJson, printableLines } from "./escapes.js";
 
 /** The descriptor itself: the first use of `process.stdout` makes a pipe non-blocking. */
@@ -41,6 +42,10 @@ export class Output {
   divertWarnings: ((line: string) => void) | undefined;
   readonly #logLevel: LogLevel;
   readonly #waits = new AbortController();
+  readonly #stdoutLog = new BoundedLog(process.stdout, (count) =>
+    this.json ? eventLine("log-dropped", { count }) : missingLine(count),
+  );
+  readonly #stderrLog = new BoundedLog(process.stderr, missingLine);
   #drained: Promise<unknown> | undefined;
   #readerGone = false;
 
@@ -75,13 +80,14 @@ export class Output {
 
   /** Prints a line of the log to stdout, for programs without other results. Does nothing with `--json`. */
   log(text: string, level: LogLevel = "info"): void {
-    if (this.#prints(level)) this.line(printable(text));
+    if (!this.json && this.#prints(level)) this.#log(`${printable(text)}\n`);
   }
 
   /** Prints an event with `--json`. Without a level, the event is a result, which every `--log-level` prints. */
   event(type: string, fields: object = {}, level: LogLevel = "error"): void {
-    if (this.json && this.#prints(level))
-      this.#write(`${printableJson({ time: new Date().toISOString(), event: type, ...fields })}\n`);
+    if (!this.json || !this.#prints(level)) return;
+    if (level === "error") this.#write(eventLine(type, fields));
+    else this.#log(eventLine(type, fields));
   }
 
   /** Prints any object as a line of JSON with `--json`. */
@@ -99,14 +105,14 @@ export class Output {
   warning(text: string): void {
     if (!this.#prints("warning")) return;
     if (this.divertWarnings !== undefined) this.divertWarnings(printable(text));
-    else process.stderr.write(`${this.#stderrColors.yellow("warning:")} ${printable(text)}\n`);
+    else this.#stderrLog.write(`${this.#stderrColors.yellow("warning:")} ${printable(text)}\n`);
   }
 
   /** Prints progress on stderr. Does nothing with `--json`. */
   note(text: string, level: LogLevel = "info"): void {
     if (this.json || !this.#prints(level)) return;
     if (this.divertWarnings !== undefined) this.divertWarnings(printable(text));
-    else process.stderr.write(`${printable(text)}\n`);
+    else this.#stderrLog.write(`${printable(text)}\n`);
   }
 
   /** Prints a result without adding a line end. Does nothing with `--json`. */
@@ -141,6 +147,19 @@ export class Output {
   #write(text: string): void {
     if (!this.#readerGone) process.stdout.write(text);
   }
+
+  /** Unlike a result, a line of the log can't wait for its reader: the network causes it. */
+  #log(line: string): void {
+    if (!this.#readerGone) this.#stdoutLog.write(line);
+  }
+}
+
+function eventLine(type: string, fields: object): string {
+  return `${printableJson({ time: new Date().toISOString(), event: type, ...fields })}\n`;
+}
+
+function missingLine(count: number): string {
+  return `(${count} lines are missing here)\n`;
 }
 
 /** Resolves when a stream has written everything, or has failed. */

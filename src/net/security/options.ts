@@ -5,6 +5,7 @@ import { HearsayError } from "../../api/errors.js";
 import { checkNames } from "../../api/option-names.js";
 import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
+import type { Warn } from "./credential.js";
 import type { Identity } from "./keys.js";
 import { lookAgain } from "./look-again.js";
 import { authorityOf } from "./secret.js";
@@ -57,16 +58,18 @@ function withVariables(options: SecurityOptions): SecurityOptions {
  * The security for the secret or certificate; undefined without either.
  *
  * @param role - `server` for a seed, which never dials
+ * @param warn - gets the warnings of the start. Default: they are process warnings
  * @throws HearsayError `bad-option` for an invalid secret, or a certificate or files that can't be used
  */
 export async function securityOf(
   given: SecurityOptions,
   identity: Identity,
   role: TlsRole = "client",
+  warn?: Warn,
 ): Promise<Security | undefined> {
   const options = withVariables(given);
   if ("tls" in options) return certifiedSecurity(options, identity, role);
-  const secrets = await secretsOf(options, "secret" in given ? "the secret" : "HEARSAY_SECRET");
+  const secrets = await secretsOf(options, "secret" in given ? "the secret" : "HEARSAY_SECRET", warn);
   if (secrets === undefined) return undefined;
   const trustOf = async (texts: readonly string[]) => trustSecrets(identity, await Promise.all(texts.map(authorityOf)));
   const security = new Security(await trustOf(secrets));
@@ -135,13 +138,13 @@ function follow(
   });
 }
 
-async function secretsOf(options: SecurityOptions, place: string): Promise<readonly string[] | undefined> {
+async function secretsOf(options: SecurityOptions, place: string, warn?: Warn): Promise<readonly string[] | undefined> {
   if (!isEncrypted(options)) return undefined;
   const { secret } = options;
-  if (typeof secret === "object" && secret !== null && "file" in secret) return readSecrets(secret.file);
+  if (typeof secret === "object" && secret !== null && "file" in secret) return readSecrets(secret.file, warn);
   const secrets = typeof secret === "string" ? [secret] : secret;
   if (!Array.isArray(secrets) || secrets.length === 0 || !secrets.every((one) => typeof one === "string")) {
     throw new HearsayError("bad-option", "secret must be a text, a list of texts, or { file } with one on each line");
   }
-  return secrets.map((text) => secretIn(text, place));
+  return secrets.map((text) => secretIn(text, place, warn));
 }

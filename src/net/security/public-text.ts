@@ -46,7 +46,7 @@ export function withoutOwnNote(text: string): string {
   return lines.join("\n").trim();
 }
 
-/** The remedies that differ between a secret and a token. */
+/** The remedies that differ between a secret, a token and a password. */
 export interface Remedies {
   /** How to name a file. */
   readonly path: string;
@@ -68,7 +68,9 @@ export function publicTextFault(given: string, remedies: Remedies): string | und
   }
   if (matches(sealed)) return "is still encrypted: decrypt it first";
   if (messages.some(matches)) return "is a message of a program: remove it, and leave out 2>&1";
-  if (isPathLike(text) || (!hasKey(text) && existsSync(text))) return `is the name of a file: ${remedies.path}`;
+  // A short word may be both a Redis password and, by chance, the name of a folder here.
+  const mayBeFile = !hasKey(text) && !/^[\w-]{1,15}$/.test(text);
+  if (isPathLike(text) || (mayBeFile && existsSync(text))) return `is the name of a file: ${remedies.path}`;
   return undefined;
 }
 

@@ -1,8 +1,9 @@
 /** Reads the secrets of an option, a variable or a file, and refuses public text. */
 import { HearsayError } from "../../api/errors.js";
 import { readTextFile } from "../text-file.js";
+import { checkCredential, type Warn } from "./credential.js";
 import { hasKey, shownFileName } from "./key-text.js";
-import { isOwnNote, publicTextFault, type Remedies, withoutOwnNote } from "./public-text.js";
+import { isOwnNote, type Remedies, withoutOwnNote } from "./public-text.js";
 import { secretPrefix } from "./secret.js";
 
 const remedies: Remedies = {
@@ -16,12 +17,11 @@ const remedies: Remedies = {
  * @param place - its name in errors
  * @throws HearsayError `bad-option` for public text
  */
-export function secretIn(text: string, place: string): string {
+export function secretIn(text: string, place: string, warn?: Warn): string {
   // A note alone stays, and is refused as what it is.
   const secret = withoutOwnNote(text) || text;
-  const fault = publicTextFault(secret, remedies);
-  if (fault === undefined) return secret;
-  throw new HearsayError("bad-option", `${place} ${fault}`);
+  checkCredential(secret, place, remedies, warn);
+  return secret;
 }
 
 /**
@@ -29,7 +29,7 @@ export function secretIn(text: string, place: string): string {
  *
  * @throws HearsayError `bad-option` if the file can't be read, has no secret, or has public text
  */
-export async function readSecrets(file: string): Promise<readonly string[]> {
+export async function readSecrets(file: string, warn?: Warn): Promise<readonly string[]> {
   const name = String(file);
   const text = await readTextFile(file).catch(({ message }: Error) => {
     const fault =
@@ -40,7 +40,9 @@ export async function readSecrets(file: string): Promise<readonly string[]> {
   });
   const secrets = text.split("\n").flatMap((whole, index) => {
     const line = whole.trim();
-    return line === "" || line.startsWith("#") || isOwnNote(line) ? [] : secretIn(line, `line ${index + 1} of ${name}`);
+    return line === "" || line.startsWith("#") || isOwnNote(line)
+      ? []
+      : secretIn(line, `line ${index + 1} of ${name}`, warn);
   });
   if (secrets.length > 0) return secrets;
   throw new HearsayError("bad-option", `there is no secret in ${name}`);

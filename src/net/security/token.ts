@@ -1,9 +1,10 @@
 /** The token of an admin endpoint: which texts are good enough, and the file that holds one. */
 import { HearsayError } from "../../api/errors.js";
 import { readTextFile, type TextFileError } from "../text-file.js";
+import { checkCredential } from "./credential.js";
 import { shownFileName } from "./key-text.js";
 import { repeatLook } from "./look-again.js";
-import { publicTextFault, type Remedies, withoutOwnNote } from "./public-text.js";
+import { type Remedies, withoutOwnNote } from "./public-text.js";
 
 /** Shortest accepted token, in characters. Shorter ones can be guessed. */
 const tokenMinLength = 16;
@@ -21,9 +22,13 @@ const remedies: Remedies = {
  */
 export function tokenIn(text: string, place: string): string {
   const token = withoutOwnNote(text);
-  const fault = token.length < tokenMinLength ? `is shorter than ${tokenMinLength} characters` : faultOf(token);
-  if (fault === undefined) return token;
-  throw new HearsayError("bad-option", `the token in ${place} ${fault}`);
+  const subject = `the token in ${place}`;
+  if (token.length < tokenMinLength) {
+    throw new HearsayError("bad-option", `${subject} is shorter than ${tokenMinLength} characters`);
+  }
+  checkCredential(token, subject, remedies);
+  if (/^[\x21-\x7e]+$/.test(token)) return token;
+  throw new HearsayError("bad-option", `${subject} can only have printable ASCII characters, and no spaces`);
 }
 
 /** The token in a file. @throws HearsayError `bad-option` if it can't be read, and like {@link tokenIn} */
@@ -63,10 +68,4 @@ export function followTokenFile(file: string, used: string, warn: (message: stri
     }
   });
   return { current: () => token, close };
-}
-
-function faultOf(token: string): string | undefined {
-  const isPrintable = /^[\x21-\x7e]+$/.test(token);
-  const badCharacters = isPrintable ? undefined : "can only have printable ASCII characters, and no spaces";
-  return publicTextFault(token, remedies) ?? badCharacters;
 }

@@ -11,6 +11,8 @@ import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { secretIn } from "../../../src/net/security/secret-texts.js";
 import type { SecurityOptions } from "../../../src/net/security/security-options.js";
 import { followTokenFile, readTokenFile, tokenIn } from "../../../src/net/security/token.js";
+import { settingsOf } from "../../../src/redis/settings.js";
+import { environment } from "../../../src/runtime/environment.js";
 import { Workshop } from "../../cli/running.js";
 import { until } from "../../patience.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
@@ -82,12 +84,14 @@ const publicTexts: readonly (readonly [remedy: RegExp, texts: readonly string[]]
       import.meta.dirname,
     ],
   ],
+  [/not UTF-8/, ["a passphrase with \uFFFD in it", "half of a character: \uD83D", "binary\u0001\u0002data-of-a-key"]],
+  [/question marks/, ["????? ? ???? ????? ????, 7"]],
   [/decrypt it/, ["$ANSIBLE_VAULT;1.1;AES256"]],
   [/leave out 2>&1/, ["npm warn exec The following package was not found", "bash: hearsay: command not found"]],
 ];
 
 test.each(publicTexts.flatMap(([remedy, texts]) => texts.map((text) => [text.slice(0, 26), text, remedy] as const)))(
-  "%j is refused in an option, a list, a variable, a file and a token",
+  "%j is refused in an option, a list, a variable, a file, a token and a Redis password",
   async (_name, text, remedy) => {
     const refusal = { code: "bad-option", message: expect.stringMatching(remedy) };
     await expect(marksOf({ secret: text })).rejects.toMatchObject(refusal);
@@ -98,8 +102,38 @@ test.each(publicTexts.flatMap(([remedy, texts]) => texts.map((text) => [text.sli
     vi.stubEnv("HEARSAY_SECRET", text);
     await expect(marksOf({})).rejects.toThrow(/^HEARSAY_SECRET is/);
     expect(() => tokenIn(text, "a variable")).toThrow(remedy);
+    if (!text.includes("\n")) await expect(settingsOf({ password: text })).rejects.toMatchObject(refusal);
   },
 );
+
+test("a passphrase in a legacy encoding is refused, but a comment in it does no harm", async () => {
+  const cyrillic = Buffer.from("e7e8eceee9e2ebe5f1f3eef7e5edfcf2e8f5ee", "hex");
+  const file = fileWith(cyrillic);
+  await expect(marksOf({ secret: { file } })).rejects.toThrow(/line 1 of .* not UTF-8/);
+  await expect(readTokenFile(file)).rejects.toThrow(/not UTF-8/);
+  await expect(settingsOf({ password: { file } })).rejects.toThrow(/not UTF-8/);
+  const secret = createSecret();
+  fileWith(Buffer.concat([Buffer.from("# "), cyrillic, Buffer.from(`\n${secret}`)]));
+  expect(await marksOf({ secret: { file } })).toEqual(await marksOf({ secret }));
+});
+
+test("quotation marks that an env file has left stay, and cause one warning that does not repeat the text", async () => {
+  const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const quoted = '"correct horse battery staple"';
+  expect([secretIn(quoted, "A_SECRET"), secretIn(quoted, "A_SECRET")]).toEqual([quoted, quoted]);
+  tokenIn("'a-token-of-this-test'", "A_TOKEN");
+  vi.stubEnv("HEARSAY_REDIS_PASSWORD", quoted);
+  expect((await settingsOf({})).password).toBe(quoted);
+  vi.stubEnv("HEARSAY_NETWORK", '"shop"');
+  expect(environment.network).toBe('"shop"');
+  const subjects = emitted.mock.calls.map(([text]) => String(text).replace(/ has quotation marks [^"']*$/, ""));
+  emitted.mockRestore();
+  expect(subjects).toEqual(["A_SECRET", "the token in A_TOKEN", "HEARSAY_REDIS_PASSWORD", "HEARSAY_NETWORK"]);
+});
+
+test("a short Redis password may be the name of a folder", async () => {
+  expect((await settingsOf({ password: "test" })).password).toBe("test");
+});
 
 test("random and made-up secrets are taken as they are", () => {
   const secrets = [

@@ -18,10 +18,13 @@ export type Check =
 /** The causes of problems and warnings, for programs. `docs/cli/doctor.md` explains them. */
 export type Cause =
   | "bad-setting"
+  | "unknown-variable"
+  | "ambiguous-line"
   | "no-contacts"
   | "no-such-interface"
   | "no-secret"
   | "bad-credentials"
+  | "quoted-secret"
   | "expiring"
   | "bad-identity"
   | "unresolved"

@@ -17,14 +17,16 @@ import { checkMembers, isHere, isSeed } from "./members.js";
 import { type Answer, isAway, reach } from "./reach.js";
 import { checkReports, skipReports } from "./reports.js";
 import { checkJoined, findRunning } from "./running.js";
-import { type DoctorOptions, examineSettings, type Service, useEnvFile } from "./service.js";
+import { type DoctorOptions, examineSettings, type Service } from "./service.js";
+import { checkVariables, useEnvFile } from "./variables.js";
 import { advertisedHost, checkAdvertised, checkWayBack } from "./way-back.js";
 
 /** Examines the service. Resolves with the exit code, which is 1 if there is a problem. */
 export async function runDoctor(options: DoctorOptions): Promise<number> {
   const { output, departure } = takeTerminal(options);
-  if (options.envFile !== undefined) await useEnvFile(options.envFile);
   const findings = new Findings(output, options);
+  if (options.envFile === undefined) checkVariables(findings);
+  else await useEnvFile(options.envFile, findings);
   const visit: Visit = {};
   try {
     const isDone = await Promise.race([examine(options, findings, visit).then(() => true), departure.requested]);

@@ -1,7 +1,6 @@
 /** Reads the settings of the service that `hearsay doctor` examines, and checks those that need no network. */
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { parseEnv } from "node:util";
 import ms from "ms";
 import { isWildcard, joinAddress } from "../../../core/address.js";
 import { resolveName } from "../../../net/address-probe.js";
@@ -11,10 +10,9 @@ import { createIdentity } from "../../../net/security/keys.js";
 import { securityOf } from "../../../net/security/options.js";
 import type { Security } from "../../../net/security/security.js";
 import { isLocalIp } from "../../../net/socket-address.js";
-import { readTextFile } from "../../../net/text-file.js";
 import { environment, listenPlace, reachableAddress } from "../../../runtime/environment.js";
 import { loadIdentity } from "../../../storage/identity-file.js";
-import { failureOf, usageFailure } from "../../failure.js";
+import { failureOf } from "../../failure.js";
 import { type Contacts, readContacts } from "../../options/contacts.js";
 import { secretOf } from "../../options/security.js";
 import type { VisitOptions } from "../../visit.js";
@@ -47,18 +45,6 @@ export interface Service extends Settings {
 
 /** The alert `HearsayCertificateExpiring` of deploy/ has the same limit. */
 const expiringMs = 86_400_000;
-
-/** Sets the variables of Hearsay that the file has. They replace those of the shell, which are not the service's. */
-export async function useEnvFile(path: string): Promise<void> {
-  const text = await readTextFile(path).catch((error: Error) => {
-    throw usageFailure(`cannot read --env-file ${path}: ${error.message}`);
-  });
-  // The parser of Node.js 20 takes a line of spaces for the beginning of the next name.
-  const trimmed = text.replace(/^[ \t]+/gm, "");
-  for (const [name, value] of Object.entries(parseEnv(trimmed))) {
-    if (name.startsWith("HEARSAY_")) process.env[name] = value;
-  }
-}
 
 /** The service, or undefined if it can't start with its settings. */
 export async function examineSettings(options: DoctorOptions, findings: Findings): Promise<Service | undefined> {
@@ -129,7 +115,10 @@ async function checkSecurity(
         contacts: [...settings.seeds, ...settings.peers],
       });
     }
-    const security = await securityOf(given, createIdentity());
+    const security = await securityOf(given, createIdentity(), "client", (text) => {
+      const remedy = "use the same text at all peers, best without quotation marks";
+      findings.warning("security", { cause: "quoted-secret", text, remedy });
+    });
     tellSecurity(security, isConfined(given), findings);
     return { security, isConfined: isConfined(given) };
   } catch (error) {

@@ -1,0 +1,104 @@
+/** The variables of the service that `hearsay doctor` examines: its env file, and names that nothing reads. */
+import { parseEnv } from "node:util";
+import { readTextFile } from "../../../net/text-file.js";
+import { usageFailure } from "../../failure.js";
+import type { Findings } from "./findings.js";
+
+const prefix = "HEARSAY_";
+
+/** The variables that describe a service, without their prefix. */
+const settings: readonly string[] = [
+  ...["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "SECRET"],
+  ...["TLS_CERT", "TLS_KEY", "TLS_CA", "HTTP_TOKEN", "REDIS_PASSWORD"],
+];
+const known: readonly string[] = [...settings, "DEBUG"].map((name) => prefix + name);
+
+/** Two typing errors. With three, the short names would resemble each other. */
+const distanceMax = 2;
+
+/**
+ * Replaces the settings of the shell by those of the file, and reports the lines that may not work as they are meant.
+ *
+ * @throws Failure if the file can't be read
+ */
+export async function useEnvFile(path: string, findings: Findings): Promise<void> {
+  const text = await readTextFile(path).catch((error: Error) => {
+    throw usageFailure(`cannot read --env-file ${path}: ${error.message}`);
+  });
+  const variables = variablesIn(text);
+  const names = settings.map((name) => prefix + name);
+  const ofShell = names.filter((name) => process.env[name] && variables[name] === undefined);
+  for (const name of names) {
+    if (variables[name] === undefined) delete process.env[name];
+    else process.env[name] = variables[name];
+  }
+  if (ofShell.length > 0) findings.ok("settings", `not in ${path}, so not used: the shell's ${ofShell.join(", ")}`);
+  for (const name of Object.keys(variables)) checkName(name, name.toUpperCase().startsWith(prefix), findings);
+  for (const [, name] of text.matchAll(/^[ \t]*(?:export +)?(HEARSAY_\w+)[ \t]*=(?![ \t]*["'`]).*#/gm)) {
+    findings.warning("settings", {
+      cause: "ambiguous-line",
+      text: `the line of ${name} has a #: Node.js and this command end the value there, but Docker and systemd don't`,
+      remedy: "put comments on lines of their own, and use a value without #",
+    });
+  }
+  for (const [, name] of text.matchAll(/^[ \t]*(?:export +|set +|\$env:)?(HEARSAY_\w+)/gm)) {
+    if (variables[name!] !== undefined) continue;
+    findings.warning("settings", {
+      cause: "ambiguous-line",
+      text: `the line of ${name} sets no value`,
+      remedy: `write ${name}=value`,
+    });
+  }
+}
+
+/** Reports misspelt variables of this process. Other names pass: Kubernetes and other tools set some with our prefix. */
+export function checkVariables(findings: Findings): void {
+  for (const [name, value] of Object.entries(process.env)) {
+    const isOfKubernetes = /^(?:tcp|udp):\/\//.test(value!) || /_SERVICE_(?:HOST|PORT)|_PORT_\d+_/.test(name);
+    if (value !== "" && !isOfKubernetes) checkName(name, false, findings);
+  }
+}
+
+/** The parser of Node.js 20 takes a line of spaces, or one without `=`, for the beginning of the next name. */
+function variablesIn(text: string): Readonly<Record<string, string | undefined>> {
+  const parsed = parseEnv(text.replace(/^[ \t]+/gm, ""));
+  return Object.fromEntries(Object.entries(parsed).map(([name, value]) => [lastNameIn(name), value]));
+}
+
+function lastNameIn(lines: string): string {
+  return lines.replace(/^.*\n(?:export +)?/s, "");
+}
+
+function checkName(name: string, isOurs: boolean, findings: Findings): void {
+  if (known.includes(name)) return;
+  const meant = meantBy(name.toUpperCase());
+  if (meant === undefined && !isOurs) return;
+  findings.warning("settings", {
+    cause: "unknown-variable",
+    text: `Hearsay does not read the variable ${name}`,
+    remedy: meant === undefined ? "remove it, unless your own code reads it" : `use ${meant}, if that is what you mean`,
+  });
+}
+
+/** The known variable that a name resembles. */
+function meantBy(name: string): string | undefined {
+  const [nearest] = known.toSorted((one, other) => distance(name, one) - distance(name, other));
+  if (distance(name, nearest!) <= distanceMax) return nearest;
+  if (!name.startsWith(prefix)) return undefined;
+  const rest = name.slice(prefix.length);
+  if (rest === "PORT" || rest === "HOST") return `${prefix}LISTEN`;
+  return known.find((one) => name.startsWith(`${one}_`) || one.endsWith(`_${rest}`));
+}
+
+/** The Levenshtein distance. */
+function distance(one: string, other: string): number {
+  let row = Array.from({ length: other.length + 1 }, (_none, index) => index);
+  for (const letter of one) {
+    const next = [row[0]! + 1];
+    for (let at = 0; at < other.length; at++) {
+      next.push(Math.min(next[at]! + 1, row[at + 1]! + 1, row[at]! + (letter === other[at] ? 0 : 1)));
+    }
+    row = next;
+  }
+  return row.at(-1)!;
+}

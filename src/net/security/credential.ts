@@ -1,0 +1,50 @@
+/** The one check for a network's secret, the token of an admin endpoint, and the password of the Redis port. */
+import { HearsayError } from "../../api/errors.js";
+import { publicTextFault, type Remedies } from "./public-text.js";
+
+/** Gets a warning as a sentence. */
+export type Warn = (message: string) => void;
+
+/** Files are read again every few seconds, and a process may start many peers. */
+const warned = new Set<string>();
+
+/** Emits a process warning, once for each message. */
+export function warnOnce(message: string): void {
+  if (warned.has(message)) return;
+  warned.add(message);
+  process.emitWarning(message, "HearsayWarning");
+}
+
+/**
+ * Refuses a credential that others could guess, and warns of quotation marks around it. No message repeats the text.
+ *
+ * @param place - the subject of the messages, such as `the token in token.txt`
+ * @throws HearsayError `bad-option` for public text, and for bytes that are not text
+ */
+export function checkCredential(text: string, place: string, remedies: Remedies, warn: Warn = warnOnce): void {
+  const fault = encodingFault(text) ?? publicTextFault(text, remedies);
+  if (fault !== undefined) throw new HearsayError("bad-option", `${place} ${fault}`);
+  warnOfQuotes(text, place, warn);
+}
+
+/**
+ * Warns of quotation marks around a value. Shells, systemd and Node.js remove them from a line of an env file, but
+ * `docker run --env-file` and `kubectl --from-env-file` don't. They stay, because a running network may depend on them.
+ */
+export function warnOfQuotes(text: string, place: string, warn: Warn = warnOnce): void {
+  if (!/^(?:".*"|'.*'|[“„].*[”“]|‘.*’)$/.test(text.trim())) return;
+  warn(`${place} has quotation marks around it, which count as a part of it: remove them if an env file has left them`);
+}
+
+/** Decoders and encoders put one substitute for all letters that they lack, so different passphrases become equal. */
+function encodingFault(text: string): string | undefined {
+  // Control characters other than white space are the rest of binary data, or of UTF-16 without a byte order mark.
+  if (/[\uFFFD\p{Cs}]|(?!\s)\p{Cc}/u.test(text)) {
+    return "is not UTF-8 text, or has control characters: save it as UTF-8, and encode random bytes in base64";
+  }
+  const letters = text.replace(/\s/g, "");
+  const isMostlyLost = letters.replaceAll("?", "").length < letters.length / 2;
+  return isMostlyLost
+    ? "is mostly question marks, because an encoding has lost its letters: save it as UTF-8"
+    : undefined;
+}
