@@ -1,12 +1,15 @@
 /**
  * Typed events, delivered in the order in which they happened.
  *
- * Listeners run right after the core has finished its work. So a listener may call the peer: that call is a new input,
- * never one inside another. Events wait no longer than that, unless they are held. An error in a listener becomes an
- * unhandled rejection, which Node.js reports, and the other listeners still run.
+ * Listeners run after the core has finished its work. So a listener may call the peer: that call is a new input, never
+ * one inside another. An error in a listener becomes an unhandled rejection, which Node.js reports, and the other
+ * listeners still run.
  */
 
 import { closedError } from "./errors.js";
+import { Fifo } from "./fifo.js";
+import { HandlerQueue, type QueuedCall } from "./handler-queue.js";
+import { HandlerSlices } from "./handler-slices.js";
 import { abortable, onAbort } from "./waiting.js";
 
 /** Options for listening to events. */
@@ -41,25 +44,33 @@ export class Emitter<Events extends object> {
   isolated = (code: () => void): void => code();
   /** Gets each event too, also while this one holds them back. For logs and the admin endpoint. */
   mirror: Emitter<Events> | undefined;
-  readonly #registrations = new Map<PropertyKey, readonly Registration[]>();
+  readonly #registrations = new Map<PropertyKey, Set<Registration>>();
   /** Each function rejects a promise of `once`. They are called when no more events will come. */
   readonly #waiting = new Set<() => void>();
-  #queue: Queued[] = [];
-  #isScheduled = false;
+  readonly #calls: HandlerQueue;
+  readonly #events = new Fifo<Queued>();
+  /** Calls in the handler queue that have not begun. Each takes the oldest event. */
+  #scheduled = 0;
   #isHeld = false;
   #isEnded = false;
+
+  /** @param calls - where the calls of listeners wait. Default: a queue of its own, without slices */
+  constructor(calls: HandlerQueue = new HandlerQueue(new HandlerSlices({ runner: undefined }))) {
+    this.#calls = calls;
+  }
 
   /** @returns a function that removes the listener */
   on<Type extends keyof Events>(type: Type, listener: Listener<Events[Type]>, options?: ListenOptions): () => void {
     const signal = options?.signal;
     if (this.#isEnded || signal?.aborted) return () => {};
+    const registrations = this.#registrations.get(type) ?? new Set();
     const off = () => {
       stopListening();
-      this.#keep(type, (other) => other !== registration);
+      registrations.delete(registration);
     };
     const registration: Registration = { listener, off };
     const stopListening = onAbort(signal, off);
-    this.#registrations.set(type, [...(this.#registrations.get(type) ?? []), registration]);
+    this.#registrations.set(type, registrations.add(registration));
     return off;
   }
 
@@ -86,14 +97,14 @@ export class Emitter<Events extends object> {
 
   /** Whether an event has a listener. */
   has(type: keyof Events): boolean {
-    return (this.#registrations.get(type)?.length ?? 0) > 0;
+    return (this.#registrations.get(type)?.size ?? 0) > 0;
   }
 
   emit<Type extends keyof Events>(type: Type, event: Events[Type]): void {
     if (this.#isEnded) return;
     if (this.mirror?.has(type)) this.mirror.emit(type, event);
-    if (this.#isHeld && this.#queue.length >= heldMax) this.#queue.shift();
-    this.#queue.push({ type, event });
+    if (this.#isHeld && this.#events.size >= heldMax) this.#events.shift();
+    this.#events.push({ type, event });
     this.#schedule();
   }
 
@@ -114,44 +125,53 @@ export class Emitter<Events extends object> {
     this.#isEnded = true;
     this.mirror?.end();
     this.release();
+    this.#calls.push({ bytes: 0, run: () => this.#finish() });
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#isHeld) return;
-    this.#isScheduled = true;
-    void Promise.resolve().then(() => this.#drain());
+    for (; !this.#isHeld && this.#scheduled < this.#events.size; this.#scheduled++) this.#calls.push(this.#delivery());
   }
 
-  #drain(): void {
-    this.#isScheduled = false;
-    if (this.#isHeld) return;
-    const queue = this.#queue;
-    this.#queue = [];
-    for (const { type, event } of queue) {
-      for (const registration of this.#registrations.get(type) ?? []) this.#call(registration, type, event);
-    }
-    // A listener may have emitted more events before the end. They are delivered first.
-    if (this.#isEnded && this.#queue.length === 0) this.#finish();
+  /** Gives the oldest event to its listeners, one at a time. */
+  #delivery(): QueuedCall {
+    let queued: Queued | undefined;
+    let left: Registration[] | undefined;
+    const call = {
+      bytes: 0,
+      hasMore: false,
+      run: (): boolean => {
+        if (left === undefined) {
+          this.#scheduled--;
+          queued = this.#isHeld ? undefined : this.#events.shift();
+          if (queued === undefined) return false;
+          left = [...(this.#registrations.get(queued.type) ?? [])].reverse();
+        }
+        const registration = left.pop();
+        call.hasMore = left.length > 0;
+        return registration !== undefined && this.#call(registration, queued!);
+      },
+    };
+    return call;
   }
 
-  #call(registration: Registration, type: PropertyKey, event: unknown): void {
+  /** @returns whether the listener has returned a promise */
+  #call(registration: Registration, { type, event }: Queued): boolean {
     // An earlier listener of the same event may have removed this one.
-    if (!this.#registrations.get(type)?.includes(registration)) return;
+    if (!this.#registrations.get(type)!.has(registration)) return false;
+    let result: unknown;
     try {
-      this.isolated(() => (registration.listener as Listener<unknown>)(event));
+      this.isolated(() => {
+        result = (registration.listener as Listener<unknown>)(event);
+      });
     } catch (error) {
       void Promise.reject(error);
     }
+    return result instanceof Promise;
   }
 
-  #finish(): void {
+  #finish(): false {
     for (const reject of [...this.#waiting]) reject();
-    for (const registration of [...this.#registrations.values()].flat()) registration.off();
-  }
-
-  #keep(type: PropertyKey, wanted: (registration: Registration) => boolean): void {
-    const left = (this.#registrations.get(type) ?? []).filter(wanted);
-    if (left.length === 0) this.#registrations.delete(type);
-    else this.#registrations.set(type, left);
+    for (const registrations of this.#registrations.values()) for (const { off } of registrations) off();
+    return false;
   }
 }

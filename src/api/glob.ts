@@ -26,6 +26,36 @@ export function globPrefix(pattern: string): string {
   return prefix;
 }
 
+/** A text that each match of a pattern contains, and where. */
+export interface GlobLiteral {
+  readonly text: string;
+  readonly place: "start" | "end" | "inside";
+}
+
+/** Texts that all matches of a pattern contain. There may be more: it stops at a set with other than ASCII. */
+export function globLiterals(pattern: string): GlobLiteral[] {
+  const literals: GlobLiteral[] = [];
+  for (let at = 0; at < pattern.length; ) {
+    const isFirst = at === 0;
+    let text = "";
+    for (; at < pattern.length && !"*?[".includes(pattern[at]!); at++) {
+      if (pattern[at] === "\\" && at + 1 < pattern.length) at++;
+      text += pattern[at];
+    }
+    if (text !== "") literals.push({ text, place: isFirst ? "start" : at === pattern.length ? "end" : "inside" });
+    if (pattern[at++] !== "[") continue;
+    if (pattern[at] === "^") at++;
+    const start = at;
+    for (; at < pattern.length && pattern[at] !== "]"; at++) {
+      if (pattern[at] === "\\") at++;
+      else if (pattern[at + 1] === "-" && at + 2 < pattern.length) at += 2;
+    }
+    // Ranges are of bytes, so a letter of several bytes may move the end of its set.
+    if (/[\x80-\uffff]/.test(pattern.slice(start, at++))) break;
+  }
+  return literals;
+}
+
 function bytesOf(value: string | Uint8Array): Uint8Array {
   return typeof value === "string" ? encoder.encode(value) : value;
 }

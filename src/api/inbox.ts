@@ -17,6 +17,8 @@ import { Server } from "./calls/server.js";
 import { findPeers, mayAnswer, type SurveySources } from "./calls/survey.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
+import { HandlerQueue } from "./handler-queue.js";
+import type { HandlerSlices } from "./handler-slices.js";
 import { Interceptors } from "./interceptors.js";
 import { Listeners } from "./listeners.js";
 import { isPart, PartJoiner } from "./parts.js";
@@ -71,12 +73,18 @@ export function checkEvent(type: string): void {
   throw new HearsayError("bad-option", `there is no event ${type}; ${hint}`);
 }
 
+const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
+
 /** A message in parts is given up after one or two such times without a part. Until then, history can repair it. */
 const partPauseMs = 600_000;
 
 /** The inbox of one peer. */
 export class PeerInbox {
-  readonly events = new Emitter<PeerEventMap>();
+  readonly #schedule = new Schedule();
+  readonly slices: HandlerSlices = this.#schedule.slices;
+  /** The calls of message and event listeners that wait. */
+  readonly handlerQueue: HandlerQueue = new HandlerQueue(this.slices);
+  readonly events = new Emitter<PeerEventMap>(this.handlerQueue);
   readonly interceptors = new Interceptors();
   readonly counts = new TopicCounts();
   readonly publications = new Publications(this.counts);
@@ -92,7 +100,8 @@ export class PeerInbox {
   readonly clockMs: () => number;
   /** Prints a warning, where the runtime has a place for it. */
   warn: (message: string) => void = () => {};
-  readonly #schedule = new Schedule();
+  /** Called when keys may have new owners. The core calls it, so it must not call the core. */
+  onMembersChange: () => void = () => {};
   readonly #inOrder = new Routes();
   readonly #inAnyOrder = new Routes();
   readonly #parts = new PartJoiner((gap) => this.#tell({ type: "gap", ...gap }));
@@ -114,9 +123,16 @@ export class PeerInbox {
       clockMs,
       report: (event) => this.#tellLoss(event, true),
     });
-    this.listeners = new Listeners({ routes: this.#inOrder, interceptors, clockMs, isolated });
+    this.listeners = new Listeners({
+      routes: this.#inOrder,
+      queue: this.handlerQueue,
+      interceptors,
+      clockMs,
+      isolated,
+    });
     this.#owner = {
       clockMs,
+      slices: this.slices,
       overflowed: (subscription) => this.#overflowed(subscription),
       ended: (subscription) => this.#routesOf(subscription.request.order).remove(subscription),
     };
@@ -134,7 +150,7 @@ export class PeerInbox {
     this.#schedule.runner = runner;
     this.events.isolated = runner.isolated;
     this.sender.start(maxPayloadBytes);
-    this.maps.start(runner);
+    this.maps.start(runner, this.slices);
     const table = runner.call((core) => core.topics);
     this.server = new Server({
       ...shared,
@@ -211,7 +227,7 @@ export class PeerInbox {
 
   /** The core reports anything else. */
   notify(event: PeerEvent | StorageEvent): void {
-    if (event.type === "published") this.publications.published(event);
+    if (event.type === "published") this.#published(event);
     else if (event.type === "publish-failed") this.publications.failed(event);
     else if (event.type === "direct" && event.message.kind === "message") this.#direct(event.message.batch);
     else if (event.type === "direct") this.server.take(event.message.batch);
@@ -225,6 +241,7 @@ export class PeerInbox {
         const { id, epoch } = event.peer;
         if (id !== undefined) this.#schedule.soon(() => this.server.peerEnded(id, epoch, event.type === "leave"));
       }
+      if (memberEvents.has(event.type)) this.onMembersChange();
       this.#tell(event);
     }
   }
@@ -255,6 +272,22 @@ export class PeerInbox {
     this.events.end();
     for (const listener of this.#endListeners) listener();
     this.#endListeners.clear();
+  }
+
+  /** When `publish` resolves, this peer's own listeners have had the message. */
+  #published(event: Extract<PeerEvent, { type: "published" }>): void {
+    const { slices, publications, handlerQueue } = this;
+    const mayBeQueued = slices.isBusy && slices.hasClock && event.batch.topics.some((one) => this.#inOrder.has(one));
+    if (!mayBeQueued) publications.published(event);
+    else {
+      publications.published(event, (resolveAll) => {
+        const run = (): false => {
+          resolveAll();
+          return false;
+        };
+        handlerQueue.push({ bytes: 0, run });
+      });
+    }
   }
 
   /** Delivers to all subscribers of the topic, whatever their `order`: direct messages are always in order. */

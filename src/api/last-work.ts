@@ -54,6 +54,13 @@ export class LastWork {
     await this.#settle(() => this.#inbox.server.running === 0, patienceMs);
   }
 
+  /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
+  async finishListeners(): Promise<void> {
+    const isDone = this.#inbox.handlerQueue.watermark();
+    const waitedMs = await this.#runner.settle(isDone, this.#leftMs ?? Number.POSITIVE_INFINITY);
+    if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
+  }
+
   /** Flushes of maps have a time limit of their own. */
   flushMaps(): Promise<void> {
     return this.#inbox.maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));

@@ -5,12 +5,12 @@
  * const end = peer.listen(["orders", "refunds"], (message) => console.log(message.topic, message.text()));
  * ```
  *
- * All listeners of a peer share one queue, so a publisher's order holds across topics and listeners. The queue is
- * emptied as soon as the core has finished its input, so it needs no limit.
+ * All listeners of a peer share one queue, so a publisher's order holds across topics and listeners.
  */
 import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import { abortError, HearsayError } from "./errors.js";
+import type { HandlerQueue } from "./handler-queue.js";
 import type { Interceptors } from "./interceptors.js";
 import { isExpired } from "./message-note.js";
 import { copiesOf, type ReceivedMessage } from "./received-message.js";
@@ -66,23 +66,17 @@ export interface ListenRequest extends Pick<MessageListenOptions, "onError" | "s
 /** What listeners need of their peer. */
 export interface ListenerSources {
   readonly routes: Routes;
+  readonly queue: HandlerQueue;
   readonly interceptors: Interceptors;
   readonly clockMs: () => number;
   isolated(code: () => void): void;
-}
-
-interface Due {
-  readonly request: ListenRequest;
-  readonly state: { isCancelled: boolean };
-  readonly message: ReceivedMessage;
-  readonly publishedBy: number;
 }
 
 /** The listeners of one peer. */
 export class Listeners {
   readonly #sources: ListenerSources;
   readonly #all = new Set<Reader>();
-  #queue: Due[] = [];
+  #queued = 0;
   #pending = 0;
 
   constructor(sources: ListenerSources) {
@@ -91,13 +85,13 @@ export class Listeners {
 
   /** Calls that wait, or whose promise is open. */
   get running(): number {
-    return this.#queue.length + this.#pending;
+    return this.#queued + this.#pending;
   }
 
   /** Starts a listener. It gets the messages of `past` first. */
   add(request: ListenRequest, past: readonly Batch[]): Listening {
     const { filter, muted, since, interest, signal } = request;
-    const state = { isCancelled: false };
+    let isCancelled = false;
     let ready: Promise<void> | undefined;
     let failReady: ((error: HearsayError) => void) | undefined;
     let stopWatching: (() => void) | undefined;
@@ -109,8 +103,18 @@ export class Listeners {
       dropped: 0,
       take: (message, publishedBy) => {
         if (publishedBy < since || message.origin === muted) return;
-        if (this.#queue.push({ request, state, message, publishedBy }) === 1)
-          void Promise.resolve().then(() => this.#callAll());
+        const { queue, clockMs, isolated } = this.#sources;
+        this.#queued++;
+        queue.push({
+          bytes: message.payload.length,
+          run: () => {
+            const before = this.#pending;
+            this.#queued--;
+            if (!isCancelled && !isExpired(message, clockMs))
+              isolated(() => this.#call(request, message, { publishedBy }));
+            return this.#pending > before;
+          },
+        });
       },
       end: () => {
         if (!this.#all.delete(reader)) return;
@@ -121,7 +125,7 @@ export class Listeners {
       },
     };
     const cancel = (): void => {
-      state.isCancelled = true;
+      isCancelled = true;
       reader.end();
     };
     this.#all.add(reader);
@@ -146,16 +150,6 @@ export class Listeners {
   /** Takes no further messages. Those that have come are still handled. */
   end(): void {
     for (const reader of this.#all) reader.end();
-  }
-
-  #callAll(): void {
-    const queue = this.#queue;
-    this.#queue = [];
-    const { clockMs, isolated } = this.#sources;
-    for (const { request, state, message, publishedBy } of queue) {
-      if (!state.isCancelled && !isExpired(message, clockMs))
-        isolated(() => this.#call(request, message, { publishedBy }));
-    }
   }
 
   #call({ handler, onError = rethrow }: ListenRequest, message: ReceivedMessage, delivery: Delivery): void {

@@ -5,6 +5,7 @@
  */
 
 import type { Batch, Content } from "../core/batch.js";
+import { Fifo } from "./fifo.js";
 import { isExpired, readNote } from "./message-note.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";
 import type { TopicFilter } from "./topic-filter.js";
@@ -27,11 +28,6 @@ export interface BufferLimits {
   readonly overflow: Overflow;
 }
 
-/**
- * The queue is moved to the start of its array when more than this many slots, and more than half of all, are empty.
- */
-const emptyMax = 1_024;
-
 /** The messages that wait for one subscriber. */
 export class MessageBuffer {
   readonly #limits: BufferLimits;
@@ -42,9 +38,9 @@ export class MessageBuffer {
   /** Wanted messages in `#past` and `#opened`. */
   #pastCount = 0;
   #opened: ReceivedMessage[] = [];
-  #queue: (ReceivedMessage | undefined)[] = [];
-  /** Index of the first message in the queue. Moving it is cheaper than `Array.shift`. */
-  #first = 0;
+  readonly #queue = new Fifo<ReceivedMessage>();
+  /** The factor of the limits: see {@link stretch}. */
+  #scale = 1;
   #bytes = 0;
   #lost = 0;
 
@@ -73,6 +69,16 @@ export class MessageBuffer {
     return this.#lost > 0 && this.#limits.overflow === "error";
   }
 
+  /** Whether the queue has reached one of its limits, as they are without {@link stretch}. */
+  get isAtLimit(): boolean {
+    return this.#queued >= this.#limits.bufferMax || this.#bytes >= this.#limits.bufferMaxBytes;
+  }
+
+  /** Doubles the limits until the queue is empty, for a backlog that the peer has caused, and not the subscriber. */
+  stretch(): void {
+    this.#scale = 2;
+  }
+
   /**
    * Adds a message if there is room.
    *
@@ -99,18 +105,20 @@ export class MessageBuffer {
       this.#pastCount--;
       return this.#opened.pop();
     }
-    return this.#queued === 0 ? undefined : this.#shiftQueue();
+    if (this.#queued > 0) return this.#shiftQueue();
+    this.#scale = 1;
+    return undefined;
   }
 
   clear(): void {
     this.#past = [];
     this.#opened = [];
-    this.#queue = [];
-    this.#pastCount = this.#first = this.#bytes = 0;
+    this.#queue.clear();
+    this.#pastCount = this.#bytes = 0;
   }
 
   get #queued(): number {
-    return this.#queue.length - this.#first;
+    return this.#queue.size;
   }
 
   #open(batch: Batch): ReceivedMessage[] {
@@ -130,7 +138,8 @@ export class MessageBuffer {
   #isFull(moreBytes: number): boolean {
     const queued = this.#queued;
     if (queued === 0) return false;
-    return queued >= this.#limits.bufferMax || this.#bytes + moreBytes > this.#limits.bufferMaxBytes;
+    const { bufferMax, bufferMaxBytes } = this.#limits;
+    return queued >= bufferMax * this.#scale || this.#bytes + moreBytes > bufferMaxBytes * this.#scale;
   }
 
   #makeRoom(moreBytes: number): void {
@@ -141,13 +150,8 @@ export class MessageBuffer {
   }
 
   #shiftQueue(): ReceivedMessage {
-    const message = this.#queue[this.#first]!;
-    this.#queue[this.#first++] = undefined;
+    const message = this.#queue.shift()!;
     this.#bytes -= message.payload.length;
-    if (this.#first > emptyMax && this.#first * 2 > this.#queue.length) {
-      this.#queue = this.#queue.slice(this.#first);
-      this.#first = 0;
-    }
     return message;
   }
 }

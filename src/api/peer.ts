@@ -43,6 +43,7 @@ import type { QuestionHandler, Worker } from "./calls/question.js";
 import { type TopicsSurvey, topicsOf } from "./calls/survey.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
+import { Followers } from "./followers.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
 import type { Interceptor } from "./interceptors.js";
 import { LastWork, patienceMs } from "./last-work.js";
@@ -113,8 +114,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   readonly #isObserver: boolean;
   readonly #runner: PeerRunner;
   readonly #inbox: PeerInbox;
-  /** Look for the owner of a key again: see {@link follow}. */
-  readonly #followers = new Set<() => void>();
+  readonly #followers: Followers;
   #closing: Promise<void> | undefined;
   #draining: Promise<void> | undefined;
   /** Set by `close` when the responders have finished. Until then, they may still use this peer. */
@@ -130,6 +130,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#runner = runner;
     this.#inbox = inbox;
     Object.defineProperty(this, "address", Peer.#addressProperty);
+    this.#followers = new Followers({
+      slices: inbox.slices,
+      isolated: runner.isolated,
+      isClosed: () => this.#isClosed,
+      candidates: () => (this.#isDirectoryKnown ? this.#present() : []),
+    });
+    inbox.onMembersChange = () => this.#followers.outdate();
     inbox.start(runner, traits.id, traits.maxPayloadBytes);
   }
 
@@ -424,23 +431,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     { where }: { readonly where?: PeersWhere | undefined } = {},
   ): () => void {
     this.#mustKnowAll("follow");
-    const stop = new AbortController();
-    let last: PeerId | undefined | null = null;
-    const look = () => {
-      const owner = this.#ownerOf(key, where);
-      if (this.#isClosed || owner?.id === last) return;
-      last = owner?.id;
-      listener(owner);
-    };
-    for (const type of ["joined", "join", "update", "alive", "dead", "leave"] as const) {
-      this.#inbox.events.on(type, look, { signal: stop.signal });
-    }
-    this.#followers.add(look);
-    look();
-    return () => {
-      this.#followers.delete(look);
-      stop.abort();
-    };
+    return this.#followers.add(key, isWanted(where), listener);
   }
 
   /**
@@ -637,7 +628,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#runner.call((core, now) => core.setTags(now, checked));
     // The peer's own record causes no event.
     this.#inbox.caller.providers.outdate();
-    for (const look of this.#followers) this.#runner.isolated(look);
+    this.#followers.update();
   }
 
   /**
@@ -813,6 +804,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     try {
       server.withdraw("closing");
       if (server.running > 0) await last.finishResponders();
+      if (this.#inbox.handlerQueue.isBehind) await last.finishListeners();
       this.#refusesCalls = true;
       // A process that was killed can't say goodbye.
       if (!this.#inbox.isEnded) {
@@ -825,5 +817,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       this.#inbox.end();
       await this.#runner.close();
     }
+    // More may have come during the waits above.
+    if (this.#inbox.handlerQueue.isBehind) await last.finishListeners();
   }
 }

@@ -104,9 +104,14 @@ export class Publications {
     }
   }
 
-  published({ token, batch, neighbors }: Extract<PeerEvent, { type: "published" }>): void {
+  /** @param later - gets the function that resolves the promises, if that must wait */
+  published(
+    { token, batch, neighbors }: Extract<PeerEvent, { type: "published" }>,
+    later?: (resolveAll: () => void) => void,
+  ): void {
     const publications = this.#take(token);
-    for (let i = 0; i < publications.length; i++) publications[i]!.resolve(new PublishedMessage(batch, i, neighbors));
+    if (later === undefined) resolveAll(publications, batch, neighbors);
+    else later(() => resolveAll(publications, batch, neighbors));
   }
 
   failed({ token, code, message }: Extract<PeerEvent, { type: "publish-failed" }>): void {
@@ -133,6 +138,10 @@ export class Publications {
     this.#pending.delete(token);
     return batch?.publications ?? [];
   }
+}
+
+function resolveAll(publications: readonly Publication[], batch: Batch, neighbors: number): void {
+  for (let i = 0; i < publications.length; i++) publications[i]!.resolve(new PublishedMessage(batch, i, neighbors));
 }
 
 /** Makes the `id` only when it is read: most applications never read it. */

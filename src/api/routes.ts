@@ -1,5 +1,6 @@
 /** Finds the subscriptions and listeners that get the messages of a batch. */
 import type { Batch, Envelope } from "../core/batch.js";
+import { GlobIndex } from "./glob-index.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";
 import type { TopicFilter } from "./topic-filter.js";
 
@@ -25,14 +26,17 @@ export class Routes {
   readonly #byTopic: Table = new Map();
   /** Readers of several topics, such as `config/*`, or of all: by the length of their prefix, then by prefix. */
   readonly #broad = new Map<number, Table>();
+  readonly #globs = new GlobIndex<Reader>();
 
   add(reader: Reader): void {
     this.all.add(reader);
+    for (const glob of reader.filter.globs) this.#globs.add(glob, reader);
     for (const [table, key] of this.#placesOf(reader)) table.set(key, (table.get(key) ?? new Set()).add(reader));
   }
 
   remove(reader: Reader): void {
     if (!this.all.delete(reader)) return;
+    for (const glob of reader.filter.globs) this.#globs.delete(glob, reader);
     for (const [table, key] of this.#placesOf(reader)) {
       table.get(key)!.delete(reader);
       if (table.get(key)!.size === 0) table.delete(key);
@@ -76,17 +80,17 @@ export class Routes {
   }
 
   #takersOf(topic: string): Reader[] {
-    const takers: Reader[] = [];
-    for (const [length, table] of this.#broad) collect(table.get(topic.slice(0, length)), topic, takers);
-    collect(this.#byTopic.get(topic), topic, takers);
+    const takers: Reader[] = this.#globs.find(topic);
+    for (const [length, table] of this.#broad) collect(table.get(topic.slice(0, length)), takers);
+    collect(this.#byTopic.get(topic), takers);
     // A reader with several names may be found under more than one.
-    return takers.length > 1 && takers.some(({ filter }) => !filter.isSimple) ? [...new Set(takers)] : takers;
+    return takers.length > 1 && takers.some(({ filter }) => filter.names.length > 1) ? [...new Set(takers)] : takers;
   }
 }
 
-function collect(readers: Set<Reader> | undefined, topic: string, takers: Reader[]): void {
+function collect(readers: Set<Reader> | undefined, takers: Reader[]): void {
   if (readers === undefined) return;
-  for (const reader of readers) if (reader.filter.isSimple || reader.filter.matches(topic)) takers.push(reader);
+  for (const reader of readers) takers.push(reader);
 }
 
 function areSame(one: readonly Reader[], other: readonly Reader[]): boolean {

@@ -79,6 +79,8 @@ export interface PeerRunner {
   readonly isolated: (code: () => void) => void;
   /** Resolves when other work of the process has had its turn. */
   nextTurn(): Promise<void>;
+  /** A monotonic clock that also moves while code computes. Virtual time has none. */
+  readonly monotonicMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;
   /** Lets the process end while the core runs. */

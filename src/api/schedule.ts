@@ -1,10 +1,13 @@
 /** Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended. */
+import { HandlerSlices } from "./handler-slices.js";
 import type { PeerRunner } from "./runner.js";
 
 /** The schedule of one peer. */
 export class Schedule {
   runner!: PeerRunner;
   isEnded = false;
+  /** All calls of the application's handlers share these. */
+  readonly slices: HandlerSlices = new HandlerSlices(this);
 
   /** The core's time, in milliseconds. Not for code that the core has called. */
   get now(): number {

@@ -48,6 +48,9 @@ export interface SenderSources {
 
 type Payload = Uint8Array | string;
 
+/** A check of the slice may cost a `setImmediate`, which single messages should rarely pay. */
+const callsPerCheck = 4;
+
 /** Sends the messages of one peer. */
 export class Sender {
   readonly #sources: SenderSources;
@@ -55,6 +58,9 @@ export class Sender {
   /** By receiver. None of them is empty. */
   readonly #toOne = new Map<string, SendLine>();
   readonly #unsent = new Map<string, { topic: string; to: string | undefined; count: number; error: HearsayError }>();
+  #immediateCalls = 0;
+  /** Resolves after the next turn of the event loop, while callers wait for that. */
+  #turn: Promise<void> | undefined;
   #copies = new PayloadCopies(0);
   #partBytes = 0;
 
@@ -96,14 +102,23 @@ export class Sender {
 
   send(to: string, topic: string, payload: Payload, options: SendOptions): Promise<void> {
     const parts = this.#contentsOf(topic, payload, options, false);
-    return new Promise((resolve, reject) => {
-      const wait = { resolve: () => resolve(), reject };
+    let hasFailed = false;
+    const sending = new Promise<void>((resolve, reject) => {
+      const wait = {
+        resolve: () => resolve(),
+        reject(error: unknown): void {
+          hasFailed = true;
+          reject(error);
+        },
+      };
       if (parts.length === 1 && !this.#toOne.get(to)?.waiting) this.#sendTo(to)(parts[0]!, false, wait);
       else {
         const line = this.#lineTo(to);
         line.add(new Outgoing(line, parts, this.#sendTo(to), wait));
       }
     });
+    const turn = hasFailed ? this.#turnIfDue() : undefined;
+    return turn === undefined ? sending : sending.finally(() => turn);
   }
 
   enqueue(topic: string, payload: Payload, options: EnqueueOptions): Promise<Queued> {
@@ -116,7 +131,7 @@ export class Sender {
     const message = new Outgoing(line, parts, transmit, queued);
     if (line.hasRoom) {
       line.add(message);
-      return Promise.resolve(queued);
+      return this.#turnIfDue()?.then(() => queued) ?? Promise.resolve(queued);
     }
     return abortable(signal, ({ resolve, reject }) => {
       const { onUnheard } = queued;
@@ -139,6 +154,17 @@ export class Sender {
     const error = closedError();
     for (const line of this.#lines) line.end(error);
     this.#reportUnsent();
+  }
+
+  /** A loop that awaits calls which settle at once would never let the event loop turn. */
+  #turnIfDue(): Promise<void> | undefined {
+    const { slices, runner } = this.#sources.schedule;
+    if (this.#turn === undefined && ++this.#immediateCalls % callsPerCheck === 0 && slices.isOver()) {
+      this.#turn = runner.nextTurn().then(() => {
+        this.#turn = undefined;
+      });
+    }
+    return this.#turn;
   }
 
   get #lines(): SendLine[] {
@@ -191,7 +217,7 @@ export class Sender {
   }
 
   #failed(topic: string, to: string | undefined, error: HearsayError): void {
-    if (this.#unsent.size === 0) void Promise.resolve().then(() => this.#reportUnsent());
+    if (this.#unsent.size === 0) void this.#sources.schedule.runner.nextTurn().then(() => this.#reportUnsent());
     const key = `${to} ${topic}`;
     const unsent = this.#unsent.get(key) ?? { topic, to, count: 0, error };
     this.#unsent.set(key, unsent);

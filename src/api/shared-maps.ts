@@ -8,6 +8,7 @@ import type { EntryRequest } from "../core/state/replica.js";
 import type { StateWatcher } from "../core/state/state.js";
 import { keysMax, valuesMaxBytes } from "../core/state/store.js";
 import { closedError, HearsayError } from "./errors.js";
+import type { HandlerSlices } from "./handler-slices.js";
 import type { Changes } from "./maps/changes.js";
 import { OpenMaps } from "./maps/open-maps.js";
 import { type SharedValue, sharedValueOf } from "./maps/values.js";
@@ -75,6 +76,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   readonly #waits = new Set<MapWait>();
   readonly #report: (event: StorageEvent) => void;
   #runner!: PeerRunner;
+  #slices!: HandlerSlices;
   /** For reading. Changes go through {@link PeerRunner.call}. */
   #state!: PeerRequests["state"];
   #refusesWrites = false;
@@ -85,7 +87,8 @@ export class SharedMaps implements MapSource, StateWatcher {
   }
 
   /** Sets the core that holds the entries. */
-  start(runner: PeerRunner): void {
+  start(runner: PeerRunner, slices: HandlerSlices): void {
+    this.#slices = slices;
     this.#runner = runner;
     this.#state = runner.call((core) => core.state);
     this.#state.watcher = this;
@@ -137,7 +140,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   }
 
   changes(kind: Kind, name: string): Changes<SharedValue> {
-    const reader = this.#open[kind].addReader(name, () => this.#runner.nextTurn());
+    const reader = this.#open[kind].addReader(name, this.#slices);
     if (this.#isEnded) reader.end();
     return reader;
   }

@@ -10,6 +10,7 @@
 
 import type { Batch } from "../core/batch.js";
 import { abortError, HearsayError } from "./errors.js";
+import type { HandlerSlices } from "./handler-slices.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { isExpired } from "./message-note.js";
 import type { ReceivedMessage } from "./received-message.js";
@@ -115,14 +116,17 @@ export interface ReaderInterest {
 export interface SubscriptionOwner {
   /** The time of the machine's clock. */
   readonly clockMs: () => number;
+  readonly slices: HandlerSlices;
   /** Messages were lost. Not called again before {@link LiveSubscription.takeLosses}. */
   overflowed(subscription: LiveSubscription): void;
   /** The subscription has ended, and takes no more messages. */
   ended(subscription: LiveSubscription): void;
 }
 
+type Next = IteratorResult<ReceivedMessage, undefined>;
+
 interface Reader {
-  resolve(result: IteratorResult<ReceivedMessage, undefined>): void;
+  resolve(result: Next | Promise<Next>): void;
   reject(error: unknown): void;
 }
 
@@ -133,6 +137,8 @@ export class LiveSubscription implements Subscription, TopicReader {
   readonly #owner: SubscriptionOwner;
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
+  /** Calls of `next` that have their message, and wait for a slice. */
+  readonly #held: { readonly reader: Reader; readonly message: ReceivedMessage }[] = [];
   #stopListening: (() => void) | undefined;
   #ready: Promise<void> | undefined;
   #failReady: ((error: HearsayError) => void) | undefined;
@@ -159,7 +165,7 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   get buffered(): number {
-    return this.#buffer.size;
+    return this.#buffer.size + this.#held.length;
   }
 
   get dropped(): number {
@@ -173,11 +179,18 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** Takes a message that came to the network at `arrivedAt`. */
   take(message: ReceivedMessage, arrivedAt: number): void {
     if (arrivedAt < this.request.since || isExpired(message, this.#owner.clockMs)) return;
+    const { slices } = this.#owner;
     if (this.#readers.length > 0) {
-      this.#readers.shift()!.resolve({ done: false, value: message });
+      const reader = this.#readers.shift()!;
+      const isResumed = this.#held.length === 0 && slices.tryResume(reader.resolve, { done: false, value: message });
+      if (!isResumed) this.#hold(reader, message);
       return;
     }
+    const isPaused = this.#held.length > 0 && slices.isPaused;
+    if (isPaused) this.#buffer.stretch();
     const lost = this.#buffer.add(message);
+    // A pause must not cause an overflow. Without pauses, the peer reads only as fast as the subscriber works.
+    if (isPaused && this.#buffer.isAtLimit) this.#release();
     if (lost === 0) return;
     if (this.#untoldLosses === 0) this.#owner.overflowed(this);
     this.#untoldLosses += lost;
@@ -198,7 +211,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#owner.ended(this);
     this.request.interest.end();
     this.#failReady?.(this.#endError());
-    for (const reader of this.#readers.splice(0)) reader.resolve(done);
+    this.#dismissReaders();
   }
 
   ready(): Promise<void> {
@@ -213,7 +226,13 @@ export class LiveSubscription implements Subscription, TopicReader {
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
     let message = this.#buffer.shift();
     while (isExpired(message, this.#owner.clockMs)) message = this.#buffer.shift();
-    if (message !== undefined) return Promise.resolve({ done: false, value: message });
+    const mustWait = this.#held.length > 0 || (this.#owner.slices.isOver() && !this.#buffer.isAtLimit);
+    if (message !== undefined) {
+      if (!mustWait) return Promise.resolve({ done: false, value: message });
+      return new Promise((resolve, reject) => this.#hold({ resolve, reject }, message));
+    }
+    // Calls of `next` settle in their order.
+    if (this.#isEnded || this.#buffer.isBroken) this.#release();
     if (this.#buffer.isBroken && !this.#isOver) this.#fail(this.#overflowError());
     const failure = this.#failure;
     if (failure !== undefined) {
@@ -244,17 +263,39 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#stop();
   }
 
+  #hold(reader: Reader, message: ReceivedMessage): void {
+    if (this.#held.push({ reader, message }) === 1) this.#owner.slices.run(() => this.#release());
+  }
+
+  #release(): void {
+    for (const { reader, message } of this.#held.splice(0)) {
+      reader.resolve(isExpired(message, this.#owner.clockMs) ? this.next() : { done: false, value: message });
+    }
+  }
+
+  #dismissReaders(): void {
+    if (this.#readers.length > 0) this.#release();
+    for (const reader of this.#readers.splice(0)) reader.resolve(done);
+  }
+
+  /** Drops all messages that the application has not seen. */
+  #clear(): void {
+    this.#buffer.clear();
+    this.#readers.unshift(...this.#held.splice(0).map(({ reader }) => reader));
+  }
+
   #stop(): void {
     this.#isOver = true;
     this.#failure = undefined;
-    this.#buffer.clear();
+    this.#clear();
+    this.#dismissReaders();
     this.end();
   }
 
   /** Rejects the first waiting call of `next`, or else the next one. */
   #fail(error: HearsayError): void {
     this.#isOver = true;
-    this.#buffer.clear();
+    this.#clear();
     const reader = this.#readers.shift();
     if (reader !== undefined) reader.reject(error);
     else this.#failure = error;

@@ -1,5 +1,6 @@
 /** The topics that one subscription or listener reads. */
-import { globMatcher, globPrefix } from "./glob.js";
+import { globPrefix } from "./glob.js";
+import { GlobIndex } from "./glob-index.js";
 import { checkTopic } from "./topic.js";
 
 /**
@@ -17,39 +18,42 @@ export const topicMatches: readonly TopicMatch[] = ["prefix", "glob", "exact"];
 /** Some names, and the topics that they stand for. */
 export class TopicFilter {
   readonly names: readonly string[];
-  /** Every matching topic is one of `topics`, or begins with one of `prefixes`. */
+  /** A matching topic is one of `topics`, begins with one of `prefixes`, or matches one of `globs`. */
   readonly topics = new Set<string>();
   readonly prefixes = new Set<string>();
-  /** Whether there is one topic or prefix, and nothing more to compare. */
-  readonly isSimple: boolean;
+  readonly globs = new Set<string>();
   /** Whether {@link interests} stand for no other topics than the filter. */
   readonly isExact: boolean;
-  readonly #patterns: ((topic: string) => boolean)[] = [];
+  readonly #prefixLengths: readonly number[];
+  /** Made on demand: only messages from history are compared here, and new ones in `Routes`. */
+  #globIndex: GlobIndex<true> | undefined;
 
   /** @throws HearsayError `bad-topic` */
   constructor(names: readonly string[], match: TopicMatch = "prefix") {
     this.names = names;
     for (const name of names) {
       checkTopic(name);
-      if (match === "glob" && /[*?[\\]/.test(name)) {
-        this.prefixes.add(globPrefix(name));
-        this.#patterns.push(globMatcher(name));
-      } else if (match === "prefix" && name.endsWith("*")) {
-        const prefix = name.slice(0, -1);
-        this.prefixes.add(prefix);
-        this.#patterns.push((topic) => topic.startsWith(prefix));
-      } else this.topics.add(name);
+      if (match === "glob" && /[*?[\\]/.test(name)) this.globs.add(name);
+      else if (match === "prefix" && name.endsWith("*")) this.prefixes.add(name.slice(0, -1));
+      else this.topics.add(name);
     }
-    this.isExact = match === "prefix" || (this.prefixes.size === 0 && !names.some((name) => name.endsWith("*")));
-    this.isSimple = names.length === 1 && (match !== "glob" || this.prefixes.size === 0);
+    this.isExact = match === "prefix" || (this.globs.size === 0 && !names.some((name) => name.endsWith("*")));
+    this.#prefixLengths = [...new Set(Array.from(this.prefixes, ({ length }) => length))];
   }
 
   /** As the core names them: a prefix ends with `*`. They may stand for more topics than the filter. */
   get interests(): string[] {
-    return [...this.topics, ...Array.from(this.prefixes, (prefix) => `${prefix}*`)];
+    const prefixes = new Set([...this.prefixes, ...Array.from(this.globs, globPrefix)]);
+    return [...this.topics, ...Array.from(prefixes, (prefix) => `${prefix}*`)];
   }
 
   matches(topic: string): boolean {
-    return this.topics.has(topic) || this.#patterns.some((matches) => matches(topic));
+    if (this.topics.has(topic)) return true;
+    if (this.globs.size === 0) return this.#prefixLengths.some((length) => this.prefixes.has(topic.slice(0, length)));
+    if (this.#globIndex === undefined) {
+      this.#globIndex = new GlobIndex();
+      for (const glob of this.globs) this.#globIndex.add(glob, true);
+    }
+    return this.#globIndex.find(topic).length > 0;
   }
 }

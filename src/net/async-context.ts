@@ -4,8 +4,17 @@
  */
 import { AsyncResource } from "node:async_hooks";
 
-/** Made when the program loads this module, which is outside of its requests. */
+/** The symbols under which Node.js copies the current stores to a new resource: before version 24, and from then on. */
+const storeSymbols = ["kResourceStore", "context_frame"];
+
+/**
+ * Belongs to no request. A lazy `import()` loads this module inside of one, and Node.js has no public call that leaves
+ * the contexts of all storages, so the inherited stores are removed.
+ */
 const outside = new AsyncResource("hearsay");
+for (const symbol of Object.getOwnPropertySymbols(outside)) {
+  if (storeSymbols.includes(symbol.description!)) Reflect.set(outside, symbol, undefined);
+}
 
 /** Runs code in a context of its own, which belongs to no request. */
 export function isolated<Result>(code: () => Result): Result {

@@ -174,6 +174,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     },
     isolated,
     nextTurn,
+    monotonicMs: () => performance.now(),
     snapshot: (path, map) => new SnapshotFile(path, map),
     unref: () => driver.unref(),
     async close() {

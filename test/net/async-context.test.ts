@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Messenger } from "../../src/adapters/messenger.js";
 import { createPeer } from "../../src/index.js";
 
@@ -26,4 +26,11 @@ test("responders and listeners see the context of no request, and not that of ea
   for (let i = 0; i < 2; i++) await Promise.all([other.send(peer.id, "news", ""), other.ask("stock")]);
   await Promise.all([peer.once("leave"), other.close()]);
   expect([...seen].sort()).toEqual(["adapter", "follower", "listener", "responder"].map((who) => `${who}: undefined`));
+});
+
+test("handlers do not see the context of a request that has loaded the package", async () => {
+  const storage = new AsyncLocalStorage<string>();
+  vi.resetModules();
+  const { isolated } = await storage.run("first request", () => import("../../src/net/async-context.js"));
+  expect(storage.run("second request", () => isolated(() => storage.getStore()))).toBeUndefined();
 });

@@ -1,4 +1,5 @@
 /** The changes of a shared map, for one reader. */
+import type { HandlerSlices } from "../handler-slices.js";
 
 /** A change of one key. */
 export interface Change<Value> {
@@ -11,25 +12,20 @@ export interface Change<Value> {
   readonly before: Value | undefined;
 }
 
-/** A reader that finds this many changes waiting lets other work run before it goes on. */
-const burstMax = 1_024;
-
 /** Changes as an async iterator. A slow reader gets only the latest change of each key, which limits their number. */
 export class Changes<Value> implements AsyncIterableIterator<Change<Value>, undefined, void> {
   readonly #pending = new Map<object, Change<Value>>();
   /** One cursor serves all reads. A new one would walk over all deleted places of the map again. */
   readonly #cursor = this.#pending.entries();
   readonly #end: () => void;
-  readonly #nextTurn: () => Promise<void>;
+  readonly #slices: HandlerSlices;
   /** Calls of `next` that wait. */
   #waiting: (() => void)[] = [];
-  #burst = 0;
-  #pause: Promise<void> | undefined;
   #isEnded = false;
 
-  constructor(end: () => void, nextTurn: () => Promise<void>) {
+  constructor(end: () => void, slices: HandlerSlices) {
     this.#end = end;
-    this.#nextTurn = nextTurn;
+    this.#slices = slices;
   }
 
   /** Adds a change. `place`: identifies the entry, because presence may have one key at several peers. */
@@ -46,14 +42,8 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
   }
 
   async next(): Promise<IteratorResult<Change<Value>, undefined>> {
-    if (++this.#burst > burstMax) {
-      this.#pause ??= this.#nextTurn();
-      await this.#pause;
-      this.#pause = undefined;
-      this.#burst = 0;
-    }
+    if (this.#slices.isOver()) await new Promise<void>((resolve) => this.#slices.run(resolve));
     while (this.#pending.size === 0 && !this.#isEnded) {
-      this.#burst = 0;
       await new Promise<void>((resolve) => {
         this.#waiting.push(resolve);
       });
@@ -65,7 +55,9 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
   }
 
   #wake(): void {
-    for (const resolve of this.#waiting.splice(0)) resolve();
+    for (const resolve of this.#waiting.splice(0)) {
+      if (!this.#slices.tryResume(resolve, undefined)) this.#slices.run(resolve);
+    }
   }
 
   async return(): Promise<IteratorResult<Change<Value>, undefined>> {

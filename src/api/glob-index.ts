@@ -1,0 +1,109 @@
+/**
+ * Finds the globs that match a name, without comparing it with all of them.
+ *
+ * Each pattern is filed under one of its literal texts: the one with the fewest patterns so far. So `*:room:7` is filed
+ * under `:room:7`, and `user:*:7` under `:7` as soon as another pattern has taken `user:`. A lookup reads the parts of
+ * the name that have the length of some filed text, and compares only the patterns under those.
+ */
+import { type GlobLiteral, globLiterals, globMatcher } from "./glob.js";
+
+/** Longer texts are cut, which bounds the number of lengths that a lookup tries. Two UUIDs fit. */
+const literalLengthMax = 80;
+/** Where a pattern without a literal text is filed. Every name begins with it. */
+const anywhere: GlobLiteral = { text: "", place: "start" };
+const encoder = new TextEncoder();
+
+interface Entry<Value> {
+  readonly literal: GlobLiteral;
+  readonly matches: (name: Uint8Array) => boolean;
+  readonly values: Set<Value>;
+  /** Rises with each new pattern. */
+  readonly order: number;
+}
+
+/** By the length of the text, then by the text. */
+type Table<Value> = Map<number, Map<string, Set<Entry<Value>>>>;
+
+/** Values by pattern. The patterns are those of {@link globMatcher}. */
+export class GlobIndex<Value> {
+  readonly #bytesOf: (text: string) => Uint8Array;
+  readonly #entries = new Map<string, Entry<Value>>();
+  readonly #tables: Record<GlobLiteral["place"], Table<Value>> = {
+    start: new Map(),
+    end: new Map(),
+    inside: new Map(),
+  };
+  #added = 0;
+
+  /** @param bytesOf - the bytes that a pattern or name stands for. Default: its UTF-8 */
+  constructor(bytesOf: (text: string) => Uint8Array = (text) => encoder.encode(text)) {
+    this.#bytesOf = bytesOf;
+  }
+
+  /** Adds a value under a pattern, unless it is there. */
+  add(pattern: string, value: Value): void {
+    (this.#entries.get(pattern) ?? this.#file(pattern)).values.add(value);
+  }
+
+  /** Removes a value from under a pattern. */
+  delete(pattern: string, value: Value): void {
+    const entry = this.#entries.get(pattern);
+    if (entry === undefined || !entry.values.delete(value) || entry.values.size > 0) return;
+    this.#entries.delete(pattern);
+    const { text, place } = entry.literal;
+    const byText = this.#tables[place].get(text.length)!;
+    byText.get(text)!.delete(entry);
+    if (byText.get(text)!.size === 0) byText.delete(text);
+    if (byText.size === 0) this.#tables[place].delete(text.length);
+  }
+
+  /** The values of all patterns that match the name, those of the oldest pattern first. */
+  find(name: string): Value[] {
+    if (this.#entries.size === 0) return [];
+    const buckets = new Set<Set<Entry<Value>> | undefined>();
+    const { start, end, inside } = this.#tables;
+    for (const [length, byText] of start) buckets.add(byText.get(name.slice(0, length)));
+    for (const [length, byText] of end) buckets.add(byText.get(name.slice(-length)));
+    for (const [length, byText] of inside) {
+      for (let at = 0; at + length <= name.length; at++) buckets.add(byText.get(name.slice(at, at + length)));
+    }
+    const found: Entry<Value>[] = [];
+    let bytes: Uint8Array | undefined;
+    for (const bucket of buckets) {
+      for (const entry of bucket ?? []) {
+        bytes ??= this.#bytesOf(name);
+        if (entry.matches(bytes)) found.push(entry);
+      }
+    }
+    const values: Value[] = [];
+    for (const entry of found.sort((one, other) => one.order - other.order)) {
+      for (const value of entry.values) values.push(value);
+    }
+    return values;
+  }
+
+  #file(pattern: string): Entry<Value> {
+    const crowdOf = ({ text, place }: GlobLiteral): number =>
+      this.#tables[place].get(text.length)?.get(text)?.size ?? 0;
+    // A text inside costs a scan of each name, so it is taken only if it is less crowded.
+    const costOf = (literal: GlobLiteral): number => crowdOf(literal) + (literal.place === "inside" ? 0.5 : 0);
+    const literals = globLiterals(pattern).flatMap(shortened);
+    const literal = literals.reduce((best, one) => (costOf(one) < costOf(best) ? one : best), literals[0] ?? anywhere);
+    const matches = globMatcher(this.#bytesOf(pattern));
+    const entry: Entry<Value> = { literal, matches, values: new Set(), order: this.#added++ };
+    const { text, place } = literal;
+    const byText = this.#tables[place].get(text.length) ?? new Map<string, Set<Entry<Value>>>();
+    this.#tables[place].set(text.length, byText.set(text, (byText.get(text) ?? new Set()).add(entry)));
+    this.#entries.set(pattern, entry);
+    return entry;
+  }
+}
+
+/** A short text itself, or both ends of a long one. */
+function shortened({ text, place }: GlobLiteral): GlobLiteral[] {
+  if (text.length <= literalLengthMax) return [{ text, place }];
+  return [
+    { text: text.slice(0, literalLengthMax), place: place === "start" ? place : "inside" },
+    { text: text.slice(-literalLengthMax), place: place === "end" ? place : "inside" },
+  ];
+}

@@ -1,0 +1,113 @@
+/**
+ * Time slices for the application's code. Handlers that are called back to back block the event loop, and the peer
+ * then answers no probe. So after `sliceMs` without a turn of the event loop, the next handler waits for one.
+ *
+ * Only `setImmediate` can tell that the loop has turned, and a single message should not pay for one. So the time in
+ * handlers is summed up first, and the slice begins when that sum is large enough to matter.
+ */
+import { Fifo } from "./fifo.js";
+import type { PeerRunner } from "./runner.js";
+
+/** Far below a probe's timeout, and long enough that the turns between slices cost less than 1 % of the time. */
+const sliceMs = 10;
+/** Handlers may take this long in total before a slice begins. */
+const untimedMs = 2;
+
+/** The slices of one peer. Without a clock, as in virtual time, a slice never ends. */
+export class HandlerSlices {
+  readonly #host: { readonly runner: PeerRunner | undefined };
+  readonly #tasks = new Fifo<() => void>();
+  /** `stepping`: the next step is a pending microtask. `paused`: it follows the next turn of the event loop. */
+  #state: "idle" | "stepping" | "paused" = "idle";
+  #checkedAt = 0;
+  #untimedSumMs = 0;
+  /** Undefined if the event loop has turned since the last slice began. */
+  #sliceEndsAt: number | undefined;
+
+  constructor(host: { readonly runner: PeerRunner | undefined }) {
+    this.#host = host;
+  }
+
+  /** False in virtual time, where handlers take no time. */
+  get hasClock(): boolean {
+    return this.#host.runner?.monotonicMs !== undefined;
+  }
+
+  /** Whether tasks wait. */
+  get isBusy(): boolean {
+    return this.#tasks.size > 0;
+  }
+
+  /** Whether tasks wait for the next turn of the event loop. */
+  get isPaused(): boolean {
+    return this.#state === "paused";
+  }
+
+  /** Whether the slice is used up. Call it between two handlers: the time since the last call counts as theirs. */
+  isOver(): boolean {
+    return this.#check(true);
+  }
+
+  /**
+   * Runs a task after the current code, and after earlier tasks, in a slice that has time left. Each task gets a
+   * microtask of its own, so the time of an async function that it resumes is counted before the next task.
+   */
+  run(task: () => void): void {
+    this.#tasks.push(task);
+    if (this.#state === "idle") this.#stepSoon(this.#firstStep);
+  }
+
+  /** Resolves a promise at once, if no task is before it. @returns false if the caller must use {@link run} instead */
+  tryResume<Value>(resolve: (value: Value) => void, value: Value): boolean {
+    const { hasClock } = this;
+    if (hasClock && (this.#state !== "idle" || this.#check(false))) return false;
+    resolve(value);
+    if (hasClock) this.#stepSoon(this.#nextStep);
+    return true;
+  }
+
+  readonly #firstStep = (): void => this.#step(false);
+  readonly #nextStep = (): void => this.#step(true);
+
+  #step(followsTask: boolean): void {
+    const isOver = this.#check(followsTask);
+    if (this.#tasks.size === 0) this.#state = "idle";
+    else if (isOver) this.#state = "paused";
+    else {
+      try {
+        this.#tasks.shift()!();
+      } finally {
+        this.#stepSoon(this.#nextStep);
+      }
+    }
+  }
+
+  #stepSoon(step: () => void): void {
+    this.#state = "stepping";
+    void Promise.resolve().then(step);
+  }
+
+  #check(wasBusy: boolean): boolean {
+    const now = this.#host.runner?.monotonicMs?.();
+    if (now === undefined) return false;
+    const passedMs = now - this.#checkedAt;
+    this.#checkedAt = now;
+    if (this.#sliceEndsAt !== undefined) return now >= this.#sliceEndsAt;
+    if (wasBusy) this.#untimedSumMs += passedMs;
+    if (this.#untimedSumMs >= untimedMs) this.#beginSlice(now);
+    return false;
+  }
+
+  #beginSlice(now: number): void {
+    const runner = this.#host.runner!;
+    this.#untimedSumMs = 0;
+    this.#sliceEndsAt = now + sliceMs;
+    void runner.nextTurn().then(() => {
+      this.#sliceEndsAt = undefined;
+      if (this.#state !== "paused") return;
+      this.#beginSlice(runner.monotonicMs!());
+      this.#state = "stepping";
+      this.#firstStep();
+    });
+  }
+}

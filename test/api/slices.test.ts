@@ -1,0 +1,197 @@
+/** Handlers run in slices. The clock is the test's own: only handlers move it. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Peer } from "../../src/api/peer.js";
+import { linkedPeers } from "../support/loopback.js";
+import { envelopeOf, envelopes, id, scene, settled } from "./stand-in-core.js";
+
+function slicedScene() {
+  const all = scene();
+  const loop = { ms: 0, turnedAt: 0, longestMs: 0, turns: 0, handled: 0 };
+  Object.assign(all.runner, {
+    monotonicMs: () => loop.ms,
+    async nextTurn() {
+      await nextTurn();
+      loop.turnedAt = loop.ms;
+      loop.turns++;
+    },
+    async settle(isSettled: () => boolean) {
+      while (!isSettled()) await nextTurn();
+      return 0;
+    },
+  });
+  const compute = (ms = 40): void => {
+    loop.ms += ms;
+    loop.handled++;
+    loop.longestMs = Math.max(loop.longestMs, loop.ms - loop.turnedAt);
+  };
+  const handled = async (count: number) => {
+    for (let turn = 0; loop.handled < count && turn < 10_000; turn++) await nextTurn();
+    expect(loop.handled).toBe(count);
+  };
+  return { ...all, loop, compute, handled };
+}
+
+const gap = { type: "gap", origin: id, epoch: 1, first: 1, last: 1, count: 1 } as const;
+
+const readers: Record<string, (peer: Peer, handle: (seq: number) => void) => unknown> = {
+  "a listener": (peer, handle) => peer.listen("news", ({ seq }) => handle(seq)),
+  "a listener that computes after an await": (peer, handle) =>
+    peer.listen("news", async ({ seq }) => {
+      await undefined;
+      handle(seq);
+    }),
+  async "a subscriber"(peer, handle) {
+    for await (const { seq } of peer.subscribe("news")) handle(seq);
+  },
+};
+
+for (const [name, read] of Object.entries(readers)) {
+  test.each(["in one input", "in many inputs of one turn"])(`${name} gets a burst %s in slices`, async (how) => {
+    const { peer, hear, loop, compute, handled } = slicedScene();
+    const seen: number[] = [];
+    read(peer, (seq) => compute(seen.push(seq) && 40));
+    for (const envelope of envelopes(1, 100)) {
+      hear(envelope);
+      if (how !== "in one input") await settled();
+    }
+    await handled(100);
+    expect(seen).toEqual(envelopes(1, 100).map(({ seq }) => seq));
+    expect(loop.longestMs).toBeLessThanOrEqual(80);
+  });
+
+  test(`${name} gets a single message without a turn of the event loop, and causes none`, async () => {
+    const { peer, hear, loop, compute } = slicedScene();
+    read(peer, () => compute(0.01));
+    for (const envelope of envelopes(1, 10)) {
+      loop.ms += 1_000;
+      hear(envelope);
+      await settled();
+      expect(loop.handled).toBe(envelope.seq);
+      await nextTurn();
+    }
+    expect(loop.turns).toBe(0);
+  });
+
+  test(`one message for 100 of these comes in slices: ${name}`, async () => {
+    const { peer, hear, loop, compute, handled } = slicedScene();
+    for (let i = 0; i < 100; i++) read(peer, () => compute());
+    hear(envelopeOf(1));
+    await handled(100);
+    expect(loop.longestMs).toBeLessThanOrEqual(80);
+  });
+}
+
+test("events come in slices, after earlier messages, and close waits for both", async () => {
+  const { peer, hear, tell, loop, compute } = slicedScene();
+  const seen: string[] = [];
+  peer.listen("news", () => compute(seen.push(`message ${peer.isAlone}`) && 40));
+  for (let i = 0; i < 20; i++) peer.on("gap", () => compute(seen.push("event") && 40));
+  hear(...envelopes(1, 20));
+  tell(gap);
+  await nextTurn();
+  await peer.close();
+  expect(seen).toEqual([...Array(20).fill("message false"), ...Array(20).fill("event")]);
+  expect(loop.longestMs).toBeLessThanOrEqual(80);
+});
+
+test("the backlog of listeners is bounded, and loses nothing", async () => {
+  const { peer, hear, loop, compute, handled } = slicedScene();
+  peer.listen("news", () => compute());
+  hear(...envelopes(1, 80, { payload: new Uint8Array(2 ** 20) }));
+  await settled();
+  expect(80 - loop.handled).toBe(64);
+  await handled(80);
+});
+
+test("a pause does not make a subscriber overflow that works off each input", async () => {
+  const { peer, hear, compute, handled } = slicedScene();
+  const subscription = peer.subscribe("news", { bufferMax: 10 });
+  void (async () => {
+    for await (const _message of subscription) compute();
+  })();
+  for (let input = 0; input < 20; input++) {
+    hear(...envelopes(input * 9 + 1, input * 9 + 9));
+    await settled();
+  }
+  await handled(180);
+  expect(subscription.dropped).toBe(0);
+});
+
+test.each(["closed", "aborted"])("a paused subscription that is %s ends as any other", async (how) => {
+  const { peer, hear, loop, compute } = slicedScene();
+  const stop = new AbortController();
+  const reading = (async () => {
+    for await (const _message of peer.subscribe("news", { signal: stop.signal })) compute();
+  })().catch(({ code }) => code);
+  hear(...envelopes(1, 10));
+  await settled();
+  const before = loop.handled;
+  if (how === "closed") void peer.close();
+  else stop.abort();
+  expect([await reading, loop.handled]).toEqual(how === "closed" ? [undefined, 10] : ["aborted", before]);
+  expect(before).toBeLessThan(10);
+});
+
+test("a change of members reads the directory once for all followers, and tells them in slices", async () => {
+  const { peer, core, tell, loop, compute, handled } = slicedScene();
+  const state = { id, status: "alive", dialect: "native", tags: {} } as never;
+  for (let i = 0; i < 100; i++) peer.follow(`key ${i}`, (owner) => owner && compute());
+  core.peerStates = [state];
+  tell({ type: "join", peer: state });
+  await handled(100);
+  expect(loop.longestMs).toBeLessThanOrEqual(80);
+  const reads = vi.spyOn(core, "peers");
+  tell({ type: "update", peer: state } as never, { type: "update", peer: state } as never);
+  await nextTurn();
+  await nextTurn();
+  expect(reads).toHaveBeenCalledTimes(1);
+});
+
+/** Makes the clock of real peers jump, and counts the turns of the event loop. */
+function jumpingClock() {
+  const real = performance.now.bind(performance);
+  const loop = { aheadMs: 0, sinceTurn: 0, mostInOneTurn: 0 };
+  const spy = vi.spyOn(performance, "now").mockImplementation(() => real() + loop.aheadMs);
+  onTestFinished(() => spy.mockRestore());
+  return {
+    loop,
+    compute(): void {
+      loop.aheadMs += 0.5;
+      if (loop.sinceTurn++ === 0) setImmediate(() => Object.assign(loop, { sinceTurn: 0 }));
+      loop.mostInOneTurn = Math.max(loop.mostInOneTurn, loop.sinceTurn);
+    },
+  };
+}
+
+test("a loop that awaits enqueue or send lets the event loop turn after its receiver has left", async () => {
+  const [source, reader] = (await linkedPeers(2)) as [Peer, Peer];
+  await Promise.all([source.once("leave"), reader.close()]);
+  const { loop, compute } = jumpingClock();
+  const counts: number[] = [];
+  source.on("unsent", ({ count }) => counts.push(count));
+  for (let row = 0; row < 400; row++, compute()) await source.enqueue("rows", "x", { to: reader.id });
+  for (let row = 0; row < 400; row++, compute()) await source.send(reader.id, "rows", "x").catch(() => {});
+  expect(loop.mostInOneTurn).toBeLessThan(100);
+  expect(counts.reduce((sum, count) => sum + count)).toBe(400);
+  expect(counts.length).toBeLessThanOrEqual(200);
+});
+
+test("when publish resolves, the peer's own listeners have had the message", async () => {
+  const [peer] = (await linkedPeers(1)) as [Peer];
+  const { compute } = jumpingClock();
+  let calls = 0;
+  for (let i = 0; i < 100; i++) peer.listen("news", () => compute(calls++));
+  await peer.publish("news", "x", { allowAlone: true });
+  expect(calls).toBe(100);
+});
+
+test("the changes of a map come in slices", async () => {
+  const [peer] = (await linkedPeers(1)) as [Peer];
+  const map = peer.latest("settings");
+  const changes = map.changes();
+  for (let i = 0; i < 400; i++) map.set(`key ${i}`, "x");
+  const { loop, compute } = jumpingClock();
+  for (let i = 0; i < 400; i++, compute()) await changes.next();
+  expect(loop.mostInOneTurn).toBeLessThan(100);
+});
