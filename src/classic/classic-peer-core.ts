@@ -99,13 +99,16 @@ export class ClassicPeerCore extends ClassicMember {
     super.on(now, event);
     this.#effects.notify(event);
     const { own } = this;
-    if (this.#joined || own === undefined) return;
+    if (own === undefined) return;
     const isLinked = this.links.all.length > 0;
+    // The classic protocol has no history, so messages before the first link would reach nobody.
+    if (isLinked && this.#generated === 0 && this.#config.messages > 0) {
+      this.#generateAt = Math.min(this.#generateAt, now);
+    }
+    if (this.#joined) return;
     const isFirst = this.registrations.isSettled && this.candidates().length === 0;
     if (!isLinked && !isFirst && event.type !== "alone") return;
     this.#joined = true;
     this.#effects.notify({ type: "joined", own, alone: !isLinked });
-    // The first message goes out at once, as in the original. Peers that are linked a moment later get it, too.
-    if (this.#config.messages > 0) this.#generateAt = now;
   }
 }

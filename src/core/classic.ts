@@ -112,7 +112,7 @@ export interface ClassicPeerConfig {
   readonly retryMaxMs: number;
   /** Limit for the Message List. The oldest messages are dropped first. A flood takes seconds, so 10,000 are enough. */
   readonly seenMax: number;
-  /** GOSSIP messages that the peer generates itself. The original generates 10. 0 for none. */
+  /** GOSSIP messages that the peer generates itself, from its first link on. The original generates 10. 0 for none. */
   readonly messages: number;
   /** Time between two generated messages. The original waits 5 s. */
   readonly messageIntervalMs: number;

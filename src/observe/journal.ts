@@ -23,19 +23,25 @@ export class Journal<Event> implements DriverOwner<Event> {
   readonly #words: JournalWords<Event>;
   readonly #warnings: Warnings;
   #log: LogFile | undefined;
+  #signature = "";
 
   constructor(options: JournalOptions<Event>, words: JournalWords<Event>) {
     this.#options = options;
     this.#words = words;
     this.#warnings = new Warnings((text) => {
       const line = printable(text);
-      this.#log?.line(line);
+      this.#log?.line(line + this.#signature);
       options.onWarning?.(line);
     });
   }
 
-  /** Opens the log file, if the options ask for one. Warns if it can't be written. */
-  async open(fileName: string): Promise<void> {
+  /**
+   * Opens the log file, if the options ask for one. Warns if it can't be written.
+   *
+   * @param writer - named at the end of each line, for a file that several programs share
+   */
+  async open(fileName: string, writer?: string): Promise<void> {
+    if (writer !== undefined) this.#signature = ` [${writer}]`;
     const { logDir } = this.#options;
     if (logDir === undefined) return;
     this.#log = await LogFile.open(join(logDir, fileName), (line) => this.#warnings.warn(line));
@@ -47,7 +53,7 @@ export class Journal<Event> implements DriverOwner<Event> {
     const warning = this.#words.warningOf(event);
     this.#options.onEvent?.(event, warning !== undefined ? "warning" : lines.length > 0 ? "info" : "debug");
     for (const line of lines) {
-      this.#log?.line(line);
+      this.#log?.line(line + this.#signature);
       this.#options.onLine?.(line);
     }
     if (warning !== undefined) this.#warnings.warn(warning);

@@ -38,7 +38,7 @@ const maxPayloadBytes = 1;
 
 /** Options of a seed. */
 export interface SeedOptions extends DriverOptions, JournalOptions<SeedEvent>, SecurityOptions {
-  /** Name of the log file in `logDir`. Default: `seedlog_<port>.txt`. */
+  /** Name of the log file in `logDir`. Default: `seedlog_<port>.txt`. In `seedlog.txt`, each line names its seed. */
   readonly logName?: string | undefined;
   /** Name of the network, at most 255 bytes of UTF-8. Native peers of other ones are refused. Default: `hearsay`. */
   readonly network?: string;
@@ -87,6 +87,9 @@ const optionNames = {
   localIp: true,
   randomSeed: true,
 } as const satisfies Record<keyof CreateSeedOptions, true>;
+
+/** The log file of the original program. All seeds in a folder share it. */
+export const sharedLogName = "seedlog.txt";
 
 /** A running seed. */
 export class Seed {
@@ -153,7 +156,8 @@ export class Seed {
       },
       make,
     );
-    await journal.open(options.logName ?? `seedlog_${driver.port}.txt`);
+    const { logName = `seedlog_${driver.port}.txt` } = options;
+    await journal.open(logName, logName === sharedLogName ? `seed ${driver.port}` : undefined);
     return new Seed(driver, journal, security, refusals);
   }
 

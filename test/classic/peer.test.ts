@@ -7,6 +7,16 @@ import { ClassicWorld, deliveredTo } from "./classic-peers.js";
 
 const secondMs = 1_000;
 
+seededRuns("the first peer gossips when a second one is there, and that gets all ten messages", 10, (randomSeed) => {
+  const world = new ClassicWorld(randomSeed, { seeds: 3, peer: { messages: 10 } }).startPeers(1, 0);
+  world.run(70 * secondMs);
+  expect(world.peers[0]!.eventsOf("joined")).toMatchObject([{ alone: true }]);
+  expect(world.peers[0]!.eventsOf("gossip")).toEqual([]);
+  world.startPeers(1, 0).run(70 * secondMs);
+  const bodies = Array.from({ length: 10 }, (_none, index) => `GOSSIP${index + 1}`);
+  for (const peer of world.peers) expect(deliveredTo(peer).map((text) => text.split(":")[3])).toEqual(bodies);
+});
+
 describe("liveness", () => {
   seededRuns(
     "a stopped neighbor is dead after three silences, and every other test goes on in time",
@@ -77,7 +87,7 @@ describe("liveness", () => {
     const young = world.startSpeaker(from);
     young.call((core) => core.say(peer.address, { type: "connect-request", from }));
     world.run(6 * secondMs);
-    expect(young.core.heard.map(({ type }) => type)).toEqual(["connect-accepted", "gossip"]);
+    expect(young.core.heard.map(({ type }) => type)).toEqual(["connect-accepted", "gossip", "gossip"]);
     young.process.crash();
     world.run(45 * secondMs);
     expect(peer.eventsOf("dead").map((event) => event.peer)).toEqual([from]);

@@ -22,6 +22,18 @@ describe("seeds and classic peers as processes", () => {
     expect(workshop.read("seedlog.txt")).toBe("");
   });
 
+  test("seeds that share seedlog.txt name themselves in its lines, and not on the screen", async () => {
+    const shared = new Workshop();
+    const seeds = [await shared.listening(["seed"], "0\n"), await shared.listening(["seed"], "0\n")];
+    const named = seeds.flatMap(({ port }) => ["--seed", `127.0.0.1:${port}`]);
+    const peer = await shared.listening(["peer", "--dialect", "classic", "--port", "0", ...named]);
+    const line = `Received Connection -- 127.0.0.1:${peer.port}`;
+    for (const seed of seeds) {
+      await until(() => shared.read("seedlog.txt").includes(`${line} [seed ${seed.port}]\n`), "the seed has logged");
+      await until(() => seed.stdout().includes(`${line}\n`), "the seed has printed");
+    }
+  });
+
   test("a seed that is given its port writes no file, and says that it is for this machine alone", async () => {
     const seed = await workshop.listening(["seed", "--port", "0"]);
     seed.child.kill("SIGTERM");
@@ -127,6 +139,7 @@ describe("seeds and classic peers as processes", () => {
     expect(peer.events().some(({ event }) => event === "joined")).toBe(false);
     await workshop.listening(["seed", "--port", String(probe.port), "--host", "::1"]);
     await until(() => peer.stdout().includes('"joined"'), "it joins", peer);
+    workshop.run(["peer", ...quick, "--seed", `[::1]:${probe.port}`, "--messages", "0"]);
     await until(() => peer.stdout().includes('"GOSSIP1"'), "it gossips", peer);
     expect(peer.events().find(({ event }) => event === "gossip")).toMatchObject({
       body: "GOSSIP1",

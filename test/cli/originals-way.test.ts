@@ -62,7 +62,7 @@ test("the README's lines start a network in a clone, as they stand but for the p
     /^Liveness Request:([\d.]+):127\.0\.0\.1$[\s\S]*^Liveness Reply:\1:127\.0\.0\.1:127\.0\.0\.1$/m,
   );
   const logged = execFileSync("sh", ["-c", rest[2]!], { cwd: folder, encoding: "utf8" });
-  for (const line of [`Received Connection -- 127.0.0.1:${one}\n`, `\n127.0.0.1:${one}\n`, gossip]) {
+  for (const line of [`Received Connection -- 127.0.0.1:${one} [seed `, `\n127.0.0.1:${one}\n`, gossip]) {
     expect(logged).toContain(line);
   }
 });

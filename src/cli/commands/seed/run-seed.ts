@@ -2,7 +2,7 @@
 
 import { type Address, splitAddress } from "../../../core/address.js";
 import { isConfined } from "../../../net/security/exposure.js";
-import { Seed } from "../../../runtime/create-seed.js";
+import { Seed, sharedLogName } from "../../../runtime/create-seed.js";
 import { listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
 import type { SeedEvent } from "../../../seed/seed-core.js";
@@ -46,8 +46,7 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
     host: place.host,
     ...given({ network: options.network }),
     logDir: logFolder({ ...options, port: place.port }),
-    // The log file of the original program. All seeds in a folder share it.
-    logName: place.port === undefined ? "seedlog.txt" : undefined,
+    logName: place.port === undefined ? sharedLogName : undefined,
     ...secretOf(options),
     ...(isOriginals ? { insecure: true } : {}),
     ...log,
