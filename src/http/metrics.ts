@@ -4,12 +4,12 @@
  * native peers, and the directory of the first one.
  */
 
-import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
-import { Counter, collectDefaultMetrics, Gauge, Histogram, type Metric, Registry } from "prom-client";
+import { type Aggregator, Counter, collectDefaultMetrics, Gauge, Histogram, type Metric, Registry } from "prom-client";
 import { HearsayError } from "../api/errors.js";
 import type { PeerCounters } from "../core/peer-events.js";
 import { type CustomMetric, type CustomMetrics, readMetric } from "../observe/custom-metrics.js";
 import { version } from "../observe/version.js";
+import { DelaySummary } from "./delay-summary.js";
 import type { EventStream } from "./event-stream.js";
 import type { MetricsRegistry } from "./metrics-registry.js";
 import { countsOf } from "./peer-pages.js";
@@ -28,11 +28,23 @@ export interface EndpointMetrics {
 
 /** Time between two records of all round trips. */
 const sampleMs = 5_000;
-/** Resolution of the measured delays of the event loop. */
-const resolutionMs = 20;
-const quantiles = [0.5, 0.9, 0.99, 1] as const;
 const bucketsS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5];
-const nsPerS = 1e9;
+
+/**
+ * How prom-client's cluster mode joins the gauges whose sum means nothing. Where alerts look, the worst process counts.
+ * All peers hold the same directory, history and maps.
+ */
+const aggregators: Readonly<Record<string, Aggregator>> = {
+  hearsay_start_time_seconds: "max",
+  hearsay_ready: "min",
+  hearsay_certificate_expiry_time_seconds: "min",
+  hearsay_neighbors: "min",
+  hearsay_directory_peers: "max",
+  hearsay_history_messages: "max",
+  hearsay_history_bytes: "max",
+  hearsay_map_entries: "max",
+  hearsay_trees_in_use: "max",
+};
 
 /** Gauges of prom-client with names that Prometheus reserves for counters. */
 const untyped = ["nodejs_active_handles_total", "nodejs_active_requests_total", "nodejs_active_resources_total"];
@@ -53,7 +65,7 @@ export class Metrics {
   readonly #registry: MetricsRegistry;
   readonly #subject: Subject;
   readonly #names = new Set<string>();
-  readonly #delay: IntervalHistogram = monitorEventLoopDelay({ resolution: resolutionMs });
+  readonly #delay: DelaySummary;
   readonly #timer: NodeJS.Timeout;
   #stopCustom = () => {};
 
@@ -64,7 +76,7 @@ export class Metrics {
     }
     this.#subject = subject;
     this.#registry = registry;
-    this.#delay.enable();
+    this.#delay = new DelaySummary("hearsay_event_loop_delay_seconds");
     const name = "hearsay_neighbor_round_trip_seconds";
     const help = "The last round trip to each neighbor, recorded every 5 seconds.";
     const roundTrips = new Histogram({ name, help, buckets: bucketsS, registers: [] });
@@ -94,7 +106,7 @@ export class Metrics {
   /** Takes the metrics out of the registry. */
   close(): void {
     clearInterval(this.#timer);
-    this.#delay.disable();
+    this.#delay.close();
     this.#stopCustom();
     for (const name of this.#names) this.#remove(name);
   }
@@ -106,6 +118,7 @@ export class Metrics {
       name: "hearsay_build_info",
       help: "Always 1. The labels name the version, the kind and the network.",
       labelNames: ["version", "kind", "network"],
+      aggregator: "first",
       registers: [],
       collect() {
         this.set({ version, kind: subject.kind, network }, 1);
@@ -121,14 +134,7 @@ export class Metrics {
         () => (subject.self().certificateExpiresAt ?? 0) / 1_000,
       );
     }
-    this.#gaugeBy(
-      "quantile",
-      "hearsay_event_loop_delay_seconds",
-      "Delay of the event loop since the last scrape.",
-      () => takeDelays(this.#delay),
-    );
-    // Prometheus reserves the label `quantile` for summaries.
-    declareType(this.#registry, "hearsay_event_loop_delay_seconds", "summary");
+    this.#add("hearsay_event_loop_delay_seconds", this.#delay);
   }
 
   #addRefusals(): void {
@@ -235,13 +241,14 @@ export class Metrics {
   #addCustom(name: string, metric: CustomMetric): void {
     const read = () => readMetric(metric);
     if (metric.type === "counter") this.#counter(name, metric.help, read);
-    else this.#gauge(name, metric.help, read);
+    else this.#gauge(name, metric.help, read, metric.aggregator);
   }
 
-  #gauge(name: string, help: string, read: () => number | undefined): void {
+  #gauge(name: string, help: string, read: () => number | undefined, aggregator = aggregators[name]): void {
     const gauge = new Gauge({
       name,
       help,
+      aggregator: aggregator ?? "sum",
       registers: [],
       collect() {
         const value = read();
@@ -258,6 +265,7 @@ export class Metrics {
       name,
       help,
       labelNames: [label],
+      aggregator: aggregators[name] ?? "sum",
       registers: [],
       collect() {
         for (const [text, value] of read()) this.set({ [label]: text }, value);
@@ -341,15 +349,4 @@ function grown(subject: Subject, of: keyof PeerCounters): () => number {
     for (const peer of subject.peers()) latest.set(`${peer.who.address} ${peer.who.id}`, peer.counters()[of] ?? 0);
     return [...latest.values()].reduce((total, count) => total + count, 0);
   };
-}
-
-/** The delays in seconds since the last call, by quantile. */
-function takeDelays(delay: IntervalHistogram): [quantile: string, seconds: number][] {
-  const lateS = (quantile: number) => delay.percentile(quantile * 100) / nsPerS - resolutionMs / 1_000;
-  const delays = quantiles.map((one): [string, number] => [
-    String(one),
-    delay.count === 0 ? 0 : Math.max(0, lateS(one)),
-  ]);
-  delay.reset();
-  return delays;
 }

@@ -10,6 +10,8 @@ export interface CustomMetric {
   readonly help: string;
   /** A counter only grows. A gauge goes up and down. */
   readonly type: "counter" | "gauge";
+  /** How prom-client's cluster mode joins the values of a gauge in several processes. Default: `sum`. */
+  readonly aggregator?: "sum" | "min" | "max" | "average" | undefined;
   /** Returns the current value. Called at each scrape, and while a dashboard is open. */
   readonly read: () => number;
 }
@@ -72,12 +74,13 @@ export function readMetric({ type, read }: CustomMetric): number | undefined {
   }
 }
 
-function faultOf({ name, help, type, read }: Partial<CustomMetric>): string | undefined {
+function faultOf({ name, help, type, aggregator = "sum", read }: Partial<CustomMetric>): string | undefined {
   if (typeof name !== "string" || !/^[a-z][a-z0-9_]{0,99}$/.test(name)) {
     return "needs a name of at most 100 lower-case letters, digits and underscores";
   }
   if (type !== "counter" && type !== "gauge") return 'needs the type "counter" or "gauge"';
   if (name.endsWith("_total") !== (type === "counter")) return "must end with _total if it is a counter, and only then";
+  if (!["sum", "min", "max", "average"].includes(aggregator)) return "needs sum, min, max or average as aggregator";
   if (typeof help !== "string" || help === "") return "needs a text as help";
   return typeof read === "function" ? undefined : "needs a function as read";
 }

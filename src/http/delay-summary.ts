@@ -1,0 +1,44 @@
+/** The delay of the event loop, as a summary for Prometheus. */
+import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
+import { Summary } from "prom-client";
+
+/** Time between two measurements. The histogram has this time plus the delay. */
+const resolutionMs = 20;
+const quantiles = [0.5, 0.9, 0.99, 1] as const;
+
+type Reading = Awaited<ReturnType<Summary["get"]>>;
+
+/** Quantiles since the last scrape, and the sum and count since the start. The values come from Node's histogram. */
+export class DelaySummary extends Summary {
+  readonly #histogram: IntervalHistogram = monitorEventLoopDelay({ resolution: resolutionMs });
+  #sumS = 0;
+  #count = 0;
+
+  constructor(name: string) {
+    const help = "Delay of the event loop. The quantiles are those since the last scrape.";
+    // Quantiles can't be added, so a cluster shows its slowest process.
+    super({ name, help, aggregator: "max", registers: [] });
+    this.#histogram.enable();
+  }
+
+  override async get(): Promise<Reading> {
+    const reading = await super.get();
+    const histogram = this.#histogram;
+    const { count } = histogram;
+    const delayS = (ns: number): number => (count === 0 ? 0 : Math.max(0, ns / 1e9 - resolutionMs / 1_000));
+    this.#sumS += count * delayS(histogram.mean);
+    this.#count += count;
+    const values = [
+      ...quantiles.map((quantile) => ({ labels: { quantile }, value: delayS(histogram.percentile(quantile * 100)) })),
+      { metricName: `${reading.name}_sum`, labels: {}, value: this.#sumS },
+      { metricName: `${reading.name}_count`, labels: {}, value: this.#count },
+    ];
+    histogram.reset();
+    return { ...reading, values };
+  }
+
+  /** Ends the measuring. */
+  close(): void {
+    this.#histogram.disable();
+  }
+}
