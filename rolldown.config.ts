@@ -1,9 +1,12 @@
 import { existsSync, readFileSync } from "node:fs";
+import { builtinModules } from "node:module";
 import { dirname, resolve } from "node:path";
 import type { BuildOptions } from "rolldown";
+import { esmExternalRequirePlugin } from "rolldown/plugins";
 import { compact } from "./build/compact.js";
 import { declarations } from "./build/declarations.js";
-import { isPackage, licenses } from "./build/packages.js";
+import { embedDashboard } from "./build/embed-dashboard.js";
+import { isPackage, licenses, withoutUnusedParts } from "./build/packages.js";
 import packageJson from "./package.json" with { type: "json" };
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
@@ -58,10 +61,20 @@ export default [
   // start. `dist` has every module beside it, with its types, for benches.
   {
     ...common,
+    external: [],
+    // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
+    treeshake: { moduleSideEffects: "no-external" },
     input: { ...entries, "cli/main": "src/cli/main.ts" },
     // Entries are files beside the chunks that hold their sources. A test sees to it that they export the same.
     preserveEntrySignatures: "allow-extension",
-    plugins: [compact(), licenses()],
+    plugins: [
+      // Otherwise `require` comes from `import.meta.url`, which an application's bundle in CommonJS lacks.
+      esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
+      embedDashboard(),
+      withoutUnusedParts(),
+      compact(),
+      licenses(),
+    ],
     output: {
       dir: "lib",
       format: "esm",
@@ -103,7 +116,7 @@ export default [
   {
     ...common,
     input: entries,
-    plugins: [compact(), declarations("dist")],
+    plugins: [embedDashboard(), withoutUnusedParts(), compact(), declarations("dist")],
     // Only the command line gains by loading the metrics late.
     checks: { ...common.checks, ineffectiveDynamicImport: false },
     output: {

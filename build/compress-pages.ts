@@ -1,5 +1,5 @@
 /**
- * Writes a Brotli copy of the large files of the dashboard and the playground. The package has only these copies
+ * Writes a Brotli copy of the large files of the playground. The package has only these copies
  * (`files` in `package.json`), and `src/http/web-files.ts` decompresses them.
  */
 import { readdir, readFile, writeFile } from "node:fs/promises";
@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { brotliCompress } from "node:zlib";
 
-const folders = ["lib/web/assets", "lib/playground/assets", "lib/playground/code"];
+const folders = ["lib/playground/assets", "lib/playground/code"];
 
 /** Writes `<name>.br` beside each script, style sheet and page of source code. */
 export async function compressPages(): Promise<void> {

@@ -10,6 +10,7 @@ import { build } from "rolldown";
 import { build as buildPage } from "vite";
 import bundles from "../rolldown.config.js";
 import { compressPages } from "./compress-pages.js";
+import { writeDashboardModule } from "./embed-dashboard.js";
 
 /** Runs the compiler in a process of its own. It prints its errors itself. */
 async function compile(): Promise<boolean> {
@@ -25,6 +26,7 @@ const compiled = compile();
 // One after the other: they append to one file of licences, whose order must not be left to chance.
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
 await compressPages();
+writeDashboardModule();
 await import("./lab.js");
 // The bundles take their declarations from the compiler.
 if (!(await compiled)) process.exit(1);

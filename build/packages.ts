@@ -24,6 +24,20 @@ export function packageNameOf(id: string): string | undefined {
   return packageFolderOf(id)?.replace(/.*\/node_modules\//, "");
 }
 
+/**
+ * Leaves out the parts of prom-client that Hearsay does not use. One of them loads `node:cluster` late on purpose,
+ * because some application servers forbid it, and the bundle would load it at once.
+ */
+export function withoutUnusedParts(): Plugin {
+  return {
+    name: "without-unused-parts",
+    load: {
+      filter: { id: /prom-client[/\\]lib[/\\](?:cluster|pushgateway)\.js$/ },
+      handler: () => "module.exports = undefined;",
+    },
+  };
+}
+
 /** Writes the licence of each bundled package to one file. */
 export function licenses(): Plugin {
   return {

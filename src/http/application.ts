@@ -5,8 +5,8 @@ import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { type Context, Hono } from "hono";
 import { compress } from "hono/compress";
 import { now } from "../net/clock.js";
-import { packageFile } from "../observe/package-files.js";
 import { version } from "../observe/version.js";
+import dashboardFiles from "./dashboard-files.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";
 import { firstPage } from "./first-page.js";
 import { type Access, Guard, isOpen } from "./guard.js";
@@ -28,7 +28,7 @@ import { WebFiles } from "./web-files.js";
 export interface ApplicationOptions {
   /** Overrides of {@link streamLimits}. */
   readonly stream?: Partial<StreamLimits>;
-  /** The folder of the dashboard. Default: that of this build; none in an application's bundle. */
+  /** The folder of the dashboard. Default: the files that the build has put into the code. */
   readonly webFolder?: string;
   /** `/metrics` serves this registry, which has the subject's metrics already. Default: a registry of its own. */
   readonly registry?: MetricsRegistry | undefined;
@@ -72,7 +72,7 @@ const streamHeaders = { ...safety, "Cache-Control": "no-store, no-transform", "X
 
 /** Starts to collect the events of a subject, and answers requests about it. */
 export function createApplication(subject: Subject, access: Access, options: ApplicationOptions): Application {
-  const { registry, webFolder = packageFile("../web/"), onError = () => {} } = options;
+  const { registry, webFolder, onError = () => {} } = options;
   const stream = new EventStream(subject, streamHeaders, { ...streamLimits, ...options.stream });
   // Loaded at the first request for metrics: many endpoints are never scraped.
   let measuring: Promise<EndpointMetrics> | undefined;
@@ -82,7 +82,7 @@ export function createApplication(subject: Subject, access: Access, options: App
   };
   const askers = { overview: new Overview(subject), topics: new Topics() };
   const backing: Backing = { subject, version, startedAt: now(), metrics, stream, ...askers };
-  const application = makeApplication(backing, access, new WebFiles(webFolder), onError);
+  const application = makeApplication(backing, access, new WebFiles(webFolder ?? dashboardFiles), onError);
   return {
     // `hostname` is for probes of HTTP/1.0, which send no Host.
     listener: getRequestListener(application.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),

@@ -1,6 +1,6 @@
 /**
- * The files of the dashboard or the playground. Only files that were in the folder at the start can be read, each under
- * its own path. So no path leads out of the folder.
+ * The files of the dashboard or the playground. Only files that were listed at the start can be read, each under its
+ * own path. So no path leads out of the folder.
  */
 
 import { createHash } from "node:crypto";
@@ -24,25 +24,35 @@ const filesMax = 5_000;
 /** Such as `app.3f9c1a2b.js`: if the content changes, the name changes too. */
 const hashedName = /[.-][0-9A-Za-z_-]{8,}\.\w+$/;
 
-/** The files of one folder. */
+/** The files of one page. */
 export class WebFiles {
-  /** Files by URL path. */
-  readonly #files = new Map<string, string>();
+  /** What reads a file, by URL path. */
+  readonly #files = new Map<string, () => Promise<Uint8Array>>();
   readonly #read = new Map<string, Promise<WebFile>>();
 
-  /** Lists the files of a folder; none if there is no folder. */
-  constructor(folder: string | undefined) {
-    if (folder === undefined || !existsSync(folder)) return;
+  /** @param source - a folder, which may be missing; or files by URL path, compressed with Brotli, in base64 */
+  constructor(source: string | Readonly<Record<string, string>>) {
+    if (typeof source === "string") this.#list(source);
+    else {
+      for (const [name, packed] of Object.entries(source)) {
+        this.#files.set(name, async () => brotliDecompressSync(Buffer.from(packed, "base64")));
+      }
+    }
+  }
+
+  #list(folder: string): void {
+    if (!existsSync(folder)) return;
     const entries: Dirent[] = readdirSync(folder, { recursive: true, withFileTypes: true });
     for (const entry of entries.slice(0, filesMax)) {
       // No symbolic links: they might lead out of the folder.
       if (!entry.isFile() || entry.name.startsWith(".")) continue;
       const file = join(entry.parentPath, entry.name);
       const name = `/${relative(folder, file).split(sep).join("/")}`;
-      this.#files.set(name, file);
+      this.#files.set(name, () => readFile(file));
       // The package has its large files only as `<name>.br`, to stay small.
       const plainName = name.replace(/\.br$/, "");
-      if (!this.#files.has(plainName)) this.#files.set(plainName, file);
+      if (!this.#files.has(plainName))
+        this.#files.set(plainName, async () => brotliDecompressSync(await readFile(file)));
     }
   }
 
@@ -72,17 +82,15 @@ export class WebFiles {
   /** Each file is read once. */
   async #get(path: string): Promise<WebFile | undefined> {
     const name = nameOf(path);
-    const file = name === undefined ? undefined : this.#files.get(name);
-    if (name === undefined || file === undefined) return undefined;
-    if (!this.#read.has(name)) this.#read.set(name, readWebFile(file, name));
+    const read = name === undefined ? undefined : this.#files.get(name);
+    if (name === undefined || read === undefined) return undefined;
+    if (!this.#read.has(name)) this.#read.set(name, readWebFile(read, name));
     return this.#read.get(name);
   }
 }
 
-async function readWebFile(file: string, name: string): Promise<WebFile> {
-  const stored = await readFile(file);
-  const isCompressed = file.endsWith(".br") && !name.endsWith(".br");
-  const bytes = new Uint8Array(isCompressed ? brotliDecompressSync(stored) : stored);
+async function readWebFile(read: () => Promise<Uint8Array>, name: string): Promise<WebFile> {
+  const bytes = new Uint8Array(await read());
   const etag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`;
   const isHashed = hashedName.test(name) && /\d/.test(name);
   const cacheControl = isHashed ? "public, max-age=31536000, immutable" : "no-cache";

@@ -1,5 +1,5 @@
 /**
- * Finds the files that come with Hearsay, such as its pages.
+ * Finds the files that come with Hearsay, such as the playground.
  *
  * In an application's bundle, `import.meta.url` is that of the bundle, and the folders beside it are the application's.
  * They must be neither served nor run.

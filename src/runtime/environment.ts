@@ -6,8 +6,8 @@
  */
 import { HearsayError } from "../api/errors.js";
 import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress, parseWireAddress } from "../core/address.js";
-import { warnOfQuotes } from "../net/security/credential.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
+import { warnOfQuotes } from "../net/security/quotes.js";
 
 /** The default name of a network. */
 export const defaultNetwork = "hearsay";

@@ -59,7 +59,7 @@ test.each(["dist/server.mjs", "lib/chunks/server.cjs"])(
     const root = project();
     const { stdout } = await run(await bundle(join(root, "server.mjs"), join(root, place)));
     expect(stdout).not.toContain("PRIVATE");
-    expect(JSON.parse(stdout)).toMatchObject([{ status: 401 }, { status: 401 }, { status: 200 }, { status: 404 }]);
+    expect(JSON.parse(stdout)).toMatchObject([{ status: 200 }, { status: 401 }, { status: 200 }, { status: 404 }]);
   },
 );
 

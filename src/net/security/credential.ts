@@ -1,19 +1,7 @@
 /** The one check for a network's secret, the token of an admin endpoint, and the password of the Redis port. */
 import { HearsayError } from "../../api/errors.js";
 import { publicTextFault, type Remedies } from "./public-text.js";
-
-/** Gets a warning as a sentence. */
-export type Warn = (message: string) => void;
-
-/** Files are read again every few seconds, and a process may start many peers. */
-const warned = new Set<string>();
-
-/** Emits a process warning, once for each message. */
-export function warnOnce(message: string): void {
-  if (warned.has(message)) return;
-  warned.add(message);
-  process.emitWarning(message, "HearsayWarning");
-}
+import { type Warn, warnOfQuotes } from "./quotes.js";
 
 /**
  * Refuses a credential that others could guess, and warns of quotation marks around it. No message repeats the text.
@@ -21,19 +9,10 @@ export function warnOnce(message: string): void {
  * @param place - the subject of the messages, such as `the token in token.txt`
  * @throws HearsayError `bad-option` for public text, and for bytes that are not text
  */
-export function checkCredential(text: string, place: string, remedies: Remedies, warn: Warn = warnOnce): void {
+export function checkCredential(text: string, place: string, remedies: Remedies, warn?: Warn): void {
   const fault = encodingFault(text) ?? publicTextFault(text, remedies);
   if (fault !== undefined) throw new HearsayError("bad-option", `${place} ${fault}`);
   warnOfQuotes(text, place, warn);
-}
-
-/**
- * Warns of quotation marks around a value. Shells, systemd and Node.js remove them from a line of an env file, but
- * `docker run --env-file` and `kubectl --from-env-file` don't. They stay, because a running network may depend on them.
- */
-export function warnOfQuotes(text: string, place: string, warn: Warn = warnOnce): void {
-  if (!/^(?:".*"|'.*'|[“„].*[”“]|‘.*’)$/.test(text.trim())) return;
-  warn(`${place} has quotation marks around it, which count as a part of it: remove them if an env file has left them`);
 }
 
 /** Decoders and encoders put one substitute for all letters that they lack, so different passphrases become equal. */

@@ -1,9 +1,10 @@
 /** Reads the secrets of an option, a variable or a file, and refuses public text. */
 import { HearsayError } from "../../api/errors.js";
 import { readTextFile } from "../text-file.js";
-import { checkCredential, type Warn } from "./credential.js";
+import { checkCredential } from "./credential.js";
 import { hasKey, shownFileName } from "./key-text.js";
 import { isOwnNote, type Remedies, withoutOwnNote } from "./public-text.js";
+import type { Warn } from "./quotes.js";
 import { secretPrefix } from "./secret.js";
 
 const remedies: Remedies = {

@@ -1,0 +1,23 @@
+/** Warns of the quotation marks that an env file leaves around a value. */
+
+/** Gets a warning as a sentence. */
+export type Warn = (message: string) => void;
+
+/** Files are read again every few seconds, and a process may start many peers. */
+const warned = new Set<string>();
+
+/** Emits a process warning, once for each message. */
+function warnOnce(message: string): void {
+  if (warned.has(message)) return;
+  warned.add(message);
+  process.emitWarning(message, "HearsayWarning");
+}
+
+/**
+ * Warns of quotation marks around a value. Shells, systemd and Node.js remove them from a line of an env file, but
+ * `docker run --env-file` and `kubectl --from-env-file` don't. They stay, because a running network may depend on them.
+ */
+export function warnOfQuotes(text: string, place: string, warn: Warn = warnOnce): void {
+  if (!/^(?:".*"|'.*'|[“„].*[”“]|‘.*’)$/.test(text.trim())) return;
+  warn(`${place} has quotation marks around it, which count as a part of it: remove them if an env file has left them`);
+}
