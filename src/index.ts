@@ -11,6 +11,7 @@ export type {
   TopicsOptions,
   WorkOptions,
 } from "./api/call-options.js";
+export type { HandlerErrorEvent, NoWorkerEvent } from "./api/calls/call-events.js";
 export type { Job, Question, QuestionHandler, Reply, Responder, Worker } from "./api/calls/question.js";
 export type { PeerTopics, TopicsSurvey } from "./api/calls/survey.js";
 export {
@@ -23,7 +24,7 @@ export {
   seedDefaults,
 } from "./api/defaults.js";
 export type { Listener, ListenOptions } from "./api/emitter.js";
-export { HearsayError, type HearsayErrorCode } from "./api/errors.js";
+export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export { globMatcher, globPrefix } from "./api/glob.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/inbox.js";
 export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";

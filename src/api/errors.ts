@@ -40,13 +40,102 @@ export type HearsayErrorCode =
 /** An error of the public API. Compare its `code`, not its class: a process can hold two copies of the package. */
 export class HearsayError extends Error {
   readonly code: HearsayErrorCode;
+  /** With `failed`: the code and data of the {@link AnswerError} that the handler has thrown. */
+  declare readonly detail?: ErrorDetail;
 
-  constructor(code: HearsayErrorCode, message: string, options?: { readonly cause?: unknown }) {
+  constructor(
+    code: HearsayErrorCode,
+    message: string,
+    options?: { readonly cause?: unknown; readonly detail?: ErrorDetail | undefined },
+  ) {
     super(message, options);
     // Programs recognize an abort by this name, whatever library it comes from.
     this.name = code === "aborted" ? "AbortError" : "HearsayError";
     this.code = code;
+    if (options?.detail !== undefined) this.detail = options.detail;
   }
+}
+
+/** What a caller learns of an {@link AnswerError}, beside its message. */
+export interface ErrorDetail {
+  readonly code: string;
+  readonly data?: unknown;
+}
+
+/** In the global registry, so that another copy of the package recognizes the error. */
+const detailKey = Symbol.for("hearsay.detail");
+/** As for headers: both travel in the note of a message. */
+const detailMaxBytes = 8_192;
+
+/**
+ * An error that a responder or worker throws on purpose, such as "unknown item". The caller gets `failed`, with this
+ * code and data as `detail`. It is no bug: it causes no event, and a job gets no further attempt.
+ */
+export class AnswerError extends Error {
+  readonly code: string;
+  readonly data: unknown;
+
+  /**
+   * @param data - any value of JSON
+   * @throws HearsayError `bad-option` if the code is no text; `bad-payload` if the data can't be JSON; `too-large` if
+   *   both have more than 8 KiB as JSON, where a character outside ASCII takes six bytes
+   */
+  constructor(code: string, message: string = code, data?: unknown) {
+    super(message);
+    this.name = "AnswerError";
+    this.code = code;
+    this.data = data;
+    Object.defineProperty(this, detailKey, { value: checkedDetail(code, data) });
+  }
+}
+
+function checkedDetail(code: string, data: unknown): ErrorDetail {
+  if (typeof code !== "string") throw new HearsayError("bad-option", `the code must be a string, not ${typeof code}`);
+  let text: string;
+  try {
+    text = JSON.stringify({ code, data });
+  } catch (cause) {
+    throw new HearsayError("bad-payload", "the data of an AnswerError can't be JSON", { cause });
+  }
+  const bytes = text.length + 5 * (text.match(/[\x7f-\uffff]/g)?.length ?? 0);
+  if (bytes <= detailMaxBytes) return JSON.parse(text);
+  throw new HearsayError("too-large", `the code and data have ${bytes} bytes, and the limit is ${detailMaxBytes}`);
+}
+
+/** The code and data of an {@link AnswerError}. Undefined for all else that can be thrown. */
+export function detailOf(error: unknown): ErrorDetail | undefined {
+  return (error as { [detailKey]?: ErrorDetail } | undefined)?.[detailKey];
+}
+
+/** The same error with the stack of the code that runs now, and of the functions that await it. */
+export function withCurrentStack(error: unknown): unknown {
+  if (!(error instanceof HearsayError)) return error;
+  const { code, message, detail } = error;
+  return new HearsayError(code, message, "cause" in error ? { cause: error.cause, detail } : { detail });
+}
+
+/** How many callers have got a copy of an error. A batch has one error for all of its messages. */
+const copies = new WeakMap<HearsayError, number>();
+/** A stack for each message of a refused burst would block the event loop. */
+const copiesMax = 128;
+
+/**
+ * Resolve a promise with this, and it rejects with an error whose stack names the functions that await it. V8 finds
+ * these only from within a microtask that leads to the promise. A call that succeeds pays nothing for that.
+ */
+export function rejectionWithCaller(error: unknown): PromiseLike<never> {
+  const then = (resolve: () => void, reject: (error: unknown) => void): void => {
+    const count = error instanceof HearsayError ? (copies.get(error) ?? 0) : copiesMax;
+    if (count >= copiesMax) reject(error);
+    else {
+      copies.set(error as HearsayError, count + 1);
+      const fail = (): never => {
+        throw withCurrentStack(error);
+      };
+      Promise.resolve().then(fail).then(resolve, reject);
+    }
+  };
+  return { then } as PromiseLike<never>;
 }
 
 /** The error of an aborted call: an `AbortError` like Node's own, with the signal's reason as its cause. */

@@ -12,6 +12,7 @@ import type { PeerId } from "../core/identity.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { listenedEvents } from "../core/peer-events.js";
 import type { FindOptions } from "./call-options.js";
+import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
 import { findPeers, mayAnswer, type SurveySources } from "./calls/survey.js";
@@ -49,6 +50,8 @@ type ToldEvent =
       PeerEvent,
       RequestEvent | { readonly type: "direct" | "published" | "publish-failed" | "entry" | "state-known" }
     >
+  | HandlerErrorEvent
+  | NoWorkerEvent
   | OverflowEvent
   | UnsentEvent
   | StorageEvent;
@@ -58,6 +61,8 @@ export type PeerEventMap = { readonly [Type in ToldEvent["type"]]: Extract<ToldE
 
 const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   ...listenedEvents,
+  "handler-error": true,
+  "no-worker": true,
   overflow: true,
   storage: true,
   unsent: true,
@@ -146,7 +151,8 @@ export class PeerInbox {
   /** Connects all parts with the core. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
     const { requests, interceptors, counts, clockMs } = this;
-    const shared = { id, schedule: this.#schedule, requests, interceptors, counts, clockMs, maxPayloadBytes };
+    const report = (event: HandlerErrorEvent | NoWorkerEvent): void => this.#tell(event);
+    const shared = { report, id, schedule: this.#schedule, requests, interceptors, counts, clockMs, maxPayloadBytes };
     this.#schedule.runner = runner;
     this.events.isolated = runner.isolated;
     this.sender.start(maxPayloadBytes);
@@ -158,6 +164,7 @@ export class PeerInbox {
       changed: () => this.caller.providers.outdate(),
       subscribes: (topic) => this.#inOrder.isWanted(topic) || this.#inAnyOrder.isWanted(topic),
       topics: () => this.topics(),
+      credit: (from, credit) => this.caller.credit(from, credit),
     });
     this.caller = new Caller({ ...shared, topics: table, ownOffers: this.server });
     table.onChange = (isOfPeers) => this.caller.providers.outdate(isOfPeers);

@@ -1,5 +1,5 @@
 /** The note of a message: all that travels beside its payload. It is one line of JSON in ASCII. */
-import { HearsayError } from "./errors.js";
+import { type ErrorDetail, HearsayError } from "./errors.js";
 
 /** Texts by name that travel with a message. Names are compared exactly. */
 export type MessageHeaders = Readonly<Record<string, string>>;
@@ -27,8 +27,15 @@ export interface Note {
   /**
    * Of a reply. `piece`: it begins or continues a stream. `end`: the stream has ended. `full`: the worker has no room
    * for a further job. `expired`: the question was not begun. `done`: the job is done, but has no result.
+   * `busy`: the question would have waited too long. Of a job: `credited` or `isolated`, the kind of its credit.
    */
   readonly state?: string | undefined;
+  /** Of a question: how long its asker waits from now on. */
+  readonly timeoutMs?: number | undefined;
+  /** Of a failure: the topic or pattern of the handler that has thrown, unless there is a `detail`. */
+  readonly handler?: string | undefined;
+  /** Of a failure: the code and data of an `AnswerError`. */
+  readonly detail?: ErrorDetail | undefined;
 }
 
 /** The headers of a message that has none. */
@@ -74,7 +81,7 @@ function checkedHeaders(headers: NonNullable<NoteOptions["headers"]>): MessageHe
 /** The text of a note, as it travels. */
 export function writeNote(note: Note | undefined): string | undefined {
   if (note === undefined) return undefined;
-  return note.headers === undefined ? JSON.stringify(note) : inAscii(note);
+  return (note.headers ?? note.handler ?? note.detail) === undefined ? JSON.stringify(note) : inAscii(note);
 }
 
 function inAscii(value: object): string {
@@ -90,7 +97,8 @@ export function readNote(text: string | undefined): Note | undefined {
   } catch {
     return undefined;
   }
-  const { headers, state } = fields;
+  const { headers, state, handler } = fields;
+  const detail = fields.detail as Partial<ErrorDetail> | null | undefined;
   const areHeaders = headers instanceof Object && Object.values(headers).every((value) => typeof value === "string");
   return {
     headers: areHeaders ? (headers as MessageHeaders) : undefined,
@@ -100,6 +108,9 @@ export function readNote(text: string | undefined): Note | undefined {
     call: numberOf(fields.call),
     attempt: numberOf(fields.attempt),
     state: typeof state === "string" ? state : undefined,
+    timeoutMs: numberOf(fields.timeoutMs),
+    handler: typeof handler === "string" ? handler : undefined,
+    detail: typeof detail?.code === "string" ? (detail as ErrorDetail) : undefined,
   };
 }
 

@@ -38,6 +38,7 @@ import {
   type WorkOptions,
 } from "./call-options.js";
 import { AnswerStream } from "./calls/answer-stream.js";
+import { withTimeout } from "./calls/call.js";
 import { requestTimeoutMs } from "./calls/caller.js";
 import type { QuestionHandler, Worker } from "./calls/question.js";
 import { type TopicsSurvey, topicsOf } from "./calls/survey.js";
@@ -338,7 +339,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       const isAsked = ({ isSelf, isObserver }: PeerState) => !isSelf && isObserver === wantsObservers;
       const peers = to === undefined ? this.#present().filter(isAsked) : [to].flat().map((id) => this.#known(id));
       const { requests, counts, clockMs } = this.#inbox;
-      const content = { topic, payload: this.#copies.copy(payload), note: writeNote(noteOf(checked, clockMs)) };
+      const content = {
+        topic,
+        payload: this.#copies.copy(payload),
+        note: writeNote(withTimeout(noteOf(checked, clockMs), timeoutMs)),
+      };
       // Dashboards ask for reports on such a topic. Their questions are not the application's.
       if (!topic.startsWith("\u0001")) counts.of(topic).requested++;
       return requests.ask(peers.filter(isWanted(where)), content, { timeoutMs, signal });
@@ -439,7 +444,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * responders match, the one with the longest topic answers.
    *
    * @param responder - gets the question, and returns the answer, a promise of it, or an async iterable of its pieces.
-   *   If it throws an error, the asking peer gets the error's message
+   *   If it throws an error, the asking peer gets the error's message; of an `AnswerError` also its code and data
    * @returns a function that ends it
    * @throws HearsayError `bad-topic`; `bad-option` if this peer already has a responder for the topic; `closed`
    */

@@ -15,7 +15,7 @@ import type { PeerId } from "../core/identity.js";
 import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
-import { closedError, HearsayError } from "./errors.js";
+import { closedError, type ErrorDetail, HearsayError } from "./errors.js";
 import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
 import { type Bytes, viewOf, WithPayload } from "./payload.js";
 import type { NativePeerState } from "./peer-choice.js";
@@ -60,11 +60,13 @@ export interface MissingAnswer {
    * - `timeout`: it is alive, but did not answer in time; or the question or the answer has expired.
    * - `no-handler`: it does not answer questions on this topic.
    * - `failed`: its responder threw an error, its answer could not be delivered, too many messages already waited for
-   *   it, or this peer was closed.
+   *   it, it is overloaded, or this peer was closed.
    */
   readonly reason: "dead" | "left" | "timeout" | "no-handler" | "failed";
   /** For people: what went wrong. */
   readonly message: string;
+  /** With `failed`: the code and data of the `AnswerError` that its responder has thrown. */
+  readonly detail?: ErrorDetail;
 }
 
 /** The result of a question. */
@@ -133,13 +135,23 @@ export class Requests {
     if (this.#asked.delete(token)) this.#schedule.runner.call((core) => core.forget(token));
   }
 
-  /** Replies to a question. `isAwaited`: `close` waits until it has arrived. The core tells the asker of a failure. */
-  reply(question: ReceivedMessage, kind: DirectKind, payload: Uint8Array, note?: string, isAwaited = true): void {
+  /**
+   * Replies to a question. The core tells the asker of a failure.
+   *
+   * @param wait - ends when the reply has arrived. Without one (false), `close` does not wait for that either
+   */
+  reply(
+    question: ReceivedMessage,
+    kind: DirectKind,
+    payload: Uint8Array,
+    note?: string,
+    wait: Wait<undefined> | false = ignored,
+  ): void {
     // The asker learns that this peer has left or died.
     if (this.#schedule.isEnded) return;
     const { origin: to, epoch, address, seq: about, topic } = question;
     const token = ++this.#lastToken;
-    if (isAwaited) this.#sending.set(token, ignored);
+    if (wait) this.#sending.set(token, wait);
     const asker = { id: to, epoch, address };
     this.#schedule.runner.call((core, now, publishedAt) =>
       core.send(now, { token, to, kind, about, contents: [{ topic, payload, note }], publishedAt, asker }),
@@ -161,8 +173,13 @@ export class Requests {
             answers.push(new Answer(peer, payload, note));
             settle();
           },
-          missing(reason, message) {
-            missing.push({ peer, reason: publicReasons[reason], message });
+          missing(reason, message, note) {
+            missing.push({
+              peer,
+              reason: publicReasons[reason],
+              message,
+              ...(note?.detail && { detail: note.detail }),
+            });
             settle();
           },
         }),
@@ -210,7 +227,8 @@ export class Requests {
     if (asked === undefined) return;
     const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
     const note = readNote(batch.notes?.[0]);
-    if (kind === "no-handler") asked.missing("no-handler", "it answers no questions on this topic", note);
+    if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not begun the call", note);
+    else if (kind === "no-handler") asked.missing("no-handler", "it answers no questions on this topic", note);
     else if (note?.state === "expired") asked.missing("expired", "it got the question after its expiry", note);
     else if (kind !== "answer") asked.missing("failed", new TextDecoder().decode(payload), note);
     else if (isExpired(note, this.#clockMs)) asked.missing("expired", "its answer had expired", note);

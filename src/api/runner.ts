@@ -9,6 +9,7 @@ export type PeerRequests = Pick<
   | "alarms"
   | "counters"
   | "forget"
+  | "inspection"
   | "isAlone"
   | "isBusy"
   | "isCaughtUp"

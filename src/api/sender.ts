@@ -3,7 +3,7 @@ import type { Content } from "../core/batch.js";
 import { classicTopic } from "../core/classic.js";
 import type { PeerId } from "../core/identity.js";
 import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options.js";
-import { abortError, closedError, HearsayError } from "./errors.js";
+import { abortError, closedError, HearsayError, rejectionWithCaller } from "./errors.js";
 import { noteOf, writeNote } from "./message-note.js";
 import { choice } from "./option-names.js";
 import { checkWhole, partBytesOf, partsOf } from "./parts.js";
@@ -93,7 +93,9 @@ export class Sender {
       if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(schedule.runner, parts[0]!, how, wait);
       else this.#toAll.add(new Outgoing(this.#toAll, parts, this.#publisher(how), wait as Wait<unknown>));
     };
-    if (signal === undefined) return new Promise((resolve, reject) => begin({ resolve, reject }));
+    if (signal === undefined) {
+      return new Promise((resolve) => begin({ resolve, reject: (error) => resolve(rejectionWithCaller(error)) }));
+    }
     return abortable(signal, (wait) => {
       begin(wait);
       return () => {};
@@ -103,12 +105,12 @@ export class Sender {
   send(to: string, topic: string, payload: Payload, options: SendOptions): Promise<void> {
     const parts = this.#contentsOf(topic, payload, options, false);
     let hasFailed = false;
-    const sending = new Promise<void>((resolve, reject) => {
+    const sending = new Promise<void>((resolve) => {
       const wait = {
         resolve: () => resolve(),
         reject(error: unknown): void {
           hasFailed = true;
-          reject(error);
+          resolve(rejectionWithCaller(error));
         },
       };
       if (parts.length === 1 && !this.#toOne.get(to)?.waiting) this.#sendTo(to)(parts[0]!, false, wait);

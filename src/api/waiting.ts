@@ -1,5 +1,5 @@
 /** Promises that other code settles, and waits that a signal ends. */
-import { abortError } from "./errors.js";
+import { abortError, rejectionWithCaller } from "./errors.js";
 
 /** The two ways to end a wait. Only the first call counts. */
 export interface Wait<Value> {
@@ -41,7 +41,7 @@ export function abortable<Value = void>(
         end();
       },
       reject(error) {
-        reject(error);
+        resolve(rejectionWithCaller(error));
         end();
       },
     };

@@ -8,6 +8,11 @@ export function eventFields(event: ToldEvent): object {
     const { id, address, dialect, status, epoch, incarnation, tags, isObserver } = fields.peer;
     return { peer: address, id, dialect, status, epoch, incarnation, tags, isObserver };
   }
+  // JSON has nothing of an Error, and can't have every value that is thrown.
+  if (event.type === "handler-error") {
+    const { stack } = Object(event.error) as Partial<Error>;
+    return { ...fields, error: typeof stack === "string" ? stack : undefined };
+  }
   if (!("neighbor" in fields)) return fields;
   const { neighbor, ...rest } = fields;
   const { id, address, dialect } = neighbor;

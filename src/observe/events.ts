@@ -98,6 +98,11 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     },
   },
   unsent: { warning: ({ message }) => printable(message) },
+  "handler-error": {
+    // On one line, because users' text must not pass for lines of the log.
+    warning: ({ message, error }) => printable([message, ...framesOf(error)].join(" ")),
+  },
+  "no-worker": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
   "turned-away": {
     warning: ({ remote, message }) => `turned away ${remote}: ${printable(message)}`,
     notice: ({ remote, message }) => `${remote}: ${message}`,
@@ -125,6 +130,11 @@ function memberLine(what: string, { address, isObserver }: PeerState, tags: Tags
   if (isObserver) return undefined;
   const text = tagsText(tags);
   return `${what} -- ${address}${text === "" ? "" : ` (${text})`}`;
+}
+
+function framesOf(error: unknown): string[] {
+  const { stack } = Object(error) as Partial<Error>;
+  return typeof stack === "string" ? (stack.match(/(?<=^ +)at .*/gm) ?? []) : [];
 }
 
 function mismatchText({ address, theirs, ours }: PeerEventMap["mismatched"]): string {

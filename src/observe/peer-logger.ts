@@ -47,7 +47,7 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: s
       log(line === undefined ? "debug" : levelOf(event), event.type, line ?? event.type, eventFields(event));
       return;
     }
-    const level = isLoss(event) ? "error" : "warn";
+    const level = isLoss(event) || event.type === "handler-error" ? "error" : "warn";
     if (limitOf(level, event.type).admit()) log(level, event.type, warning, eventFields(event));
   });
   // Without a listener the peer warns of these losses, and the log would have them twice.

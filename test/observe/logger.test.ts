@@ -86,6 +86,23 @@ test("a stranger with another secret is a warning, and no secret is logged", asy
   expect(JSON.stringify(lines)).not.toContain(secret);
 });
 
+test("the bug of a handler is an error with its stack, on one line", async () => {
+  const { logger, of } = pinoLog("warn");
+  const peer = await startTestPeer({ listen, logger });
+  peer.answer("price", function lookUpPrice() {
+    throw new TypeError("two\nlines");
+  });
+  await expect(peer.request("price")).rejects.toThrow();
+  await until(() => of("handler-error").length > 0, "the bug is logged");
+  expect(of("handler-error")).toMatchObject([
+    {
+      level: 50,
+      msg: expect.stringMatching(/^the responder for "price" has failed: two\\x0alines at lookUpPrice .*$/),
+      hearsay: { topic: "price", error: expect.stringContaining("TypeError") },
+    },
+  ]);
+});
+
 test("a lasting flood of one warning is counted, and hides no other", async () => {
   const { logger, of } = pinoLog("warn");
   const peer = await startTestPeer({ listen, logger });

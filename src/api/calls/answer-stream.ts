@@ -1,11 +1,11 @@
 /** Reads the answer of a responder that streams. Each piece is the answer to a question, so the reader sets the pace. */
-import { abortError, HearsayError } from "../errors.js";
+import { abortError, HearsayError, withCurrentStack } from "../errors.js";
 import { checkWhole } from "../parts.js";
 import { joined } from "../payload.js";
 import type { NativePeerState } from "../peer-choice.js";
 import { Answer } from "../requests.js";
 import { onAbort } from "../waiting.js";
-import { type CallRequest, type CallSources, cancel, errorOf } from "./call.js";
+import { type CallRequest, type CallSources, cancel, errorOf, outboxFullMs } from "./call.js";
 import { contentOf } from "./control.js";
 
 /** The responder runs at most this many pieces ahead of the reader. */
@@ -20,6 +20,8 @@ export class AnswerStream {
   readonly #tokens = new Set<number>();
   /** What follows the pieces. */
   #end: "end" | { readonly error: unknown } | undefined;
+  /** Set for a moment after the outbox has refused a pull. */
+  #isPaused = false;
   #wake: (() => void) | undefined;
 
   /** @param first - undefined if the stream is empty */
@@ -51,10 +53,10 @@ export class AnswerStream {
     try {
       for (;;) {
         if (schedule.isEnded) this.fail(errorOf("closed", "", "", this.#peer));
-        while (this.#end === undefined && this.#pieces.length + this.#tokens.size < aheadMax) this.#pull();
+        this.#pullAhead();
         if (this.#pieces.length > 0) yield this.#pieces.shift()!;
         else if (this.#end === "end") return;
-        else if (this.#end !== undefined) throw this.#end.error;
+        else if (this.#end !== undefined) throw withCurrentStack(this.#end.error);
         else {
           const stopTimer = schedule.after(pieceMaxMs, () => this.#timeOut());
           await new Promise<void>((resolve) => {
@@ -86,6 +88,22 @@ export class AnswerStream {
     return new Answer(this.#peer, joined(pieces.map(({ payload }) => payload)), pieces[0]);
   }
 
+  #pullAhead(): void {
+    while (this.#end === undefined && !this.#isPaused && this.#pieces.length + this.#tokens.size < aheadMax)
+      this.#pull();
+  }
+
+  #pause(): void {
+    const { schedule, open } = this.#sources;
+    this.#isPaused = true;
+    schedule.soon(() => {
+      schedule.after(outboxFullMs, () => {
+        this.#isPaused = false;
+        if (open.get(this.#request.note.call) === this) this.#pullAhead();
+      });
+    });
+  }
+
   #pull(): void {
     const { topic, note } = this.#request;
     const content = contentOf({ type: "next", call: note.call });
@@ -97,9 +115,13 @@ export class AnswerStream {
         else if (this.#end === undefined) this.#pieces.push(new Answer(this.#peer, payload, itsNote));
         this.#wake?.();
       },
-      missing: (reason, message) => this.fail(errorOf(reason, message, topic, this.#peer)),
+      missing: (reason, message, itsNote) => {
+        if (reason === "busy") this.#pause();
+        else this.fail(errorOf(reason, message, topic, this.#peer, itsNote));
+      },
     });
-    this.#tokens.add(token);
+    // The outbox refuses at once.
+    if (!this.#isPaused) this.#tokens.add(token);
   }
 
   #timeOut(): void {

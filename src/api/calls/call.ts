@@ -3,7 +3,7 @@ import type { Content } from "../../core/batch.js";
 import type { BusyMap } from "../../core/busy-map.js";
 import type { PeerId } from "../../core/identity.js";
 import type { PeerState } from "../../core/record.js";
-import { abortError, closedError, HearsayError, type HearsayErrorCode } from "../errors.js";
+import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
 import type { Note } from "../message-note.js";
 import type { Asked, Miss, Requests } from "../requests.js";
 import type { Schedule } from "../schedule.js";
@@ -31,13 +31,30 @@ export interface CallRequest {
   readonly signal: AbortSignal | undefined;
 }
 
-const ignored: Asked = { answered() {}, missing() {} };
+/** How long a caller waits, unless it says otherwise. */
+export const defaultTimeoutMs = 30_000;
 /** A notice that a call was given up is kept this long for a peer that can't be reached. */
 const cancelMaxMs = 30_000;
+/** The pause before a notice or a pull is sent again for which the outbox had no room. */
+export const outboxFullMs = 100;
+
+/** Adds to a note how long its asker waits. Not if that is about the default, so the usual question stays short. */
+export function withTimeout(note: Note | undefined, timeoutMs: number): Note | undefined {
+  if (Math.abs(timeoutMs - defaultTimeoutMs) < defaultTimeoutMs / 100) return note;
+  // JSON has no Infinity.
+  return { ...note, timeoutMs: Math.min(timeoutMs, Number.MAX_SAFE_INTEGER) };
+}
 
 /** Tells a peer that nobody waits for a call any more. Not for code that the core has called. */
-export function cancel({ requests, schedule }: CallSources, to: PeerId, call: number): void {
-  if (!schedule.isEnded) requests.question(to, contentOf({ type: "cancel", call }), cancelMaxMs, ignored);
+export function cancel(sources: CallSources, to: PeerId, call: number): void {
+  const { requests, schedule } = sources;
+  if (schedule.isEnded) return;
+  requests.question(to, contentOf({ type: "cancel", call }), cancelMaxMs, {
+    answered() {},
+    missing(reason) {
+      if (reason === "busy") schedule.soon(() => schedule.after(outboxFullMs, () => cancel(sources, to, call)));
+    },
+  });
 }
 
 const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
@@ -52,10 +69,16 @@ const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
 };
 
 /** The error for a question that a peer has not answered. The text of a responder's error stays as it is. */
-export function errorOf(reason: Miss, message: string, topic: string, { address }: PeerState): HearsayError {
+export function errorOf(
+  reason: Miss,
+  message: string,
+  topic: string,
+  { address }: PeerState,
+  note?: Note,
+): HearsayError {
   if (reason === "closed") return closedError();
   const text = reason === "failed" ? message : `no answer on ${JSON.stringify(topic)} from ${address}: ${message}`;
-  return new HearsayError(codes[reason], text);
+  return new HearsayError(codes[reason], text, { detail: note?.detail });
 }
 
 /** What requests and jobs have in common: a time limit, a signal, and at most one open question. */
@@ -66,8 +89,7 @@ export abstract class Call<Result> implements Asked {
   /** The provider that has the open question. */
   protected provider: Provider | undefined;
   protected isSettled = false;
-  #resolve!: (result: Result) => void;
-  #reject!: (error: unknown) => void;
+  #resolve!: (result: Result | PromiseLike<never>) => void;
   #token = 0;
   #stopTimer: (() => void) | undefined;
   #stopWatching: (() => void) | undefined;
@@ -75,9 +97,8 @@ export abstract class Call<Result> implements Asked {
   constructor(request: CallRequest, sources: CallSources) {
     this.request = request;
     this.sources = sources;
-    this.promise = new Promise((resolve, reject) => {
+    this.promise = new Promise((resolve) => {
       this.#resolve = resolve;
-      this.#reject = reject;
     });
   }
 
@@ -92,8 +113,13 @@ export abstract class Call<Result> implements Asked {
     if (this.isSettled) return;
     const { provider } = this;
     this.#settle();
-    this.#reject(error);
-    if (provider === undefined || this.sources.schedule.isEnded) return;
+    this.#resolve(rejectionWithCaller(error));
+    if (provider !== undefined) this.cancelAt(provider);
+  }
+
+  /** Gives up the open question. Not for code that the core has called. */
+  protected cancelAt(provider: Provider): void {
+    if (this.sources.schedule.isEnded) return;
     this.sources.requests.forget(this.#token);
     if (!provider.isMute) cancel(this.sources, provider.peer.id, this.request.note.call);
   }

@@ -12,22 +12,25 @@ import type { Answer } from "../requests.js";
 import { checkTopic } from "../topic.js";
 import type { TopicCounts } from "../topic-counts.js";
 import { AnswerStream } from "./answer-stream.js";
-import type { CallRequest, CallSources } from "./call.js";
-import { controlTopic } from "./control.js";
-import { DispatchedJob } from "./dispatched-job.js";
-import { JobQueue } from "./job-queue.js";
+import { type CallRequest, defaultTimeoutMs } from "./call.js";
+import { type Credit, controlTopic } from "./control.js";
+import { DispatchedJob, type JobQueues } from "./dispatched-job.js";
+import { JobQueue, type JobSources } from "./job-queue.js";
 import { type ProviderSources, Providers } from "./providers.js";
+import type { LiveQuestion } from "./question.js";
 import { Request, type RequesterSources } from "./requester.js";
 
 /** What the caller needs of its peer. */
-export interface CallerSources extends Pick<CallSources, "clockMs">, Omit<ProviderSources, "changed" | "isWaiting"> {
+export interface CallerSources
+  extends Pick<JobSources, "clockMs" | "report">,
+    Omit<ProviderSources, "changed" | "isWaiting" | "returned"> {
   readonly id: PeerId;
   readonly counts: TopicCounts;
   readonly maxPayloadBytes: number;
 }
 
 /** The default of `RequestOptions.timeoutMs`. */
-export const requestTimeoutMs = 30_000;
+export const requestTimeoutMs = defaultTimeoutMs;
 const attemptsDefault = 5;
 /** Limits for the unfinished jobs of one peer. */
 const jobsMax = 100_000;
@@ -38,21 +41,25 @@ type Payload = Uint8Array | string;
 /** The requests and jobs of one peer. */
 export class Caller {
   readonly providers: Providers;
-  readonly #sources: RequesterSources;
+  readonly #sources: RequesterSources & JobSources;
   readonly #counts: TopicCounts;
   readonly #copies: PayloadCopies;
   /** By topic. Each has unfinished jobs. */
-  readonly #queues = new Map<string, { readonly queue: JobQueue; jobs: number }>();
+  readonly #queues = new Map<string, JobQueues & { jobs: number }>();
   #jobs = 0;
   #jobsBytes = 0;
   #lastCall = 0;
 
   constructor(sources: CallerSources) {
-    const { id, schedule, requests, clockMs } = sources;
+    const { id, schedule, requests, clockMs, report } = sources;
     this.providers = new Providers({
       ...sources,
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
       changed: () => this.#goOn(),
+      returned: (worker) =>
+        [...this.#sources.open.values()].flatMap((call) =>
+          call instanceof DispatchedJob && call.workerReturned(worker) ? call.number : [],
+        ),
     });
     const random = seededRandom(Number.parseInt(id.slice(-8), 16));
     this.#sources = {
@@ -61,6 +68,7 @@ export class Caller {
       clockMs,
       providers: this.providers,
       random,
+      report,
       open: new BusyMap(),
       parked: new Set(),
     };
@@ -75,7 +83,15 @@ export class Caller {
 
   /** The jobs that wait for a worker, by topic. */
   waitingJobs(): { topic: string; waitingJobs: number }[] {
-    return Array.from(this.#queues, ([topic, { queue }]) => ({ topic, waitingJobs: queue.waiting }));
+    return Array.from(this.#queues, ([topic, { ordinary, isolated }]) => ({
+      topic,
+      waitingJobs: ordinary.waiting + isolated.waiting,
+    }));
+  }
+
+  /** Uses a worker's credit. @returns the number of jobs that still wait for that worker */
+  credit(from: LiveQuestion, { topic, count, isIsolated }: Credit): number {
+    return this.#queues.get(topic)?.[isIsolated ? "isolated" : "ordinary"].credit(from, count) ?? 0;
   }
 
   /** Resolves with the answer, or when the first piece of a stream is here. */
@@ -111,7 +127,11 @@ export class Caller {
       const open = `${this.#jobs} jobs with ${this.#jobsBytes} bytes are unfinished`;
       throw new HearsayError("busy", `${open}: start more workers, or await some jobs`);
     }
-    const entry = this.#queues.get(topic) ?? { queue: new JobQueue(topic, this.#sources), jobs: 0 };
+    const entry = this.#queues.get(topic) ?? {
+      ordinary: new JobQueue(topic, false, this.#sources),
+      isolated: new JobQueue(topic, true, this.#sources),
+      jobs: 0,
+    };
     this.#queues.set(topic, entry);
     const count = (step: 1 | -1): void => {
       this.#jobs += step;
@@ -120,7 +140,7 @@ export class Caller {
       if (entry.jobs === 0) this.#queues.delete(topic);
     };
     count(1);
-    return new DispatchedJob({ ...call, attempts }, this.#sources, entry.queue, () => count(-1)).promise;
+    return new DispatchedJob({ ...call, attempts }, this.#sources, entry, () => count(-1)).promise;
   }
 
   /** The core has ended. */
@@ -143,6 +163,9 @@ export class Caller {
   #goOn(): void {
     const { parked } = this.#sources;
     for (const request of [...parked]) if (parked.delete(request)) request.place();
-    for (const { queue } of this.#queues.values()) queue.goOn();
+    for (const { ordinary, isolated } of this.#queues.values()) {
+      isolated.goOn();
+      ordinary.goOn();
+    }
   }
 }

@@ -12,16 +12,29 @@ export type Control =
    * `isFirst`: release 0.3 says so in place of a `cancel` without a number.
    */
   | { readonly type: "offers"; readonly version: number; readonly isFirst: boolean }
-  /** Answered with a number as soon as the worker has room for so many jobs of the asker. */
+  /** The asker has so many waiting jobs. Answered only when the worker ends that demand by itself. */
+  | { readonly type: "demand"; readonly topic: string; readonly jobs: number; readonly isIsolated: boolean }
+  /** A worker allows so many jobs. Answered behind them, with the number of those that still wait. */
+  | ({ readonly type: "credit" } & Credit)
+  /** Answered with the outcome of a job, as the job itself would be. */
+  | { readonly type: "result"; readonly call: number }
+  /** Only from release 0.3. Answered with a number as soon as the worker has room for so many jobs of the asker. */
   | { readonly type: "room"; readonly topic: string }
   /** Answered with the next piece of a stream. */
   | { readonly type: "next"; readonly call: number }
-  /** The asker has given up a request or job; without a number, all of them. */
-  | { readonly type: "cancel"; readonly call?: number }
+  /** The asker has given up a request or job; without a number, all but the jobs in `except`. */
+  | { readonly type: "cancel"; readonly call?: number; readonly except?: readonly number[] }
   /** Answered with whether the peer subscribes to, answers or works on all of the given topics. */
   | ({ readonly type: "find" } & Abilities)
   /** Answered with a list of `TopicState`. */
   | { readonly type: "topics"; readonly limit?: number | undefined };
+
+/** Slots that a worker holds for one dispatcher. */
+export interface Credit {
+  readonly topic: string;
+  readonly count: number;
+  readonly isIsolated: boolean;
+}
 
 /** What a peer does with topics. All that is given must be true. */
 export interface Abilities {

@@ -4,17 +4,27 @@ import { HearsayError } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";
 import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
-import { Call, type CallRequest, type CallSources, errorOf } from "./call.js";
+import { Call, type CallRequest, type CallSources, cancel, errorOf } from "./call.js";
+import { contentOf } from "./control.js";
 import type { JobQueue, WaitingJob } from "./job-queue.js";
 import type { Provider } from "./providers.js";
 
 /** The pauses before a job is tried again after an error of its handler. */
 const againMinMs = 100;
 const againMaxMs = 5_000;
+/** After so many deaths of its workers, a job may be their cause. One death is common, and isolation is slow. */
+const deathsBeforeIsolation = 2;
 
 /** A job, checked. */
 export interface DispatchArguments extends CallRequest {
   readonly attempts: number;
+}
+
+/** The queues of one topic. */
+export interface JobQueues {
+  readonly ordinary: JobQueue;
+  /** For jobs that may crash their workers. Each runs without others beside it. */
+  readonly isolated: JobQueue;
 }
 
 /** One job, until a worker has finished it. */
@@ -22,26 +32,41 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   place = -1;
   failedAt: readonly Provider[] = [];
   declare protected readonly request: DispatchArguments;
-  readonly #queue: JobQueue;
+  readonly #queues: JobQueues;
   readonly #onEnded: () => void;
+  /** The queue that it is in, or that has sent it. */
+  #queue: JobQueue;
   /** The attempts that a worker may have begun. */
   #attempts = 0;
+  /** Those of them that do not count, because another job may have crashed the worker. */
+  #excused = 0;
+  /** Those that have ended so, and still count. */
+  #sharedDeaths = 0;
+  /** Whether the latest attempt may have had other jobs beside it. */
+  #hasNeighbors = false;
+  /** The workers that were declared dead while they had it. */
+  #lostAt: readonly Provider[] = [];
+  /** The tokens of open questions for the results of earlier attempts. */
+  #recalls: Map<Provider, number> | undefined;
+  /** Set when no attempt is left. */
+  #lastError: HearsayError | undefined;
   #stopPause: (() => void) | undefined;
   #stopExpiry: (() => void) | undefined;
 
-  constructor(request: DispatchArguments, sources: CallSources, queue: JobQueue, onEnded: () => void) {
+  constructor(request: DispatchArguments, sources: CallSources, queues: JobQueues, onEnded: () => void) {
     super(request, sources);
-    this.#queue = queue;
+    this.#queues = queues;
+    this.#queue = queues.ordinary;
     this.#onEnded = onEnded;
     this.begin();
     const { expiresAt } = request.note;
     if (expiresAt !== undefined) {
       this.#stopExpiry = sources.schedule.after(expiresAt - sources.clockMs(), () => {
         this.#stopExpiry = undefined;
-        if (this.provider === undefined) this.#expire();
+        this.#goOn();
       });
     }
-    this.#wait();
+    this.#goOn();
   }
 
   get number(): number {
@@ -50,60 +75,148 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
 
   sendTo(worker: Provider): void {
     const { topic, payload, note } = this.request;
-    this.#leaveHeap();
-    this.send(worker, { topic, payload, note: writeNote({ ...note, attempt: this.#attempts + 1 }) });
+    const state = this.#queue.isIsolated ? "isolated" : "credited";
+    this.#hasNeighbors = !this.#queue.isIsolated && worker.concurrency(topic) > 1;
+    this.#leaveQueue();
+    this.send(worker, { topic, payload, note: writeNote({ ...note, attempt: this.#attempts + 1, state }) });
   }
 
   answered(payload: Bytes, note: Note | undefined): void {
-    const worker = this.#release(note?.state !== "full");
+    const worker = this.#release(note?.state === "full" ? "lost" : "kept");
     this.succeed(new Answer(worker.peer, payload, note));
   }
 
   missing(reason: Miss, message: string, note: Note | undefined): void {
-    const hasNotBegun = reason === "no-handler" || reason === "busy";
+    if (reason === "no-handler" || reason === "busy") {
+      this.#release("refused");
+      this.#goOn();
+      return;
+    }
     const isDone = note?.state === "done";
-    const worker = this.#release(!hasNotBegun && !isDone && note?.state !== "full");
+    const worker = this.#release(isDone || note?.state === "full" ? "lost" : "kept");
     const { topic, attempts } = this.request;
     const { schedule } = this.sources;
-    if (hasNotBegun) this.#queue.refused(worker);
-    if (!hasNotBegun && (++this.#attempts >= attempts || isDone || reason === "closed" || reason === "expired")) {
-      this.fail(errorOf(reason, message, topic, worker.peer));
-    } else if (reason !== "failed") this.#wait();
-    else {
-      if (!this.failedAt.includes(worker)) this.failedAt = [...this.failedAt, worker];
-      const pauseMs = backoffMs(this.#attempts - 1, againMinMs, againMaxMs);
+    const error = errorOf(reason, message, topic, worker.peer, note);
+    this.#attempts++;
+    if (isDone || reason === "closed") {
+      this.fail(error);
+      return;
+    }
+    if (reason === "dead") this.#died(worker);
+    else if (reason === "failed") this.#threw(worker);
+    if (this.#attempts - this.#excused >= attempts || reason === "expired") this.#lastError = error;
+    if (reason !== "failed") {
+      this.#goOn();
+      return;
+    }
+    schedule.soon(() => {
+      if (this.isSettled) return;
+      // Only the core sends a failure without a note: the result could not be delivered, as after a long pause here.
+      if (note === undefined && !worker.hasNoCredits) this.#recall(worker);
+      else if (this.#lastError !== undefined) this.#goOn();
+      else this.#pause();
+    });
+  }
+
+  /** A worker that was taken for dead is back. @returns whether this job waits for a result of it */
+  workerReturned(worker: Provider): boolean {
+    const { id, epoch } = worker.peer;
+    if (!this.#lostAt.some(({ peer }) => peer.id === id && peer.epoch === epoch)) return false;
+    this.#recall(worker);
+    return true;
+  }
+
+  protected ended(worker: Provider | undefined): void {
+    const { schedule, requests } = this.sources;
+    // The worker may still run it, so the slot is not free.
+    if (worker !== undefined) this.#queue.released(worker, "lost");
+    this.#leaveQueue();
+    this.#stopExpiry?.();
+    this.#onEnded();
+    for (const [{ peer }, token] of this.#recalls ?? []) {
       schedule.soon(() => {
-        if (!this.isSettled) this.#stopPause = schedule.after(pauseMs, () => this.#wait());
+        requests.forget(token);
+        cancel(this.sources, peer.id, this.number);
       });
     }
   }
 
-  protected ended(worker: Provider | undefined): void {
-    // The worker may still run it, so the slot is not free.
-    if (worker !== undefined) this.#queue.released(worker, false);
-    this.#leaveHeap();
-    this.#stopPause?.();
-    this.#stopExpiry?.();
-    this.#onEnded();
+  #died(worker: Provider): void {
+    const { attempts } = this.request;
+    this.#lostAt = [...this.#lostAt, worker];
+    if (!this.#hasNeighbors || attempts === 1) return;
+    // It fails only for a death that no other job can have caused.
+    if (this.#attempts - this.#excused >= attempts) this.#excused++;
+    else this.#sharedDeaths++;
   }
 
-  #release(isFree: boolean): Provider {
+  /** This worker has survived the job, so the earlier ones have died of something else. */
+  #threw(worker: Provider): void {
+    if (!this.failedAt.includes(worker)) this.failedAt = [...this.failedAt, worker];
+    this.#excused += this.#sharedDeaths;
+    this.#sharedDeaths = 0;
+  }
+
+  /** Asks for the result of an earlier attempt. No further one begins meanwhile, and the first result counts. */
+  #recall(worker: Provider): void {
+    const { requests, schedule } = this.sources;
+    this.#recalls ??= new Map();
+    const recalls = this.#recalls;
+    const ended = (outcome: () => void): void =>
+      schedule.soon(() => {
+        recalls.delete(worker);
+        if (!this.isSettled) outcome();
+      });
+    this.#leaveQueue();
+    const content = contentOf({ type: "result", call: this.number });
+    const token = requests.question(worker.peer.id, content, Number.POSITIVE_INFINITY, {
+      answered: (payload, note) =>
+        ended(() => {
+          const other = this.provider;
+          this.succeed(new Answer(worker.peer, payload, note));
+          if (other !== undefined) this.cancelAt(other);
+        }),
+      missing: (reason, message, note) =>
+        ended(() => {
+          if (note?.state === "done") this.fail(errorOf(reason, message, this.request.topic, worker.peer, note));
+          else this.#goOn();
+        }),
+    });
+    recalls.set(worker, token);
+  }
+
+  #release(slot: Parameters<JobQueue["released"]>[1]): Provider {
     const worker = this.provider!;
     this.provider = undefined;
-    this.#queue.released(worker, isFree);
+    this.#queue.released(worker, slot);
     return worker;
   }
 
-  #wait(): void {
-    if (this.request.note.expiresAt !== undefined && this.#stopExpiry === undefined) this.#expire();
-    else this.#queue.add(this);
+  #pause(): void {
+    this.#leaveQueue();
+    const pauseMs = backoffMs(this.#attempts - 1, againMinMs, againMaxMs);
+    this.#stopPause = this.sources.schedule.after(pauseMs, () => this.#goOn());
   }
 
-  #leaveHeap(): void {
+  /** Waits for the next attempt, or fails. Not while an earlier attempt may still give a result. */
+  #goOn(): void {
+    const { topic, attempts, note } = this.request;
+    if (this.provider !== undefined || this.#recalls?.size) return;
+    this.#leaveQueue();
+    if (this.#lastError !== undefined) this.fail(this.#lastError);
+    else if (note.expiresAt !== undefined && this.#stopExpiry === undefined) {
+      this.fail(new HearsayError("expired", `the job on ${JSON.stringify(topic)} has expired in the queue`));
+    } else {
+      const deaths = this.#lostAt.length;
+      const isLast = this.#attempts - this.#excused >= attempts - 1;
+      const isIsolated = deaths >= deathsBeforeIsolation || (deaths > 0 && isLast);
+      this.#queue = isIsolated ? this.#queues.isolated : this.#queues.ordinary;
+      this.#queue.add(this);
+    }
+  }
+
+  #leaveQueue(): void {
+    this.#stopPause?.();
     if (this.place >= 0) this.#queue.remove(this);
-  }
-
-  #expire(): void {
-    this.fail(new HearsayError("expired", `the job on ${JSON.stringify(this.request.topic)} has expired in the queue`));
   }
 }

@@ -7,6 +7,7 @@ import type { NativePeerState } from "../peer-choice.js";
 import type { Requests } from "../requests.js";
 import type { Schedule } from "../schedule.js";
 import { contentOf } from "./control.js";
+import { FailureAccrual } from "./failure-accrual.js";
 import { OfferWatch } from "./legacy/offer-watch.js";
 
 /** The longest wait of the first calls for the offers of others. */
@@ -28,6 +29,9 @@ export class Provider {
   turn = 0;
   /** Whether it was ever sent a call. */
   wasCalled = false;
+  /** Whether it has refused a demand, as a worker of release 0.3 does. */
+  hasNoCredits = false;
+  readonly failures = new FailureAccrual();
   /** Undefined until they are known. */
   offers: Offers | undefined;
   /** Only in a mixed network. */
@@ -64,6 +68,8 @@ export interface ProviderSources {
   isWaiting(): boolean;
   /** Calls that wait may go on. */
   changed(): void;
+  /** A process that was taken for dead is back. @returns the numbers of the jobs that wait for its results */
+  returned(provider: Provider): number[];
 }
 
 /** All providers of one peer, itself included. */
@@ -179,7 +185,7 @@ export class Providers {
       const provider = known?.peer.epoch === peer.epoch && before.delete(peer.id) ? known : new Provider(peer);
       provider.peer = peer;
       this.#byId.set(peer.id, provider);
-      if (this.#abandoned.size > 0) this.#cancelAbandoned(peer);
+      if (this.#abandoned.size > 0) this.#cancelAbandoned(provider);
     }
     for (const { watch } of [...before.values(), ...this.#replaced.splice(0)]) watch?.end();
   }
@@ -214,12 +220,14 @@ export class Providers {
     });
   }
 
-  /** Before any new call goes there: the notice ends all calls of this peer. */
-  #cancelAbandoned({ id, epoch }: NativePeerState): void {
+  /** Before any new call goes there: the notice ends all other calls of this peer. */
+  #cancelAbandoned(provider: Provider): void {
+    const { id, epoch } = provider.peer;
     const isBack = this.#abandoned.get(id) === epoch;
     this.#abandoned.delete(id);
-    const ignored = { answered() {}, missing() {} };
-    if (isBack) this.#sources.requests.question(id, contentOf({ type: "cancel" }), cancelMaxMs, ignored);
+    if (!isBack) return;
+    const content = contentOf({ type: "cancel", except: this.#sources.returned(provider) });
+    this.#sources.requests.question(id, content, cancelMaxMs, { answered() {}, missing() {} });
   }
 
   #watch(provider: Provider): void {

@@ -1,5 +1,6 @@
 /** Questions and jobs as handlers get them, and what handlers return. */
 import type { Batch } from "../../core/batch.js";
+import { epochKey } from "../../core/message.js";
 import type { HearsayError } from "../errors.js";
 import { type Note, type NoteOptions, readNote } from "../message-note.js";
 import { type Bytes, viewOf } from "../payload.js";
@@ -9,9 +10,11 @@ import { ReceivedMessage } from "../received-message.js";
 export interface Question<Value = unknown> extends ReceivedMessage<Value> {
   /**
    * Fires when nobody waits for the answer any more: the asker has died or left, or this peer was closed. For
-   * `request` and `dispatch` also at the caller's timeout or abort.
+   * `request` and `dispatch` also at the caller's timeout or abort. A dispatcher that is only silent gets a minute.
    */
   readonly signal: AbortSignal;
+  /** Fires when this peer begins to drain or close. The answer still counts, so a long stream can end in good order. */
+  readonly drainSignal: AbortSignal;
 }
 
 /** A job, as a worker gets it. */
@@ -53,6 +56,8 @@ export class LiveQuestion extends ReceivedMessage implements Job {
   readonly #note: Note | undefined;
   #controller: AbortController | undefined;
   #reason: HearsayError | undefined;
+  #drainController: AbortController | undefined;
+  #isDraining = false;
 
   constructor(batch: Batch, seq: number, topic: string, payload: Bytes, note: Note | undefined) {
     super(batch, seq, topic, payload, true, note);
@@ -77,6 +82,27 @@ export class LiveQuestion extends ReceivedMessage implements Job {
     return this.#note?.attempt ?? 0;
   }
 
+  /** How long its asker waits. Undefined if it has not said so. */
+  get timeoutMs(): number | undefined {
+    return this.#note?.timeoutMs;
+  }
+
+  /** The kind of a job's credit. Undefined if a dispatcher of release 0.3 has pushed it. */
+  get credit(): string | undefined {
+    return this.#note?.state;
+  }
+
+  /** Names the process of its asker. */
+  get process(): string {
+    return epochKey(this);
+  }
+
+  get drainSignal(): AbortSignal {
+    this.#drainController ??= new AbortController();
+    if (this.#isDraining) this.#drainController.abort();
+    return this.#drainController.signal;
+  }
+
   /** Made on demand: that takes longer than the rest of a small request. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
@@ -91,6 +117,17 @@ export class LiveQuestion extends ReceivedMessage implements Job {
   /** Whether its handler may have seen the signal fire, and so may have returned early. */
   get isCutShort(): boolean {
     return this.#controller !== undefined && this.#reason !== undefined;
+  }
+
+  /** Whether a handler has thrown this because one of the signals has fired. */
+  isAbort(error: unknown): boolean {
+    if (!this.isAborted && this.#drainController?.signal.aborted !== true) return false;
+    return error === this.#reason || (error as Partial<Error> | undefined)?.name === "AbortError";
+  }
+
+  drain(): void {
+    this.#isDraining = true;
+    this.#drainController?.abort();
   }
 
   abort(reason: HearsayError): void {

@@ -10,7 +10,7 @@ import { ownerOf } from "../ownership.js";
 import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
 import { AnswerStream } from "./answer-stream.js";
-import { Call, type CallRequest, type CallSources, errorOf } from "./call.js";
+import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
 import type { Provider } from "./providers.js";
 
 /** A request, checked. */
@@ -38,9 +38,11 @@ export class Request extends Call<Answer | AnswerStream> {
   #error: HearsayError | undefined;
   /** Before `no-responder`, it waits for the offers that are on their way. */
   #check: "due" | "running" | "done" = "due";
+  readonly #deadline: number;
 
   constructor(request: RequestArguments, sources: RequesterSources) {
     super(request, sources);
+    this.#deadline = sources.schedule.now + request.timeoutMs;
     this.begin();
     this.place();
   }
@@ -60,8 +62,15 @@ export class Request extends Call<Answer | AnswerStream> {
       return;
     }
     if (provider !== undefined) {
+      const { now } = this.sources.schedule;
       provider.busy++;
-      this.send(provider, { topic, payload, note: writeNote(note) });
+      provider.failures.chosen(topic, now);
+      this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) });
+      return;
+    }
+    // Under overload, a poll for each refused request would add to it.
+    if (this.#error?.code === "busy") {
+      this.fail(this.#error);
       return;
     }
     if (isPrepared && this.#check === "due") {
@@ -76,24 +85,28 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   answered(payload: Bytes, note: Note | undefined): void {
-    const { peer } = this.provider!;
+    const { peer, failures } = this.provider!;
+    failures.succeeded(this.request.topic);
     const answer = new Answer(peer, payload, note);
     if (note?.state === undefined) this.succeed(answer);
     else this.succeed(new AnswerStream(this.request, this.sources, peer, note.state === "end" ? undefined : answer));
   }
 
-  missing(reason: Miss, message: string): void {
+  missing(reason: Miss, message: string, note: Note | undefined): void {
     const provider = this.provider!;
     const { topic, retry } = this.request;
     provider.busy--;
     this.provider = undefined;
     if (reason === "no-handler") this.sources.providers.refused(provider, topic);
-    else this.#error = errorOf(reason, message, topic, provider.peer);
+    else this.#error = errorOf(reason, message, topic, provider.peer, note);
+    const { schedule } = this.sources;
+    if (note?.detail !== undefined) provider.failures.succeeded(topic);
+    else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
     const hasNotBegun = reason === "no-handler" || reason === "busy";
     if (!hasNotBegun && !(retry && (reason === "dead" || reason === "left"))) this.fail(this.#error);
     else {
       this.#tried = [...(this.#tried ?? []), provider];
-      this.sources.schedule.soon(() => this.place());
+      schedule.soon(() => this.place());
     }
   }
 
@@ -116,6 +129,10 @@ export class Request extends Call<Answer | AnswerStream> {
       return choices[peers.indexOf(ownerOf(key, peers)!)];
     }
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
+    choices = preferred(
+      choices,
+      ({ failures }) => failures.isEmpty || !failures.isEjected(topic, this.sources.schedule.now),
+    );
     // While processors are short, a responder with nothing open is better than a handshake with another one.
     choices = this.sources.schedule.runner.call((core) =>
       core.isBusy ? preferred(choices, ({ busy, peer }) => busy === 0 && core.isLinkedTo(peer.id)) : choices,

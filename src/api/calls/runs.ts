@@ -1,31 +1,56 @@
 /** Runs the application's responders and workers, and makes one reply for each question. */
 import type { PeerId } from "../../core/identity.js";
-import { HearsayError } from "../errors.js";
+import { detailOf, HearsayError } from "../errors.js";
 import type { Interceptors } from "../interceptors.js";
 import { isExpired, type Note, noteOf, writeNote } from "../message-note.js";
 import { joined, PayloadCopies, text } from "../payload.js";
 import type { Requests } from "../requests.js";
+import type { Schedule } from "../schedule.js";
 import type { TopicCounts } from "../topic-counts.js";
+import { defaultTimeoutMs } from "./call.js";
+import type { HandlerErrorEvent } from "./call-events.js";
+import { PieceWindows } from "./piece-windows.js";
 import type { LiveQuestion, QuestionHandler, Reply, Returned, Worker } from "./question.js";
+import { RecentResults, type SentReply } from "./recent-results.js";
+import { type ReturnedStream, streamOf } from "./returned-stream.js";
+import { HandlerCost, type QueuedTask, RunQueue } from "./run-queue.js";
 
 /** A responder or worker. */
 export interface Handler {
   /** The topic or pattern that it was registered for. */
   readonly topic: string;
-  /** `internal`: a responder of Hearsay itself. It is not counted, traced or offered. */
+  /** `internal`: a responder of Hearsay itself. It is not counted, traced or offered, and does not wait. */
   readonly kind: "answer" | "work" | "internal";
   readonly handle: QuestionHandler | Worker;
-  /** Called when a run has ended. @returns the `state` for its reply */
-  ended?(): "full" | undefined;
+  readonly cost: HandlerCost;
+  /** Calls `start` when there is a slot for the job. */
+  admit?(job: LiveQuestion, start: () => void): void;
+  /** Called when a run has ended, begun or not. @returns the `state` for its reply */
+  ended?(job: LiveQuestion): "full" | undefined;
 }
 
 /** What the runs need of their peer. */
 export interface RunSources {
+  readonly schedule: Schedule;
   readonly requests: Requests;
   readonly interceptors: Interceptors;
   readonly counts: TopicCounts;
   readonly clockMs: () => number;
   readonly maxPayloadBytes: number;
+  report(event: HandlerErrorEvent): void;
+}
+
+/** A question may wait for longer than its handler stays. */
+export interface Routing {
+  mayBegin(question: LiveQuestion, handler: Handler): boolean;
+  /** Finds another handler, or refuses the question. */
+  route(question: LiveQuestion): void;
+}
+
+/** One process of a caller. */
+export interface Asker {
+  readonly id: PeerId;
+  readonly epoch: number;
 }
 
 interface Run {
@@ -33,28 +58,52 @@ interface Run {
   readonly handler: Handler;
   /** Undefined for a question of `ask`. */
   readonly key: string | undefined;
-  stream: AsyncIterator<Returned> | undefined;
+  /** Gets the reply: the question itself, or a later one for the result of a job. */
+  replyTo: LiveQuestion;
+  queued: QueuedTask | undefined;
+  stream: ReturnedStream | undefined;
   /** Resolves when the piece before has gone out. */
   turn: Promise<void> | undefined;
+  hasBegun: boolean;
   isOver: boolean;
+  isReported: boolean;
+}
+
+interface Checked {
+  readonly payload: Uint8Array;
+  readonly note: Note | undefined;
 }
 
 /** Maximum length of an error message that is sent to the asking peer, in characters. */
 const errorCharactersMax = 1_000;
 const noBytes = new Uint8Array(0);
+const streamEnded = "its stream has ended";
 
 /** The questions and jobs that one peer works on. */
 export class Runs {
   readonly #sources: RunSources;
+  readonly #routing: Routing;
   readonly #copies: PayloadCopies;
+  readonly #queue: RunQueue;
+  /** A queue of their own, or each piece of a stream would wait for the whole backlog. */
+  readonly #pieces: RunQueue;
+  readonly #pieceCost = new HandlerCost();
+  readonly #windows: PieceWindows;
+  readonly #results: RecentResults;
   readonly #runs = new Set<Run>();
   /** The newest run of each request and job, by {@link keyOf}. */
   readonly #byCall = new Map<string, Run>();
   #calls = 0;
+  #isDraining = false;
 
-  constructor(sources: RunSources) {
+  constructor(sources: RunSources, routing: Routing) {
     this.#sources = sources;
+    this.#routing = routing;
     this.#copies = new PayloadCopies(sources.maxPayloadBytes);
+    this.#queue = new RunQueue(sources.schedule);
+    this.#pieces = new RunQueue(sources.schedule);
+    this.#windows = new PieceWindows(sources.schedule);
+    this.#results = new RecentResults(sources.schedule);
   }
 
   /** Number of all that have no reply yet. */
@@ -73,26 +122,121 @@ export class Runs {
   }
 
   /** Says that a question was not begun. */
-  refuse(question: LiveQuestion, state?: "full"): void {
+  refuse(question: LiveQuestion, state?: "full" | "busy"): void {
     this.#sources.requests.reply(question, "no-handler", noBytes, state && writeNote({ state }));
   }
 
-  /** Calls the handler, and replies. */
-  begin(question: LiveQuestion, handler: Handler): void {
-    const { requests, interceptors, clockMs } = this.#sources;
-    if (isExpired(question, clockMs)) {
-      handler.ended?.();
-      requests.reply(question, "failure", noBytes, writeNote({ state: "expired" }));
-      return;
-    }
+  /** Calls the handler when it is the question's turn, and replies. */
+  accept(question: LiveQuestion, handler: Handler): void {
     const key = question.call === undefined ? undefined : keyOf(question, question.call);
-    const run: Run = { question, handler, key, stream: undefined, turn: undefined, isOver: false };
+    const run: Run = {
+      question,
+      handler,
+      key,
+      replyTo: question,
+      queued: undefined,
+      stream: undefined,
+      turn: undefined,
+      hasBegun: false,
+      isOver: false,
+      isReported: false,
+    };
     this.#runs.add(run);
     if (key !== undefined) {
       this.#byCall.set(key, run);
       this.#calls++;
     }
+    if (this.#isDraining) question.drain();
+    if (handler.kind === "internal") this.#begin(run);
+    else if (handler.admit === undefined) this.#enqueue(run);
+    else handler.admit(question, () => this.#enqueue(run));
+  }
+
+  /** Replies to `pull` with the next piece of a stream. */
+  next(pull: LiveQuestion, call: number): void {
+    const run = this.#byCall.get(keyOf(pull, call));
+    if (run?.turn === undefined) this.#reply(pull, this.#failure(streamEnded, undefined));
+    else run.turn = run.turn.then(() => this.#sendPiece(run, pull));
+  }
+
+  /** Replies to `question` with the outcome of a job, when there is one. Refuses it if the job is unknown. */
+  result(question: LiveQuestion, call: number): void {
+    const key = keyOf(question, call);
+    const run = this.#byCall.get(key);
+    const result = this.#results.get(key);
+    if (result !== undefined) this.#reply(question, result);
+    else if (run?.handler.kind === "work") run.replyTo = question;
+    else this.refuse(question);
+  }
+
+  /** The asker has given up one request or job, or without a number all but some. */
+  cancel(asker: LiveQuestion, call?: number, except: ReadonlySet<unknown> = new Set()): void {
+    const runs = call === undefined ? [...this.#byCall.values()] : [this.#byCall.get(keyOf(asker, call))];
+    for (const run of runs) {
+      if (run?.question.origin === asker.origin && !except.has(run.question.call))
+        this.#abort(run, new HearsayError("aborted", "the caller has given up"));
+    }
+  }
+
+  /** Nobody waits for the runs of this asker, or for any. @returns whether it has spared a job */
+  abortAll(reason: HearsayError, asker?: Asker, sparesJobs = false): boolean {
+    let hasSpared = false;
+    for (const run of this.#runs.values()) {
+      const { origin, epoch } = run.question;
+      if (asker !== undefined && (origin !== asker.id || epoch !== asker.epoch)) continue;
+      if (sparesJobs && run.handler.kind === "work") hasSpared = true;
+      else this.#abort(run, reason);
+    }
+    return hasSpared;
+  }
+
+  /** Fires `drainSignal` of all runs, also of later ones. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#sources.schedule.runner.isolated(() => {
+      for (const { question } of this.#runs) question.drain();
+    });
+  }
+
+  #enqueue(run: Run): void {
+    const { question, handler } = run;
+    run.queued = this.#queue.add({
+      cost: handler.cost,
+      bytes: question.payload.length,
+      // A job has its slot, and that bounds their number.
+      timeoutMs: handler.kind === "work" ? undefined : (question.timeoutMs ?? defaultTimeoutMs),
+      begin: () => this.#begin(run),
+      refuse: () => this.#refuseBusy(run),
+    });
+  }
+
+  #refuseBusy(run: Run): void {
+    this.#end(run, false);
+    this.refuse(run.replyTo, "busy");
+  }
+
+  #begin(run: Run): "done" | "async" | "skipped" {
+    const { question, handler } = run;
+    const { schedule, clockMs } = this.#sources;
+    if (isExpired(question, clockMs)) {
+      this.#end(run, false);
+      this.#reply(run.replyTo, this.#failure("", { state: "expired" }));
+    } else if (!this.#routing.mayBegin(question, handler)) {
+      this.#end(run, false);
+      if (run.replyTo === question) this.#routing.route(question);
+      else this.refuse(run.replyTo);
+    } else {
+      run.hasBegun = true;
+      schedule.runner.isolated(() => this.#call(run));
+      return run.isOver ? "done" : "async";
+    }
+    return "skipped";
+  }
+
+  #call(run: Run): void {
+    const { question, handler } = run;
     const { kind, handle } = handler;
+    const { interceptors } = this.#sources;
     try {
       const result =
         kind === "internal" ? handle(question) : interceptors.handling(kind, question, handle as QuestionHandler);
@@ -100,113 +244,126 @@ export class Runs {
       else {
         Promise.resolve(result)
           .then((value) => this.#returned(run, value))
-          .catch((error) => this.#fail(run, question, error));
+          .catch((error) => this.#fail(run, run.replyTo, error));
       }
     } catch (error) {
-      this.#fail(run, question, error);
-    }
-  }
-
-  /** Replies to `pull` with the next piece of a stream. */
-  next(pull: LiveQuestion, call: number): void {
-    const run = this.#byCall.get(keyOf(pull, call));
-    if (run?.turn === undefined) this.#sendError(pull, "its stream has ended", undefined);
-    else run.turn = run.turn.then(() => this.#sendPiece(run, pull));
-  }
-
-  /** The asker has given up one request or job, or without a number all of them. */
-  cancel(asker: LiveQuestion, call?: number): void {
-    const runs = call === undefined ? [...this.#byCall.values()] : [this.#byCall.get(keyOf(asker, call))];
-    for (const run of runs) {
-      if (run?.question.origin === asker.origin)
-        this.#abort(run, new HearsayError("aborted", "the caller has given up"));
-    }
-  }
-
-  /** Nobody waits for the runs of this asker, or for any. */
-  abortAll(reason: HearsayError, asker?: { readonly id: PeerId; readonly epoch: number }): void {
-    for (const run of this.#runs.values()) {
-      const { origin, epoch } = run.question;
-      if (asker === undefined || (origin === asker.id && epoch === asker.epoch)) this.#abort(run, reason);
+      this.#fail(run, run.replyTo, error);
     }
   }
 
   /** A handler that runs keeps its place until it returns. A stream ends here, because nobody would read it. */
   #abort(run: Run, reason: HearsayError): void {
     run.question.abort(reason);
-    if (run.turn !== undefined) this.#end(run, false);
+    // An asker that was only taken for dead still waits for a reply.
+    if (!run.hasBegun) this.#refuseBusy(run);
+    else if (run.stream !== undefined && run.question.call === undefined) this.#fail(run, run.question, reason);
+    else if (run.stream !== undefined) this.#end(run, false);
   }
 
   #returned(run: Run, result: unknown): void {
     const { question, handler } = run;
+    const onError = (error: unknown): void => this.#report(run, error);
+    const stream = streamOf(result, onError);
+    // A stream in a place where none may be is ours to end all the same.
+    run.stream = stream ?? streamOf((result as Partial<Reply> | undefined)?.payload, onError);
     // An asker that was only taken for dead still waits, and must not take half of the work for all of it.
     if (question.isCutShort) throw question.signal.reason;
-    if (handler.kind === "work" || typeof result !== "object" || result === null || !(Symbol.asyncIterator in result)) {
-      this.#sendResult(run, result as Returned);
-      return;
-    }
-    run.stream = (result as AsyncIterable<Returned>)[Symbol.asyncIterator]();
-    if (question.isAborted) throw question.signal.reason;
-    if (question.call !== undefined) run.turn = this.#sendPiece(run, question);
-    else this.#sendWhole(run).catch((error) => this.#fail(run, question, error));
+    if (handler.kind === "work" || stream === undefined) this.#sendResult(run, result as Returned);
+    else if (question.isAborted) throw question.signal.reason;
+    else if (question.call !== undefined) run.turn = this.#sendPiece(run, question);
+    else this.#sendWhole(run).catch((error) => run.isOver || this.#fail(run, question, error));
   }
 
   #sendResult(run: Run, result: Returned): void {
-    const { question, handler } = run;
-    let reply: { payload: Uint8Array; note: Note | undefined };
+    let reply: Checked;
     try {
       reply = this.#checked(result);
     } catch (error) {
-      if (handler.kind !== "work") throw error;
+      if (run.handler.kind !== "work") throw error;
       // An arrow function returns whatever its last call gives, such as the result of a database.
       if ((error as HearsayError).code === "bad-payload") {
         this.#sendResult(run, undefined);
         return;
       }
       // Another attempt would do the work again, and end the same way.
+      this.#report(run, error);
       this.#end(run, true);
-      this.#sendError(question, `the job is done, but its result can't be sent: ${textOf(error)}`, "done");
+      const message = `the job is done, but its result can't be sent: ${textOf(error)}`;
+      this.#finish(run, this.#failure(message, { state: "done" }));
       return;
     }
     const { payload, note } = reply;
     const state = this.#end(run, false);
-    this.#sources.requests.reply(question, "answer", payload, writeNote(state ? { ...note, state } : note));
+    this.#finish(run, { kind: "answer", payload, note: writeNote(state ? { ...note, state } : note) });
+  }
+
+  /** Sends a reply after which a job gets no further attempt. */
+  #finish({ handler, key, replyTo }: Run, reply: SentReply): void {
+    if (handler.kind === "work" && key !== undefined) this.#results.add(key, reply);
+    this.#reply(replyTo, reply);
+  }
+
+  /** Making a piece may compute, as a handler does. Undefined at the end of the stream. */
+  async #nextPiece(run: Run): Promise<Checked | undefined> {
+    const { done, value } = await new Promise<Awaited<ReturnType<ReturnedStream["next"]>>>((resolve) => {
+      const next = async () => (run.isOver ? {} : run.stream!.next());
+      const begin = (): "async" => {
+        this.#sources.schedule.runner.isolated(() => resolve(next()));
+        return "async";
+      };
+      if (run.isOver || this.#sources.schedule.isEnded) resolve({});
+      else this.#pieces.add({ cost: this.#pieceCost, bytes: 0, timeoutMs: undefined, begin, refuse() {} });
+    });
+    // A generator that has seen the signal may end early.
+    if (run.isOver) throw new Error(streamEnded);
+    return done ? undefined : this.#checked(value);
   }
 
   async #sendPiece(run: Run, to: LiveQuestion): Promise<void> {
     const { requests } = this.#sources;
     try {
-      if (run.isOver) throw new Error("its stream has ended");
-      const { done, value } = await run.stream!.next();
-      // A generator that has seen the signal may end early.
-      if (run.isOver) throw new Error("its stream has ended");
-      const { payload, note } = this.#checked(done ? undefined : value);
-      if (done) this.#end(run, false);
-      requests.reply(to, "answer", payload, writeNote({ ...note, state: done ? "end" : "piece" }));
+      const piece = await this.#nextPiece(run);
+      if (piece === undefined) {
+        this.#end(run, false);
+        requests.reply(to, "answer", noBytes, writeNote({ state: "end" }));
+        return;
+      }
+      const leave = await this.#windows.enter(to.origin, piece.payload.length);
+      if (run.isOver) {
+        leave();
+        throw new Error(streamEnded);
+      }
+      const note = writeNote({ ...piece.note, state: "piece" });
+      requests.reply(to, "answer", piece.payload, note, { resolve: leave, reject: leave });
     } catch (error) {
       this.#fail(run, to, error);
     }
   }
 
-  /** `ask` reads no streams, so it gets all pieces as one answer. */
+  /** `ask` reads no streams, so it gets all pieces as one answer. It sends no `cancel` either. */
   async #sendWhole(run: Run): Promise<void> {
-    const { maxPayloadBytes } = this.#sources;
-    const pieces: { payload: Uint8Array; note: Note | undefined }[] = [];
+    const { maxPayloadBytes, schedule } = this.#sources;
+    const { timeoutMs = defaultTimeoutMs } = run.question;
+    const timeOut = (): void => this.#abort(run, new HearsayError("timeout", "the asker's time is over"));
+    const stopTimer = schedule.after(timeoutMs, timeOut);
+    const pieces: Checked[] = [];
     let bytes = 0;
-    for (let step = await run.stream!.next(); !step.done; step = await run.stream!.next()) {
-      if (run.question.isAborted) throw run.question.signal.reason;
-      pieces.push(this.#checked(step.value));
-      bytes += pieces.at(-1)!.payload.length;
-      if (bytes > maxPayloadBytes) throw new Error(`its stream has more than ${maxPayloadBytes} bytes: use request`);
+    try {
+      for (let piece = await this.#nextPiece(run); piece !== undefined; piece = await this.#nextPiece(run)) {
+        pieces.push(piece);
+        bytes += piece.payload.length;
+        if (bytes > maxPayloadBytes) throw new Error(`its stream has more than ${maxPayloadBytes} bytes: use request`);
+      }
+    } finally {
+      stopTimer();
     }
-    if (run.question.isCutShort) throw run.question.signal.reason;
     this.#end(run, false);
     const whole = joined(pieces.map(({ payload }) => payload));
     this.#sources.requests.reply(run.question, "answer", whole, writeNote(pieces[0]?.note));
   }
 
   /** @throws HearsayError if it can't be sent */
-  #checked(result: Returned): { payload: Uint8Array; note: Note | undefined } {
+  #checked(result: Returned): Checked {
     if (result === undefined || result === null) return { payload: noBytes, note: undefined };
     const isReply = typeof result === "object" && "payload" in result;
     const note = isReply ? noteOf(result, this.#sources.clockMs) : undefined;
@@ -214,28 +371,51 @@ export class Runs {
   }
 
   #fail(run: Run, to: LiveQuestion, error: unknown): void {
-    this.#sendError(to, textOf(error), this.#end(run, true));
+    const { handler, isOver } = run;
+    const detail = detailOf(error);
+    if (!isOver) this.#report(run, error);
+    const state = this.#end(run, true);
+    if (detail === undefined) this.#reply(to, this.#failure(textOf(error), { state, handler: handler.topic }));
+    else if (handler.kind === "work") this.#finish(run, this.#failure(textOf(error), { state: "done", detail }));
+    else this.#reply(to, this.#failure(textOf(error), { detail }));
   }
 
-  #sendError(to: LiveQuestion, message: string, state: "full" | "done" | undefined): void {
+  /** Tells the application of a bug, once for each run. */
+  #report(run: Run, error: unknown): void {
+    const { question, handler } = run;
+    const { kind } = handler;
+    if (kind === "internal" || run.isReported || detailOf(error) !== undefined || question.isAbort(error)) return;
+    run.isReported = true;
+    const { topic, origin } = question;
+    const who = kind === "work" ? "worker" : "responder";
+    const message = `the ${who} for ${JSON.stringify(topic)} has failed: ${textOf(error).slice(0, errorCharactersMax)}`;
+    this.#sources.report({ type: "handler-error", kind, topic, origin, error, message });
+  }
+
+  #failure(message: string, note: Note | undefined): SentReply {
     const payload = text(message.slice(0, errorCharactersMax)).slice(0, this.#sources.maxPayloadBytes);
-    this.#sources.requests.reply(to, "failure", payload, state && writeNote({ state }));
+    return { kind: "failure", payload, note: writeNote(note) };
+  }
+
+  #reply(to: LiveQuestion, { kind, payload, note }: SentReply): void {
+    this.#sources.requests.reply(to, kind, payload, note);
   }
 
   #end(run: Run, hasFailed: boolean): "full" | undefined {
     if (run.isOver) return undefined;
     run.isOver = true;
-    const { key, handler, stream } = run;
+    const { key, handler, question, queued } = run;
     this.#runs.delete(run);
     if (key !== undefined) this.#calls--;
     if (key !== undefined && this.#byCall.get(key) === run) this.#byCall.delete(key);
-    // Lets a generator run its `finally`. Nobody is left to hear of an error in there.
-    if (stream !== undefined) (async () => stream.return?.())().catch(() => {});
-    if (handler.kind === "internal") return undefined;
-    const counts = this.#sources.counts.of(handler.topic);
-    counts.handled++;
-    if (hasFailed) counts.failed++;
-    return handler.ended?.();
+    if (queued !== undefined) this.#queue.remove(queued);
+    run.stream?.close();
+    if (handler.kind !== "internal" && run.hasBegun) {
+      const counts = this.#sources.counts.of(handler.topic);
+      counts.handled++;
+      if (hasFailed) counts.failed++;
+    }
+    return handler.ended?.(question);
   }
 }
 

@@ -1,49 +1,75 @@
 /** The answering side of a peer: its responders and workers, and which of them gets a question. */
 import type { Batch } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
-import type { TopicRole } from "../../core/message.js";
+import { epochKey, type TopicRole } from "../../core/message.js";
 import type { TopicsOfCore } from "../../core/peer-core.js";
 import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
 import { closedError, HearsayError } from "../errors.js";
 import { json } from "../payload.js";
-import type { Schedule } from "../schedule.js";
 import { isBroad } from "../topic.js";
 import type { TopicState } from "../topic-counts.js";
-import { type Abilities, type Control, controlTopic, type OfferList, readControl } from "./control.js";
+import {
+  type Abilities,
+  type Control,
+  type Credit,
+  contentOf,
+  controlTopic,
+  type OfferList,
+  readControl,
+} from "./control.js";
 import { OwnOffers } from "./legacy/own-offers.js";
+import { RoomTickets } from "./legacy/room-tickets.js";
 import { LiveQuestion, type QuestionHandler, type Worker } from "./question.js";
-import { type Handler, type RunSources, Runs } from "./runs.js";
+import { HandlerCost } from "./run-queue.js";
+import { type Asker, type Handler, type RunSources, Runs } from "./runs.js";
 import { WorkerSlots } from "./worker-slots.js";
 
 /** What the server needs of its peer. */
 export interface ServerSources extends RunSources {
   readonly id: PeerId;
-  readonly schedule: Schedule;
   readonly table: TopicsOfCore;
   /** The responders or workers have changed. */
   changed(): void;
   subscribes(topic: string): boolean;
   topics(): TopicState[];
+  /** A worker gives this peer a credit. @returns the number of jobs that still wait for that worker */
+  credit(from: LiveQuestion, credit: Credit): number;
 }
+
+/** A question, or code that must run in order with the questions of a peer. */
+type Arrival = LiveQuestion | (() => void);
+
+/** The jobs of a dispatcher that was declared dead for its silence go on this long. It may only be paused. */
+const pausedDispatcherMs = 60_000;
+const noBytes = new Uint8Array(0);
 
 /** The responders and workers of one peer. */
 export class Server {
   readonly runs: Runs;
   readonly #offers: OwnOffers;
+  readonly #tickets: RoomTickets;
   readonly #sources: ServerSources;
   readonly #responders = new Map<string, Handler>();
   readonly #workers = new Map<string, WorkerSlots>();
   /** Questions that are not begun: those of other peers, and this peer's own. */
-  readonly #arrived: LiveQuestion[] = [];
-  readonly #own: LiveQuestion[] = [];
+  readonly #arrived: Arrival[] = [];
+  readonly #own: Arrival[] = [];
+  /** Functions that stop the wait for a silent dispatcher, by process. */
+  readonly #silent = new Map<string, () => void>();
   /** `draining`: it takes no requests and jobs of other peers. `closing`: nor their questions. */
   #phase: "open" | "draining" | "closing" = "open";
   #isPolling = false;
 
   constructor(sources: ServerSources) {
     this.#sources = sources;
-    this.runs = new Runs(sources);
+    this.runs = new Runs(sources, {
+      mayBegin: (question, handler) =>
+        (this.#phase !== "closing" || question.origin === sources.id) &&
+        (handler.kind === "work" ? this.#workers : this.#responders).get(handler.topic) === handler,
+      route: (question) => this.#route(question),
+    });
+    this.#tickets = new RoomTickets(sources.schedule, (ticket, slots) => this.#answer(ticket, slots));
     this.#offers = new OwnOffers(
       () => ({
         answers: sources.table.ownEntries("answers").map(({ topic }) => topic),
@@ -79,7 +105,7 @@ export class Server {
 
   /** Answers questions on a topic. @returns a function that ends it */
   answer(topic: string, handle: QuestionHandler, kind: "answer" | "internal" = "answer"): () => void {
-    return this.#add(this.#responders, { topic, handle, kind }, "answers questions");
+    return this.#add(this.#responders, { topic, handle, kind, cost: new HandlerCost() }, "answers questions");
   }
 
   /** Does jobs of a topic. @returns a function that ends it */
@@ -88,12 +114,11 @@ export class Server {
     if (this.#workers.size >= workersMax) {
       throw new HearsayError("busy", `this peer has ${workersMax} workers, which is the limit: end some first`);
     }
-    const grant = (ticket: LiveQuestion, slots: number): void => this.#answer(ticket, slots);
-    const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule, grant);
+    const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule);
     const remove = this.#add(this.#workers, worker, "works");
     return () => {
       remove();
-      worker.stop();
+      worker.dismiss(() => true);
     };
   }
 
@@ -102,7 +127,11 @@ export class Server {
     if (this.#phase === "closing") return;
     const { table, schedule } = this.#sources;
     this.#phase = phase;
-    if (schedule.isEnded || !table.withdraw()) return;
+    if (schedule.isEnded) return;
+    // Later, because a listener of the signal may call `drain` or `close`, which have yet to store their promises.
+    schedule.soon(() => this.runs.drain());
+    if (!table.withdraw()) return;
+    for (const worker of this.#workers.values()) worker.dismiss((process) => !process.includes(this.#sources.id));
     this.#offers.changed();
     this.#isPolling = phase === "draining";
     const known = (): void => {
@@ -116,21 +145,30 @@ export class Server {
 
   /** Questions have come. The handlers run when the core has finished. */
   take(batch: Batch): void {
-    const { id, schedule } = this.#sources;
-    const list = batch.origin === id ? this.#own : this.#arrived;
-    // Without a turn of the event loop, a peer that works off its own jobs would hear nothing until all are done.
-    if (list.length === 0 && list === this.#own) void schedule.runner.nextTurn().then(() => this.#beginAll(list));
-    else if (list.length === 0) schedule.soon(() => this.#beginAll(list));
-    list.push(...LiveQuestion.allOf(batch));
+    this.#arrivalsOf(batch.origin).push(...LiveQuestion.allOf(batch));
   }
 
   /** A process has died or left. Not for code that the core has called. */
   peerEnded(id: PeerId, epoch: number, hasLeft: boolean): void {
+    const { schedule } = this.#sources;
+    const process = epochKey({ origin: id, epoch });
+    const mayReturn = !hasLeft && this.#isOnlySilent({ id, epoch });
     this.#offers.forget(id, epoch, !hasLeft);
-    for (const worker of this.#workers.values()) worker.forget(id);
+    for (const worker of this.#workers.values()) worker.dismiss((one) => one === process, !hasLeft);
+    this.#silent.get(process)?.();
+    this.#silent.delete(process);
     if (this.runs.size === 0) return;
     const reason = new HearsayError("gone", `the caller has ${hasLeft ? "left" : "died"}`);
-    this.#sources.schedule.runner.isolated(() => this.runs.abortAll(reason, { id, epoch }));
+    const abortLater = (): void => {
+      this.#silent.delete(process);
+      const state = schedule.runner.call((core) => core.peer(id));
+      if (state?.epoch === epoch && state.status !== "dead") return;
+      schedule.runner.isolated(() => this.runs.abortAll(reason, { id, epoch }));
+    };
+    schedule.runner.isolated(() => {
+      const hasJobs = this.runs.abortAll(reason, { id, epoch }, mayReturn);
+      if (hasJobs && !schedule.isEnded) this.#silent.set(process, schedule.after(pausedDispatcherMs, abortLater));
+    });
   }
 
   end(): void {
@@ -171,25 +209,75 @@ export class Server {
     };
   }
 
-  #beginAll(list: LiveQuestion[]): void {
-    const questions = list.splice(0);
-    const { schedule } = this.#sources;
-    for (const question of questions) if (!schedule.isEnded) schedule.runner.isolated(() => this.#begin(question));
+  /** Whether nothing proves that a dead process has ended: its port has refused nobody, and it has no successor. */
+  #isOnlySilent({ id, epoch }: Asker): boolean {
+    return this.#sources.schedule.runner.call(
+      (core) =>
+        core.peer(id)?.epoch === epoch &&
+        !core.inspection.accusationsOf(id).some(({ evidence }) => evidence === "refused" || evidence === "replaced"),
+    );
   }
 
-  #begin(question: LiveQuestion): void {
-    const { topic, origin, call, attempt } = question;
-    const isWelcome = this.#phase === "open" || origin === this.#sources.id;
+  /** The list for what comes from a peer. It is worked off soon. The core may call this. */
+  #arrivalsOf(origin: PeerId): Arrival[] {
+    const { id, schedule } = this.#sources;
+    const list = origin === id ? this.#own : this.#arrived;
+    // Without a turn of the event loop, a peer that works off its own jobs would hear nothing until all are done.
+    if (list.length === 0 && list === this.#own) void schedule.runner.nextTurn().then(() => this.#routeAll(list));
+    else if (list.length === 0) schedule.soon(() => this.#routeAll(list));
+    return list;
+  }
+
+  #routeAll(list: Arrival[]): void {
+    const { schedule } = this.#sources;
+    schedule.runner.isolated(() => {
+      for (const arrival of list.splice(0)) {
+        if (schedule.isEnded) return;
+        if (typeof arrival === "function") arrival();
+        else this.#route(arrival);
+      }
+    });
+  }
+
+  #isWelcome({ origin }: LiveQuestion): boolean {
+    return this.#phase === "open" || origin === this.#sources.id;
+  }
+
+  #route(question: LiveQuestion): void {
+    const { topic, call, attempt } = question;
+    const isWelcome = this.#isWelcome(question);
     if (topic === controlTopic) this.#control(question);
     else if (!isWelcome && call !== undefined) this.runs.refuse(question);
     // An asker gets `left` with this peer's goodbye. An earlier refusal would make it ask the same owner again.
     else if (!isWelcome && this.#phase === "closing") return;
     else {
       const handler = attempt > 0 ? this.#workers.get(topic) : this.#responderOf(topic);
+      const isPushed = handler instanceof WorkerSlots && question.credit === undefined;
       if (handler === undefined) this.runs.refuse(question);
-      else if (handler instanceof WorkerSlots && !handler.take()) this.runs.refuse(question, "full");
-      else this.runs.begin(question, handler);
+      else if (isPushed && !this.#tickets.hasRoom(question, handler)) this.runs.refuse(question, "full");
+      else this.runs.accept(question, handler);
     }
+  }
+
+  #demand(question: LiveQuestion, topic: string, jobs: number, isIsolated: boolean): void {
+    const { requests } = this.#sources;
+    const { origin, process } = question;
+    const worker = this.#workers.get(topic);
+    // Not a refusal: the dispatcher would take this peer for one of release 0.3.
+    const end = (): void => requests.reply(question, "answer", noBytes, undefined, false);
+    if (worker === undefined || !this.#isWelcome(question)) {
+      end();
+      return;
+    }
+    const credit = (count: number, settle: (jobs: number | undefined) => void): void => {
+      // The answer must count behind the jobs that it follows.
+      const settleInOrder = (left?: number): void => void this.#arrivalsOf(origin).push(() => settle(left));
+      requests.question(origin, contentOf({ type: "credit", topic, count, isIsolated }), Number.POSITIVE_INFINITY, {
+        answered: (payload) => settleInOrder(countOf(readControl(payload))),
+        missing: () => settleInOrder(),
+      });
+    };
+    worker.register({ dispatcher: process, jobs, isIsolated, credit, end });
   }
 
   #control(question: LiveQuestion): void {
@@ -199,15 +287,24 @@ export class Server {
         if (control.isFirst) this.runs.cancel(question);
         this.#offers.asked(question, control.version);
         break;
+      case "demand":
+        this.#demand(question, control.topic, countOf(control.jobs), control.isIsolated === true);
+        break;
+      case "credit":
+        this.#answer(question, this.#sources.credit(question, { ...control, count: countOf(control.count) }));
+        break;
+      case "result":
+        this.runs.result(question, control.call);
+        break;
       case "room":
-        if (this.#workers.has(control.topic)) this.#workers.get(control.topic)!.wait(question);
+        if (this.#workers.has(control.topic)) this.#tickets.wait(question, this.#workers.get(control.topic)!);
         else this.#answer(question, 0);
         break;
       case "next":
         this.runs.next(question, control.call);
         break;
       case "cancel":
-        this.runs.cancel(question, control.call);
+        this.runs.cancel(question, control.call, new Set(Array.isArray(control.except) ? control.except : []));
         this.#answer(question, null);
         break;
       case "find":
@@ -239,4 +336,9 @@ export class Server {
     }
     return responder;
   }
+}
+
+/** A number that another peer has sent; 0 if it is no count. */
+function countOf(value: unknown): number {
+  return Number.isSafeInteger(value) && (value as number) > 0 ? (value as number) : 0;
 }

@@ -1,87 +1,193 @@
 /**
- * The slots of one worker, which all dispatchers share. A full worker refuses a job, so that no job waits behind a long
- * one while another worker is free. The dispatcher then asks for room, and free slots go to the askers in turn.
+ * The slots of one worker, which all dispatchers share. A dispatcher registers its demand, and gets credits as slots
+ * become free. So a job travels once, and does not wait behind a long one while another worker is free.
  */
 import type { Schedule } from "../schedule.js";
 import type { LiveQuestion, Worker } from "./question.js";
+import { HandlerCost } from "./run-queue.js";
 import type { Handler } from "./runs.js";
 
-/** A slot is kept this long for the dispatcher that was told of it. That one may have no job left. */
-const promiseMs = 100;
+/**
+ * A credit that is not settled after this time no longer holds its slots: its dispatcher may be paused. It stays valid,
+ * and its jobs get the next free slots. Longer than a round trip between continents.
+ */
+const creditHoldMs = 500;
+/** The longest time for which slots stay empty before an isolated job, and beside it. Other jobs may run for hours. */
+const isolationMaxMs = 10_000;
 
-/** One call of `peer.work`. */
+/** The waiting jobs of one dispatcher. */
+export interface Demand {
+  /** Names the dispatcher's process. */
+  readonly dispatcher: string;
+  readonly jobs: number;
+  /** Whether each of them needs the worker for itself, because it may crash it. */
+  readonly isIsolated: boolean;
+  /**
+   * Allows the dispatcher so many jobs; 0 says that it must wait.
+   *
+   * @param settle - to be called once, after these jobs have come, with the number of those that still wait; undefined
+   *   if the dispatcher can't be reached
+   */
+  credit(count: number, settle: (jobs: number | undefined) => void): void;
+  /** Tells the dispatcher that it gets no further credit for this demand. */
+  end(): void;
+}
+
+/** A demand in the line. */
+interface Place {
+  demand: Demand;
+  jobs: number;
+  /** Slots of its unsettled credits. */
+  credited: number;
+  /** Number of its credits that are overdue. It gets no others meanwhile. */
+  overdue: number;
+  /** Whether its dispatcher has yet to hear from this worker. */
+  isNew: boolean;
+  /** Since when slots stay empty for its isolated job. */
+  emptyingSince: number | undefined;
+}
+
+/** One call of `peer.work`. None of its methods is for code that the core has called. */
 export class WorkerSlots implements Handler {
   readonly kind = "work";
   readonly topic: string;
   readonly handle: Worker;
   readonly concurrency: number;
+  readonly cost = new HandlerCost();
   readonly #schedule: Schedule;
-  readonly #grant: (ticket: LiveQuestion, slots: number) => void;
-  /** Questions for room by dispatcher, the oldest first. */
-  readonly #tickets = new Map<string, LiveQuestion>();
+  readonly #handOutSoon: () => void;
+  /** By {@link keyOf}. The first one is next. */
+  readonly #line = new Map<string, Place>();
+  /** Jobs that have come on overdue credits, with the functions that start them. */
+  readonly #waiting = new Map<LiveQuestion, () => void>();
   #running = 0;
-  #promised = 0;
-  #keepPromises: (() => void) | undefined;
+  /** Slots that credits hold. */
+  #held = 0;
+  /** Isolated jobs that are here, and credits for them. */
+  #isolated = 0;
+  #isolatedAt = 0;
+  #stopTimer: (() => void) | undefined;
 
-  constructor(
-    work: Pick<WorkerSlots, "topic" | "handle" | "concurrency">,
-    schedule: Schedule,
-    grant: (ticket: LiveQuestion, slots: number) => void,
-  ) {
+  constructor(work: Pick<WorkerSlots, "topic" | "handle" | "concurrency">, schedule: Schedule) {
     this.topic = work.topic;
     this.handle = work.handle;
     this.concurrency = work.concurrency;
     this.#schedule = schedule;
-    this.#grant = grant;
+    this.#handOutSoon = schedule.once(() => this.#handOut());
   }
 
-  /** Takes a slot for a job. @returns false if none is free */
-  take(): boolean {
-    if (this.#running >= this.concurrency) return false;
-    this.#running++;
-    this.#promised = Math.max(0, this.#promised - 1);
-    return true;
+  /** Slots that neither a job nor a credit has. */
+  get free(): number {
+    return this.concurrency - this.#running - this.#waiting.size - this.#held;
   }
 
-  /** Frees the slot of a job. Its dispatcher keeps it, unless some dispatcher has asked for room. */
-  ended(): "full" | undefined {
-    this.#running--;
-    const isWanted = this.#tickets.size > 0;
-    this.#handOut();
-    return isWanted ? "full" : undefined;
+  admit(job: LiveQuestion, start: () => void): void {
+    if (job.credit === "isolated") this.#isolated++;
+    this.#waiting.set(job, start);
+    this.#startWaiting();
   }
 
-  /** A dispatcher asks for room. */
-  wait(ticket: LiveQuestion): void {
-    this.#tickets.set(ticket.origin, ticket);
-    this.#handOut();
+  /** A dispatcher without credits keeps the slot, unless others wait. */
+  ended(job: LiveQuestion): "full" | undefined {
+    if (!this.#waiting.delete(job)) this.#running--;
+    if (job.credit === "isolated") this.#isolated--;
+    this.#startWaiting();
+    if (this.#line.size === 0) return undefined;
+    this.#handOutSoon();
+    return job.credit === undefined ? "full" : undefined;
   }
 
-  /** The worker takes no more jobs. */
-  stop(): void {
-    for (const ticket of this.#tickets.values()) this.#grant(ticket, 0);
-    this.#tickets.clear();
+  /** Replaces the earlier demand of that dispatcher, and keeps its place. Without jobs, it ends that demand. */
+  register(demand: Demand): void {
+    const key = keyOf(demand);
+    const { jobs } = demand;
+    const place = this.#line.get(key);
+    if (jobs === 0) this.#line.delete(key);
+    else if (place !== undefined) Object.assign(place, { demand, jobs, isNew: true });
+    else this.#line.set(key, { demand, jobs, credited: 0, overdue: 0, isNew: true, emptyingSince: undefined });
+    this.#handOutSoon();
   }
 
-  /** A dispatcher has died or left. If it comes back, it asks again. */
-  forget(dispatcher: string): void {
-    this.#tickets.delete(dispatcher);
+  /** Ends the demands of some dispatchers. Without `tells`, these are known to be gone. */
+  dismiss(isMeant: (dispatcher: string) => boolean, tells = true): void {
+    for (const [key, { demand }] of this.#line) {
+      if (isMeant(demand.dispatcher) && this.#line.delete(key) && tells) demand.end();
+    }
+    this.#handOutSoon();
+  }
+
+  #startWaiting(): void {
+    for (const [job, start] of this.#waiting) {
+      if (this.#running >= this.concurrency || this.#schedule.isEnded) return;
+      this.#waiting.delete(job);
+      this.#running++;
+      start();
+    }
   }
 
   #handOut(): void {
-    if (this.#schedule.isEnded) return;
-    for (const [dispatcher, ticket] of this.#tickets) {
-      const free = this.concurrency - this.#running - this.#promised;
-      if (free <= 0) return;
-      const slots = Math.ceil(free / this.#tickets.size);
-      this.#tickets.delete(dispatcher);
-      this.#promised += slots;
-      this.#keepPromises?.();
-      this.#keepPromises = this.#schedule.after(promiseMs, () => {
-        this.#promised = 0;
-        this.#handOut();
-      });
-      this.#grant(ticket, slots);
+    this.#stopTimer?.();
+    if (this.#line.size === 0) return;
+    const wanting = [...this.#line.values()].filter(({ jobs, credited, overdue }) => jobs > credited && overdue === 0);
+    const freeBefore = this.free;
+    for (const [index, place] of wanting.entries()) {
+      const { demand, jobs, credited } = place;
+      if (this.free <= 0 || (this.#isolated > 0 && this.#holdsBack(this.#isolatedAt))) break;
+      if (!demand.isIsolated) {
+        this.#credit(place, Math.min(jobs - credited, Math.ceil(this.free / (wanting.length - index))));
+      } else if (this.#isolated === 0) {
+        place.emptyingSince ??= this.#schedule.now;
+        if (this.free < this.concurrency && this.#holdsBack(place.emptyingSince)) break;
+        place.emptyingSince = undefined;
+        this.#isolatedAt = this.#schedule.now;
+        this.#credit(place, 1);
+      }
     }
+    // Later dispatchers may have wanted less than their share.
+    if (this.free > 0 && this.free < freeBefore) this.#handOutSoon();
+    for (const place of this.#line.values()) if (place.isNew) this.#credit(place, 0);
   }
+
+  /** Whether slots still stay empty for an isolation that began at this time. If so, its end hands them out. */
+  #holdsBack(since: number): boolean {
+    const leftMs = since + isolationMaxMs - this.#schedule.now;
+    if (leftMs > 0) this.#stopTimer = this.#schedule.after(leftMs, this.#handOutSoon);
+    return leftMs > 0;
+  }
+
+  #credit(place: Place, count: number): void {
+    const { demand } = place;
+    const key = keyOf(demand);
+    const hold = (step: 1 | -1): void => {
+      this.#held += step * count;
+      if (demand.isIsolated) this.#isolated += step * count;
+    };
+    let isOverdue = false;
+    const stopTimer = this.#schedule.after(count === 0 ? Number.POSITIVE_INFINITY : creditHoldMs, () => {
+      isOverdue = true;
+      place.overdue++;
+      hold(-1);
+      this.#handOutSoon();
+    });
+    hold(1);
+    place.credited += count;
+    place.isNew = false;
+    if (count > 0 && this.#line.delete(key)) this.#line.set(key, place);
+    demand.credit(count, (jobs) => {
+      stopTimer();
+      if (isOverdue) place.overdue--;
+      else hold(-1);
+      place.credited -= count;
+      // The dispatcher speaks of its present demand, which may be a later one.
+      const present = this.#line.get(key);
+      if (jobs === undefined) present?.demand.end();
+      if (!jobs) this.#line.delete(key);
+      else if (present !== undefined) present.jobs = jobs;
+      this.#handOutSoon();
+    });
+  }
+}
+
+function keyOf({ dispatcher, isIsolated }: Demand): string {
+  return isIsolated ? `${dispatcher} isolated` : dispatcher;
 }

@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { seededRuns } from "../../seeded.js";
-import { codeOf, peersOf } from "./scene.js";
+import { codeOf, pause, peersOf } from "./scene.js";
 
 const isLong = process.env.HEARSAY_LONG === "1";
 const count = isLong ? 10_000 : 1_000;
@@ -72,9 +72,7 @@ seededRuns(
     await world.until(world.sleep(200 + random.below(500)));
     world.members[2]!.crash();
     await world.until(world.sleep(random.below(1_000)));
-    world.members[3]!.process.freeze();
-    await world.until(world.sleep(random.below(8_000)));
-    world.members[3]!.process.thaw();
+    await pause(world, 3, random.below(8_000));
     expect(new Set(await world.until(jobs))).toEqual(new Set(["resolved"]));
     expect(runs.filter((ofJob) => ofJob.length === 0)).toEqual([]);
     expect(runs.filter((ofJob) => ofJob.filter(({ place }) => place > 3).length > 1)).toEqual([]);

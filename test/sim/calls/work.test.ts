@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Job } from "../../../src/api/calls/question.js";
 import { deferred } from "../../../src/api/waiting.js";
 import { stateOf } from "../../support/api-world.js";
-import { codeOf, peersOf } from "./scene.js";
+import { codeOf, pause, peersOf } from "./scene.js";
 
 test("jobs wait for a worker, begin in order, and never exceed its concurrency", async () => {
   const { world, peers } = await peersOf(2);
@@ -75,7 +75,8 @@ test.each(["killed", "frozen"])("the job of a %s worker goes to another the mome
   const deadAt = world.network.now;
   await world.until(job);
   expect(runs.map(({ attempt }) => attempt)).toEqual([1, 2]);
-  expect(runs[1]!.at - deadAt).toBe(10);
+  // The demand, the credit, and the job.
+  expect(runs[1]!.at - deadAt).toBe(30);
 });
 
 test("a job that always fails ends after its attempts, with the worker's error", async () => {
@@ -151,24 +152,140 @@ test("idle workers take turns", async () => {
   expect([new Set(workers.slice(0, 3)).size, workers.slice(3)]).toEqual([3, workers.slice(0, 3)]);
 });
 
-test.each(["dispatcher", "worker"])(
-  "an attempt that a false death of the %s has cut short is repeated",
-  async (who) => {
-    const { world, peers } = await peersOf(3);
-    const jobs: Job[] = [];
-    const worker = (job: Job) => {
-      jobs.push(job);
-      return job.attempt > 1
-        ? "whole"
-        : new Promise<string>((end) => job.signal.addEventListener("abort", () => end("half")));
+test.each([
+  ["dispatcher", 10_000, 5_000],
+  ["dispatcher", 10_000, 15_000],
+  ["dispatcher", 50_000, 5_000],
+  ["worker", 10_000, 5_000],
+  ["worker", 10_000, 15_000],
+])("a pause of the %s for %i ms neither aborts nor repeats a job of %i ms", async (who, pauseMs, jobMs) => {
+  const { world, peers } = await peersOf(3);
+  const jobs: Job[] = [];
+  peers[1].work("t", (job) => {
+    jobs.push(job);
+    return world.sleep(jobMs, world.members[1]).then(() => (job.signal.aborted ? "half" : "whole"));
+  });
+  const dead = peers[2].once("dead");
+  const result = peers[0].dispatch("t", "", { attempts: who === "worker" ? 2 : 1 });
+  await world.until(world.sleep(500));
+  await pause(world, who === "worker" ? 1 : 0, pauseMs);
+  expect(await stateOf(dead)).not.toBe("pending");
+  expect([(await world.until(result)).text(), jobs.length]).toEqual(["whole", 1]);
+});
+
+test("the result of a worker that was taken for dead counts, and the second attempt is aborted", async () => {
+  const { world, peers } = await peersOf(4);
+  const runs: { place: number; job: Job }[] = [];
+  for (const place of [1, 2]) {
+    peers[place]!.work("t", (job) => {
+      runs.push({ place, job });
+      return job.attempt === 1 ? world.sleep(1_000, world.members[place]).then(() => "first") : new Promise(() => {});
+    });
+  }
+  const result = peers[0].dispatch("t");
+  await world.until(world.sleep(500));
+  await pause(world, runs[0]!.place, 10_000);
+  expect((await world.until(result)).text()).toBe("first");
+  await world.run(100);
+  expect(runs.map(({ job }) => job.signal.aborted)).toEqual([false, true]);
+});
+
+test.each([
+  ["killed", 0, 2_000],
+  ["frozen", 60_000, 70_000],
+])("the signal of a job fires when its dispatcher is %s", async (how, fromMs, toMs) => {
+  const { world, peers } = await peersOf(3);
+  const aborted = deferred();
+  peers[1].work("t", ({ signal }) => new Promise(() => signal.addEventListener("abort", () => aborted.resolve())));
+  void codeOf(peers[0].dispatch("t"));
+  await world.run(500);
+  if (how === "killed") world.members[0]!.crash();
+  else world.members[0]!.process.freeze();
+  await world.run(fromMs);
+  expect(await stateOf(aborted.promise)).toBe("pending");
+  await world.run(toMs - fromMs);
+  expect(await stateOf(aborted.promise)).toBeUndefined();
+});
+
+test("a frozen dispatcher with a backlog does not keep a worker idle", async () => {
+  const { world, peers } = await peersOf(3);
+  peers[2].work("t", () => world.sleep(50));
+  for (let i = 0; i < 20; i++) void codeOf(peers[0].dispatch("t"));
+  await world.run(200);
+  world.members[0]!.process.freeze();
+  const start = world.network.now;
+  await world.until(Promise.all(Array.from({ length: 10 }, () => peers[1].dispatch("t"))));
+  // Its one credit holds the slot for 500 ms, and each job takes 50 ms and a round trip.
+  expect(world.network.now - start).toBeLessThan(500 + 12 * 60);
+});
+
+test("a burst spreads over free workers, although the first has room for all of it", async () => {
+  const { world, peers } = await peersOf(4);
+  for (const peer of peers.slice(1)) peer.work("t", () => world.sleep(500), { concurrency: 100 });
+  await world.until(peers[0].ask("links"));
+  const answers = await world.until(Promise.all(Array.from({ length: 12 }, () => peers[0].dispatch("t"))));
+  const shares = peers.slice(1).map(({ id }) => answers.filter(({ peer }) => peer.id === id).length);
+  expect(shares).toEqual([4, 4, 4]);
+});
+
+test.each([2, 5])("a job that crashes its workers fails alone, with %i attempts for all", async (attempts) => {
+  const { world, peers } = await peersOf(4);
+  let crashes = 0;
+  const serve = (place: number) => {
+    const member = world.members[place]!;
+    const work = async (job: Job) => {
+      await world.sleep(job.text() === "poison" ? 100 : 700);
+      if (job.text() !== "poison") return;
+      crashes++;
+      member.crash();
+      void world.sleep(500).then(() => world.start(place) && serve(place));
     };
-    peers[1].work("t", worker);
-    const result = peers[0].dispatch("t");
-    await world.until(world.sleep(500));
-    const { process } = world.members[who === "worker" ? 1 : 0]!;
-    process.freeze();
-    await world.until(world.sleep(10_000));
-    process.thaw();
-    expect([(await world.until(result)).text(), jobs.length]).toEqual(["whole", 2]);
-  },
-);
+    member.peer.work("t", work, { concurrency: 4 });
+  };
+  for (const place of [2, 3]) serve(place);
+  const names = Array.from({ length: 30 }, (_, i) => (i === 9 ? "poison" : "healthy"));
+  const outcomes = names.map((name, i) => codeOf(peers[i % 2]!.dispatch("t", name, { attempts })));
+  expect(await world.until(Promise.all(outcomes))).toEqual(
+    names.map((one) => (one === "poison" ? "gone" : "resolved")),
+  );
+  expect(crashes).toBe(attempts);
+});
+
+test("a job gets back the attempt that a crash beside it has cost", async () => {
+  const { world, peers } = await peersOf(3);
+  peers[1].work("t", () => new Promise(() => {}), { concurrency: 2 });
+  const result = peers[0].dispatch("t", "", { attempts: 2 });
+  await world.run(500);
+  peers[2].work("t", ({ attempt }) => (attempt === 2 ? Promise.reject(new Error("once")) : `${attempt}`));
+  world.members[1]!.crash();
+  expect((await world.until(result)).text()).toBe("3");
+});
+
+test("an isolated job waits ten seconds at most for a job that never ends", async () => {
+  const { world, peers } = await peersOf(3);
+  peers[2].work("t", (job) => (job.text() === "endless" ? new Promise(() => {}) : ""), { concurrency: 2 });
+  void codeOf(peers[0].dispatch("t", "endless"));
+  await world.run(500);
+  peers[1].work("t", () => new Promise(() => {}));
+  await world.run(500);
+  const result = peers[0].dispatch("t", "", { attempts: 2 });
+  await world.run(500);
+  world.members[1]!.crash();
+  await world.run(9_000);
+  expect(await stateOf(result)).toBe("pending");
+  await world.run(3_000);
+  expect(await stateOf(codeOf(result))).toBe("resolved");
+});
+
+test("jobs on a topic without workers cause one event, and jobs that wait for a full worker none", async () => {
+  const { world, peers } = await peersOf(2);
+  const events: unknown[] = [];
+  peers[0].on("no-worker", (event) => events.push(event));
+  peers[1].work("mail", () => new Promise(() => {}));
+  for (const topic of ["mail", "mail", "mial", "mial"]) void codeOf(peers[0].dispatch(topic));
+  void codeOf(peers[0].dispatch("brief", "", { timeoutMs: 1_000 }));
+  await world.run(4_000);
+  expect(events).toEqual([]);
+  await world.run(20_000);
+  expect(events).toMatchObject([{ topic: "mial", waitingJobs: 2 }]);
+});

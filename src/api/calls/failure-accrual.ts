@@ -1,0 +1,68 @@
+/**
+ * Notices a responder that keeps failing. It answers at once, and so would always look the least busy. As with
+ * Finagle's failure accrual and Envoy's outlier detection, it is ejected for a time, and then gets one probe.
+ */
+import { backoffMs } from "../../core/backoff.js";
+import { setRecent } from "../../core/recent.js";
+import { isBroad } from "../topic.js";
+
+/** Failures in a row that eject a responder, as in both models. */
+const failuresMax = 5;
+/** So a responder is also ejected, though later, if more than one request in five fails. */
+const forgivenBySuccess = 0.25;
+/** A probe costs one failed request, so the pauses can be short. */
+const ejectionMinMs = 1_000;
+const ejectionMaxMs = 8_000;
+/** Limit for the responders of one peer whose failures are remembered. */
+const respondersMax = 64;
+
+interface Failures {
+  count: number;
+  /** Probes since the ejection. */
+  probes: number;
+  /** 0 unless it is ejected. */
+  probeAt: number;
+}
+
+/** The recent failures of one peer's responders. */
+export class FailureAccrual {
+  /** By the topic or pattern of the responder. */
+  readonly #failures = new Map<string, Failures>();
+
+  get isEmpty(): boolean {
+    return this.#failures.size === 0;
+  }
+
+  isEjected(topic: string, now: number): boolean {
+    return now < (this.#failures.get(this.#responderOf(topic))?.probeAt ?? 0);
+  }
+
+  /** A request goes there. If it is a probe, the next one must wait. */
+  chosen(topic: string, now: number): void {
+    const failures = this.#failures.get(this.#responderOf(topic));
+    if (failures === undefined || failures.probeAt === 0 || now < failures.probeAt) return;
+    failures.probeAt = now + backoffMs(++failures.probes, ejectionMinMs, ejectionMaxMs);
+  }
+
+  failed(responder: string, now: number): void {
+    const failures = this.#failures.get(responder) ?? { count: 0, probes: 0, probeAt: 0 };
+    setRecent(this.#failures, responder, failures, respondersMax);
+    failures.count = Math.min(failuresMax, failures.count + 1);
+    if (failures.count === failuresMax && failures.probeAt === 0) failures.probeAt = now + ejectionMinMs;
+  }
+
+  succeeded(topic: string): void {
+    const responder = this.#responderOf(topic);
+    const failures = this.#failures.get(responder);
+    if (failures === undefined) return;
+    failures.count -= forgivenBySuccess;
+    // Before the first probe, a success is that of an earlier request.
+    if (failures.count <= 0 || failures.probes > 0) this.#failures.delete(responder);
+  }
+
+  #responderOf(topic: string): string {
+    if (this.#failures.has(topic)) return topic;
+    for (const name of this.#failures.keys()) if (isBroad(name) && topic.startsWith(name.slice(0, -1))) return name;
+    return topic;
+  }
+}

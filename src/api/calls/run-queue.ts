@@ -1,0 +1,171 @@
+/**
+ * Calls responders and workers in the order of arrival, within the slices of `handler-slices.ts`.
+ * It also measures how long handlers block, and so knows how long a new call would wait.
+ */
+import { Fifo } from "../fifo.js";
+import type { Schedule } from "../schedule.js";
+
+/** A wait up to this is no backlog: it is about one slice. */
+const negligibleWaitMs = 10;
+/** An async handler may compute only after its first `await`s. The next one begins this many microtasks later. */
+const microtasksBetween = 4;
+/** That gives each reply a write of its own. So handlers that have proved to be cheap begin in groups. */
+const cheapMs = 0.25;
+const cheapCallsMin = 32;
+const groupSize = 8;
+/** The rest of a caller's timeout is left for the network, and for errors of the estimate. */
+const timeoutShare = 0.9;
+/**
+ * A queue that has not been empty for this long holds no burst: it adds delay, and no throughput (Nichols and
+ * Jacobson, *Controlling queue delay*, 2012). Less than the default timeout, so that it drains before callers give up.
+ */
+const burstMaxMs = 25_000;
+/** The longest wait in such a standing queue. */
+const standingWaitMaxMs = 1_000;
+/** Limits for memory, the same as for the jobs of a dispatcher. */
+const tasksMax = 100_000;
+const tasksMaxBytes = 268_435_456;
+/** A mean covers about this many calls, so that one slow call does not refuse a burst; or fewer that take this long. */
+const meanCalls = 256;
+const meanSpanMs = 500;
+
+/** How long one handler blocks the event loop. */
+export class HandlerCost {
+  /** Its tasks in the queue. */
+  waiting = 0;
+  #sumMs = 0;
+  /** Not 0, because a first call is often slow: it loads and compiles code. */
+  #calls = 4;
+
+  get meanMs(): number {
+    return this.#sumMs / this.#calls;
+  }
+
+  get isCheap(): boolean {
+    return this.#calls > cheapCallsMin && this.meanMs < cheapMs;
+  }
+
+  add(tookMs: number): void {
+    const weight = this.#calls > meanCalls || this.#sumMs > meanSpanMs ? 0.5 : 1;
+    this.#sumMs = weight * this.#sumMs + tookMs;
+    this.#calls = weight * this.#calls + 1;
+  }
+}
+
+/** One call of a handler. */
+export interface Task {
+  readonly cost: HandlerCost;
+  readonly bytes: number;
+  /** How long its caller waits. Undefined: it is never refused. */
+  readonly timeoutMs: number | undefined;
+  /** @returns `async` if it goes on in microtasks; `skipped` if no handler was called */
+  begin(): "done" | "async" | "skipped";
+  /** Called in place of `begin` if the answer would come too late. */
+  refuse(): void;
+}
+
+/** A task in the queue. */
+export interface QueuedTask {
+  /** Undefined once it has left the queue. */
+  task: Task | undefined;
+  readonly addedAt: number;
+}
+
+/** The calls that wait for the event loop. */
+export class RunQueue {
+  readonly #schedule: Schedule;
+  readonly #tasks = new Fifo<QueuedTask>();
+  /** Without those that were removed. */
+  #size = 0;
+  #bytes = 0;
+  /** The sum of the mean costs of all tasks. */
+  #waitMs = 0;
+  /** When a slice first ended with tasks left. Undefined again once the queue is empty. */
+  #backlogSince: number | undefined;
+  #isWorking = false;
+
+  constructor(schedule: Schedule) {
+    this.#schedule = schedule;
+  }
+
+  /** Adds a task, or refuses it at once. */
+  add(task: Task): QueuedTask | undefined {
+    const now = this.#now();
+    if (this.#isFullFor(task, now)) {
+      task.refuse();
+      return undefined;
+    }
+    const queued: QueuedTask = { task, addedAt: now };
+    this.#tasks.push(queued);
+    this.#count(task, 1);
+    if (!this.#isWorking) this.#schedule.slices.run(() => void this.#work());
+    this.#isWorking = true;
+    return queued;
+  }
+
+  /** Takes a task out, unless it has begun. */
+  remove(queued: QueuedTask): void {
+    if (queued.task !== undefined) this.#count(queued.task, -1);
+    queued.task = undefined;
+  }
+
+  #isFullFor({ timeoutMs, cost, bytes }: Task, now: number): boolean {
+    if (timeoutMs === undefined) return false;
+    if (this.#size >= tasksMax || this.#bytes + bytes > tasksMaxBytes) return true;
+    if (this.#backlogSince === undefined || this.#waitMs <= negligibleWaitMs) return false;
+    if (now - this.#backlogSince > burstMaxMs && this.#waitMs > standingWaitMaxMs) return true;
+    // Twice: the call may have been in its socket while another one ran.
+    return this.#waitMs + 2 * cost.meanMs > timeoutShare * timeoutMs;
+  }
+
+  #count({ cost, bytes }: Task, step: 1 | -1): void {
+    cost.waiting += step;
+    this.#size += step;
+    this.#bytes += step * bytes;
+    this.#waitMs = this.#size === 0 ? 0 : this.#waitMs + step * cost.meanMs;
+  }
+
+  /** In virtual time, handlers take no time and no call waits. */
+  #now(): number {
+    return this.#schedule.runner.monotonicMs?.() ?? 0;
+  }
+
+  async #work(): Promise<void> {
+    const { slices } = this.#schedule;
+    let grouped = 0;
+    while (this.#tasks.size > 0 && !this.#schedule.isEnded) {
+      const queued = this.#tasks.shift()!;
+      const cost = queued.task?.cost;
+      const startedAt = this.#now();
+      const outcome = this.#begin(queued, startedAt);
+      if (outcome === "async" && !(cost!.isCheap && ++grouped < groupSize && this.#size > 0)) {
+        grouped = 0;
+        for (let count = 0; count < microtasksBetween; count++) await undefined;
+      }
+      if (outcome !== "skipped") this.#measure(cost!, this.#now() - startedAt);
+      if (slices.isOver() && this.#size > 0) {
+        this.#backlogSince ??= startedAt;
+        await new Promise<void>((resolve) => slices.run(resolve));
+      }
+    }
+    this.#isWorking = false;
+    this.#backlogSince = undefined;
+  }
+
+  #begin(queued: QueuedTask, now: number): ReturnType<Task["begin"]> {
+    const { task, addedAt } = queued;
+    this.remove(queued);
+    if (task === undefined) return "skipped";
+    const { timeoutMs = Number.POSITIVE_INFINITY, cost } = task;
+    const waitedMs = now - addedAt;
+    if (waitedMs <= negligibleWaitMs || waitedMs + cost.meanMs <= timeoutShare * timeoutMs) return task.begin();
+    task.refuse();
+    return "skipped";
+  }
+
+  #measure(cost: HandlerCost, tookMs: number): void {
+    const beforeMs = cost.meanMs;
+    cost.add(tookMs);
+    this.#waitMs += cost.waiting * (cost.meanMs - beforeMs);
+  }
+}
