@@ -22,10 +22,12 @@ function blocksOf(page: string, language: string): string[] {
   );
 }
 
-test("docs/start.md has the same installation, and the same first two programs", () => {
+const [glance, listen, tell, calls, service] = blocksOf(readme, "js");
+
+test("docs/start.md has the same installation, and the same two processes", () => {
   const start = readFileSync("docs/start.md", "utf8");
   expect(blocksOf(start, "sh")[0]).toBe(blocksOf(readme, "sh")[0]);
-  expect(blocksOf(start, "js").slice(0, 2)).toEqual(blocksOf(readme, "js").slice(0, 2));
+  expect(blocksOf(start, "js").slice(0, 2)).toEqual([listen, tell]);
 });
 
 test("the two commands for a fresh machine are the package's scripts", () => {
@@ -35,8 +37,8 @@ test("the two commands for a fresh machine are the package's scripts", () => {
   expect(scripts.prepare).toContain("build");
 });
 
-test("the README has no program but the three that run here", () => {
-  expect(readme.match(/^```(?!sh$)\w+/gm)).toEqual(["```js", "```js", "```js"]);
+test("the README has no program but the five that run here", () => {
+  expect(readme.match(/^```(?!sh$)\w+/gm)).toEqual(Array(5).fill("```js"));
 });
 
 describe("in the project that the first lines make", () => {
@@ -58,9 +60,8 @@ describe("in the project that the first lines make", () => {
   /** Saves the programs, with a free port in place of the reader's. */
   async function savePrograms(): Promise<number> {
     const port = (await freePorts(1))[0]!;
-    const programs = blocksOf(readme, "js");
-    for (const [index, name] of ["listen.mjs", "tell.mjs", "service.mjs"].entries()) {
-      writeFileSync(join(cwd, name), programs[index]!.replace("7946", String(port)));
+    for (const [name, program] of Object.entries({ glance, listen, tell, calls, service })) {
+      writeFileSync(join(cwd, `${name}.mjs`), program!.replace("7946", String(port)));
     }
     return port;
   }
@@ -75,15 +76,21 @@ describe("in the project that the first lines make", () => {
     return { child, printed: () => printed };
   }
 
-  async function tell(): Promise<string> {
-    return (await run(process.execPath, ["tell.mjs"], { cwd, timeout: patienceMs })).stdout;
+  async function outputOf(name: string): Promise<string> {
+    return (await run(process.execPath, [name], { cwd, timeout: patienceMs })).stdout;
   }
+
+  test("the first program, and that with requests and jobs, run alone", async () => {
+    await savePrograms();
+    expect(await outputOf("glance.mjs")).toBe("new order: tea\n");
+    expect(await outputOf("calls.mjs")).toBe("{ item: 'tea', cents: 300 }\nsmall-cat.png\n");
+  });
 
   test("two programs hear each other", async () => {
     const port = await savePrograms();
     const { printed } = start("listen.mjs");
     await expect.poll(() => isListening(port)).toBe(true);
-    expect(await tell()).toBe("alive: 2\n");
+    expect(await outputOf("tell.mjs")).toBe("alive: 2\n");
     await expect.poll(printed).toBe("forget user:42\n");
   });
 
@@ -92,7 +99,7 @@ describe("in the project that the first lines make", () => {
     expect(blocksOf(readme, "sh")).toContain("HEARSAY_LISTEN=7946 node service.mjs\n");
     const { child, printed } = start("service.mjs", { HEARSAY_LISTEN: String(port) });
     await expect.poll(printed).toBe("forget user:7\n");
-    await tell();
+    await outputOf("tell.mjs");
     await expect.poll(printed).toBe("forget user:7\nforget user:42\n");
     child.kill("SIGTERM");
     expect(await once(child, "exit")).toEqual([0, null]);
