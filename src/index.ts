@@ -26,6 +26,7 @@ export {
 export type { Listener, ListenOptions } from "./api/emitter.js";
 export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export { globMatcher, globPrefix } from "./api/glob.js";
+export { GlobIndex } from "./api/glob-index.js";
 export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/inbox.js";
 export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
 export type { Delivery, Listening, MessageHandler, MessageListenOptions } from "./api/listeners.js";

@@ -115,6 +115,8 @@ test("docs/failure-detection.md has the times that follow from each preset", () 
 
 test("docs/cli has each flag of a command on its page, or on a page that it shares with others", () => {
   const pagesOf: Record<string, string[]> = {
+    dispatch: ["request"],
+    topics: ["request"],
     get: ["get-set"],
     set: ["get-set"],
     peer: ["peer", "classic-peer"],

@@ -4,39 +4,57 @@
 #   (umask 077; docker run --rm hearsay:0.4.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
 #   docker compose -f deploy/redis/compose.yaml up
 #
-# A program shares the network of its peer, so the Redis port stays on loopback. Replace `listener` and `teller`.
+# Replace `listener` and `teller`. A program and its peer share a network namespace, so the Redis port stays on loopback.
+# A third container holds that namespace, as in a pod. If the peer held it, its restart would cut the program off.
+# A program's `ports` and `networks` belong to that container too.
+x-pod: &pod
+  image: hearsay:0.4.0
+  entrypoint: [sleep, infinity]
+  init: true
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
 x-peer: &peer
   image: hearsay:0.4.0
-  command: [peer, --port=7946, --redis=6379, --secret-file=/run/secrets/hearsay, --http=8080]
+  command: [peer, --port=7946, --redis=6379, --secret-file=/run/secrets/hearsay, --http=7947]
   environment:
     # One name for each deployment, so that two deployments never merge.
     HEARSAY_NETWORK: example-redis
-    HEARSAY_PEERS: listener-peer:7946,teller-peer:7946
+    HEARSAY_PEERS: listener-pod:7946,teller-pod:7946
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   secrets: [hearsay]
+  # Not /readyz: that needs another peer. Commands wait at the Redis port until the peer has joined.
   healthcheck:
-    test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+    test: [CMD, node, -e, "fetch('http://127.0.0.1:7947/healthz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 5s
 
 services:
-  listener-peer: *peer
+  listener-pod: *pod
+  listener-peer:
+    <<: *peer
+    network_mode: service:listener-pod
   listener:
     image: redis:7-alpine
     command: [redis-cli, -u, "redis://127.0.0.1:6379", subscribe, news]
     restart: unless-stopped
-    network_mode: service:listener-peer
+    network_mode: service:listener-pod
     depends_on:
       listener-peer: { condition: service_healthy }
 
-  teller-peer: *peer
+  teller-pod: *pod
+  teller-peer:
+    <<: *peer
+    network_mode: service:teller-pod
   teller:
     image: redis:7-alpine
     command: [redis-cli, -u, "redis://127.0.0.1:6379", -r, "-1", -i, "1", publish, news, hello]
     restart: unless-stopped
-    network_mode: service:teller-peer
+    network_mode: service:teller-pod
     depends_on:
       teller-peer: { condition: service_healthy }
 

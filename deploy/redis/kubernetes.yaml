@@ -29,7 +29,8 @@ spec:
             - --port=7946
             - --redis=6379
             - --secret-file=/run/secrets/hearsay/secret
-            - --http=0.0.0.0:8080
+            # The containers of a pod share their ports, and the program may want 8080.
+            - --http=0.0.0.0:7947
             - --http-token-file=/run/secrets/hearsay/http-token
           env:
             - name: NAMESPACE
@@ -42,10 +43,11 @@ spec:
               value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
           ports:
             - { name: hearsay, containerPort: 7946 }
-            - { name: hearsay-http, containerPort: 8080 }
-          # The program starts when the peer has joined.
+            - { name: hearsay-http, containerPort: 7947 }
+          # The program starts when the Redis port is open. Its commands wait there until the peer has joined.
+          # Not /readyz: that needs another peer, so the first pod would never start.
           startupProbe:
-            httpGet: { path: /readyz, port: hearsay-http }
+            httpGet: { path: /healthz, port: hearsay-http }
             periodSeconds: 1
             failureThreshold: 120
           livenessProbe:

@@ -9,6 +9,8 @@ import { type GlobLiteral, globLiterals, globMatcher } from "./glob.js";
 
 /** Longer texts are cut, which bounds the number of lengths that a lookup tries. Two UUIDs fit. */
 const literalLengthMax = 80;
+/** A Redis pattern may have megabytes. One that is longer than this is not taken apart. */
+const patternLengthMax = 4_096;
 /** Where a pattern without a literal text is filed. Every name begins with it. */
 const anywhere: GlobLiteral = { text: "", place: "start" };
 const encoder = new TextEncoder();
@@ -87,7 +89,7 @@ export class GlobIndex<Value> {
       this.#tables[place].get(text.length)?.get(text)?.size ?? 0;
     // A text inside costs a scan of each name, so it is taken only if it is less crowded.
     const costOf = (literal: GlobLiteral): number => crowdOf(literal) + (literal.place === "inside" ? 0.5 : 0);
-    const literals = globLiterals(pattern).flatMap(shortened);
+    const literals = pattern.length > patternLengthMax ? [] : globLiterals(pattern).flatMap(shortened);
     const literal = literals.reduce((best, one) => (costOf(one) < costOf(best) ? one : best), literals[0] ?? anywhere);
     const matches = globMatcher(this.#bytesOf(pattern));
     const entry: Entry<Value> = { literal, matches, values: new Set(), order: this.#added++ };

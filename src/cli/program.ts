@@ -2,6 +2,7 @@
 import { Command } from "commander";
 import { version } from "../observe/version.js";
 import { askCommand } from "./commands/ask-command.js";
+import { dispatchCommand, requestCommand } from "./commands/call-commands.js";
 import { doctorCommand } from "./commands/doctor-command.js";
 import { getCommand, setCommand } from "./commands/latest-commands.js";
 import { peerCommand } from "./commands/peer-command.js";
@@ -13,6 +14,7 @@ import { seedCommand } from "./commands/seed-command.js";
 import { simCommand } from "./commands/sim-command.js";
 import { subscribeCommand } from "./commands/subscribe-command.js";
 import { topCommand } from "./commands/top-command.js";
+import { topicsCommand } from "./commands/topics-command.js";
 import { upCommand } from "./commands/up-command.js";
 import { writeNow } from "./terminal/output.js";
 
@@ -24,6 +26,9 @@ const commands = [
   publishCommand,
   subscribeCommand,
   askCommand,
+  requestCommand,
+  dispatchCommand,
+  topicsCommand,
   getCommand,
   setCommand,
   secretCommand,

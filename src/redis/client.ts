@@ -1,8 +1,9 @@
 /** One connection of a Redis client: reads its requests, runs them in order, and ends it. */
 import type { Socket } from "node:net";
+import type { Piece } from "./backlog.js";
 import { dispatch } from "./commands/dispatch.js";
 import type { Host, Session, Transaction } from "./commands/session.js";
-import { type LateReply, Output, type Piece } from "./output.js";
+import { type LateReply, Output } from "./output.js";
 import type { Binary } from "./resp/binary.js";
 import { error, type Protocol } from "./resp/replies.js";
 import { ProtocolError, RequestParser } from "./resp/request-parser.js";
@@ -16,6 +17,11 @@ const authLimitMs = 30_000;
 const unauthenticatedUnreadMaxBytes = 65_536;
 /** How long a closed connection stays, so that its client can read the last reply. */
 const lingerMs = 5_000;
+
+/** Limit for the `PUBLISH` commands of a pipeline that wait for their counts together. */
+const lateRepliesMax = 1_000;
+const publishes = /^(?:s?publish|exec|eval(?:sha)?)$/i;
+const needsNetwork = /^(?:[ps]?subscribe|s?publish|pubsub|exec|eval(?:sha)?)$/i;
 
 /** A client of a server. */
 export class Client implements Session {
@@ -38,7 +44,7 @@ export class Client implements Session {
   /** Messages that the running command causes for this client. They follow its reply, as in Redis 7.2. */
   readonly #ownMessages: Piece[] = [];
   #isRunning = false;
-  /** A request that waits until the outbox has room. */
+  /** A request that waits for the peer's join, for room in the outbox, or for earlier replies. */
   #postponed: Binary[] | undefined;
   #hasPublished = false;
   #isPaused = false;
@@ -54,6 +60,9 @@ export class Client implements Session {
     this.#output = new Output(socket, {
       tooSlow: (unread) => this.#drop(`it has left ${unread} unread`),
       caughtUp: () => (this.#isEnding ? this.#finish() : this.#resume()),
+      counted: (bytes) => {
+        host.statistics.outputBytes += bytes;
+      },
     });
     socket.on("data", (chunk: Buffer) => this.#read(chunk));
     socket.once("end", () => {
@@ -75,6 +84,7 @@ export class Client implements Session {
   }
 
   reply(reply: Binary | LateReply): void {
+    if (typeof reply === "string" && reply[0] === "-") this.host.statistics.errorReplies++;
     if (!this.silence.isOff && !this.silence.skipsThis) this.#output.add(reply);
   }
 
@@ -96,7 +106,7 @@ export class Client implements Session {
   disconnect(why?: string): void {
     if (this.#isEnding) return;
     this.host.hub.dropped++;
-    if (why !== undefined) this.host.warn(`disconnected the Redis client ${this.#title}: ${why}`);
+    if (why !== undefined) this.host.warn(`disconnected the Redis client ${this.title}: ${why}`);
     this.end();
   }
 
@@ -105,7 +115,7 @@ export class Client implements Session {
     this.#drop(`its message was not published: ${cause.message}`);
   }
 
-  get #title(): string {
+  get title(): string {
     return this.labels.name === "" ? this.address : `${this.address} (${this.labels.name.slice(0, 64)})`;
   }
 
@@ -113,6 +123,7 @@ export class Client implements Session {
     // An ending connection is still read. Unread bytes would make the system reset it, and discard the last reply.
     if (this.#isEnding) return;
     this.activeAt = performance.now();
+    this.host.statistics.inputBytes += chunk.length;
     this.#parser.push(chunk);
     if (this.#isPaused) return;
     if (this.#hasPublished && this.host.hub.bridge.outbox.isBehind) this.#slowDown();
@@ -140,11 +151,9 @@ export class Client implements Session {
   }
 
   #run(words: Binary[]): void {
-    const { outbox } = this.host.hub.bridge;
-    this.#postponed = outbox.isFull && /^(?:s?publish|exec)$/i.test(words[0] ?? "") ? words : undefined;
+    this.#postponed = this.#postpones(words[0] ?? "") ? words : undefined;
     if (this.#postponed !== undefined) {
       this.#pause();
-      void outbox.queued().then(() => this.#resume());
       return;
     }
     this.#isRunning = true;
@@ -153,9 +162,21 @@ export class Client implements Session {
     if (this.#ownMessages.length > 0) for (const piece of this.#ownMessages.splice(0)) this.#output.add(piece);
     this.silence.skipsThis = this.silence.skipsNext;
     this.silence.skipsNext = false;
-    if (!this.isAuthenticated && this.#socket.writableLength > unauthenticatedUnreadMaxBytes) {
+    if (!this.isAuthenticated && this.unreadBytes > unauthenticatedUnreadMaxBytes) {
       this.#drop("it has not authenticated, and does not read its replies");
-    } else if (this.#output.isWaiting && !this.#isEnding) this.#pause();
+    }
+  }
+
+  /** Whether a command must wait. If so, this client is resumed when the wait is over. */
+  #postpones(command: Binary): boolean {
+    const { hub } = this.host;
+    const { outbox } = hub.bridge;
+    const { isWaiting, lateReplies } = this.#output;
+    if (isWaiting && !(lateReplies < lateRepliesMax && /^s?publish$/i.test(command))) return true;
+    if (!hub.isReady && this.isAuthenticated && needsNetwork.test(command)) void hub.ready.then(() => this.#resume());
+    else if (outbox.isFull && publishes.test(command)) void outbox.queued().then(() => this.#resume());
+    else return false;
+    return true;
   }
 
   #fail(cause: Error): void {
@@ -202,7 +223,7 @@ export class Client implements Session {
   }
 
   #finish(): void {
-    this.#output.flush();
+    this.#output.flushAll();
     if (this.#socket.destroyed) return;
     this.#socket.resume().end();
     clearTimeout(this.#timer);

@@ -3,6 +3,7 @@ import { addMetrics, type Peer } from "../index.js";
 import { Bridge } from "./network/bridge.js";
 import { Census } from "./network/census.js";
 import { reservedPrefix } from "./network/wrapping.js";
+import { Refusals } from "./refusals.js";
 import { Subscriptions } from "./subscriptions.js";
 
 /** A server, as its hub sees it. */
@@ -19,6 +20,13 @@ export class Hub {
   readonly subscriptions: Subscriptions;
   readonly bridge: Bridge;
   readonly census: Census;
+  readonly refusals = new Refusals();
+  /**
+   * Resolves when a confirmation means something: the peer has joined, knows which messages are new, and is known to
+   * the other servers. Never rejects, and stays open if the hub ends first.
+   */
+  readonly ready: Promise<void>;
+  isReady = false;
   /** Connections that a server has ended or refused because of a limit, a fault or a loss. */
   dropped = 0;
   readonly #peer: Peer;
@@ -33,6 +41,7 @@ export class Hub {
     this.census = new Census(peer, this.subscriptions, warn, signal);
     this.bridge = new Bridge(peer, this.subscriptions, warn, signal);
     signal.addEventListener("abort", this.#addMetrics());
+    this.ready = this.#join();
     void this.#closeWithPeer();
   }
 
@@ -48,6 +57,24 @@ export class Hub {
     if (!this.#members.delete(member) || this.#members.size > 0) return;
     hubs.delete(this.#peer);
     this.#end.abort();
+  }
+
+  /** How many other peers this one has a link to, and how many it takes for alive. */
+  get reach(): { readonly neighbors: number; readonly others: number } {
+    const others = this.#peer.peers({ where: { status: "alive", isSelf: false } }).length;
+    return { neighbors: this.#peer.neighbors().length, others };
+  }
+
+  async #join(): Promise<void> {
+    const { signal } = this.#end;
+    try {
+      await Promise.all([this.#peer.ready({ atLeast: 1, signal }), this.#peer.caughtUp({ signal })]);
+      await this.census.announce();
+      this.isReady = true;
+    } catch {
+      // The peer or the last server has ended, and so will the waiting clients.
+      await new Promise(() => {});
+    }
   }
 
   /** Clients must not stay at a peer that hears nothing any more. */
@@ -72,6 +99,7 @@ export class Hub {
       counter("redis_published_total", "Messages from Redis clients", () => bridge.published),
       counter("redis_delivered_total", "Messages to Redis clients", () => subscriptions.deliveries),
       counter("redis_dropped_clients_total", "Redis clients dropped", () => this.dropped),
+      counter("redis_refused_commands_total", "Redis commands refused", () => this.refusals.count),
     ]);
   }
 }

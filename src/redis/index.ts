@@ -15,7 +15,7 @@ export interface RedisServer extends AsyncDisposable {
   readonly url: string;
   /** The port that it listens on. 0 for a Unix socket. */
   readonly port: number;
-  /** Disconnects all clients, frees the port, and waits until the peer has all their messages. The peer stays open. */
+  /** Disconnects all clients, frees the port, and waits until another peer has their messages, or warns. The peer stays open. */
   close(): Promise<void>;
 }
 

@@ -27,8 +27,8 @@ export interface ListenerOwner {
 export interface Listener {
   /** 0 for a Unix socket. */
   readonly port: number;
-  /** Accepts no more connections, and resolves when all have ended. */
-  close(): Promise<void>;
+  /** Accepts no more connections, and resolves when all have ended. `onLimit` comes before the rest is cut. */
+  close(onLimit: () => void): Promise<void>;
 }
 
 /** @throws ListenError; HearsayError `bad-option` for a certificate that can't be used */
@@ -50,8 +50,9 @@ export async function openListener({ place, tls, maxClients }: Settings, owner: 
   server.on("error", (error) => owner.warn(`cannot accept a Redis client: ${error.message}`));
   return {
     port: "path" in place ? 0 : (server.address() as AddressInfo).port,
-    async close() {
+    async close(onLimit) {
       const timer = setTimeout(() => {
+        onLimit();
         for (const socket of sockets) socket.destroy();
       }, closeLimitMs);
       await new Promise((resolve) => server.close(resolve));

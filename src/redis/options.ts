@@ -17,6 +17,11 @@ export interface RedisOptions {
   /** Further clients get an error, and are disconnected. Default: 10,000. */
   readonly maxClients?: number | undefined;
   /**
+   * Whose subscribers the reply to `PUBLISH` counts. `network` asks the other peers that serve Redis clients, so the
+   * reply takes a round trip. Default: `local`.
+   */
+  readonly publishCount?: "local" | "network" | undefined;
+  /**
    * Gets a line for each client that is disconnected or refused, and for other problems: at most ten a second.
    * Default: `process.emitWarning`.
    */

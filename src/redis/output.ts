@@ -1,12 +1,10 @@
 /** What waits to be written to one client: in order, with one write for each turn of the event loop, and limited. */
 import type { Socket } from "node:net";
-import type { Binary } from "./resp/binary.js";
+import { Backlog, type Piece } from "./backlog.js";
+import { type Binary, copyOf } from "./resp/binary.js";
 
 /** A reply that needs other peers. It is asked for when all before it is known, and never rejects. */
 export type LateReply = () => Promise<Binary>;
-
-/** Bytes for a client. A buffer is shared by all clients that get it. */
-export type Piece = Binary | Buffer;
 
 /** Redis' limits for a subscriber: this much at any time, or the soft limit for a minute. */
 const unreadMaxBytes = 33_554_432;
@@ -14,6 +12,8 @@ const unreadSoftMaxBytes = 8_388_608;
 const softLimitMs = 60_000;
 /** More is written at once, so that the client can read while the rest of a burst is worked off. */
 const collectedMaxBytes = 65_536;
+/** A backlog goes to the socket in writes of this size. A write counts as unread until all of it is taken. */
+const refillBytes = 262_144;
 
 /** What an output tells its client. */
 export interface OutputOwner {
@@ -21,6 +21,8 @@ export interface OutputOwner {
   tooSlow(unread: string): void;
   /** No late reply is missing any more. */
   caughtUp(): void;
+  /** Bytes were added. */
+  counted(bytes: number): void;
 }
 
 /** The output of one connection. */
@@ -30,8 +32,10 @@ export class Output {
   readonly #owner: OutputOwner;
   #collected: Binary = "";
   #isDue = false;
-  /** What follows a late reply that is still missing. Undefined if none is. */
-  #behind: (Piece | LateReply)[] | undefined;
+  /** What waits until the socket has drained. */
+  readonly #backlog = new Backlog();
+  /** The late replies that are missing, each with what follows it. */
+  readonly #late: { readonly reply: LateReply; readonly behind: Backlog }[] = [];
   #behindBytes = 0;
   /** The largest piece since the client had read everything. One message may be larger than the limits. */
   #largestBytes = 0;
@@ -40,51 +44,87 @@ export class Output {
   constructor(socket: Socket, owner: OutputOwner) {
     this.#socket = socket;
     this.#owner = owner;
-    socket.on("drain", () => this.#checkLimits()).once("close", () => clearTimeout(this.#softTimer));
+    socket.on("drain", () => this.#refill()).once("close", () => clearTimeout(this.#softTimer));
   }
 
   /** Whether a late reply is missing. */
   get isWaiting(): boolean {
-    return this.#behind !== undefined;
+    return this.#late.length > 0;
+  }
+
+  /** Number of late replies since the last time that none was missing. */
+  get lateReplies(): number {
+    return this.#late.length;
   }
 
   /** Bytes that the system has not taken yet. */
   get unreadBytes(): number {
-    return this.#socket.writableLength + this.#collected.length + this.#behindBytes;
+    return this.#socket.writableLength + this.#backlog.length + this.#collected.length + this.#behindBytes;
   }
 
   /** Adds bytes, or the place of a reply. */
   add(piece: Piece | LateReply): void {
     if (!this.#socket.writable) return;
-    if (typeof piece !== "function" && piece.length > this.#largestBytes) this.#largestBytes = piece.length;
-    if (this.#behind !== undefined) {
-      this.#behind.push(piece);
+    if (typeof piece === "function") {
+      if (this.#late.push({ reply: piece, behind: new Backlog() }) === 1) void this.#awaitInOrder();
+      return;
+    }
+    this.#count(piece);
+    if (this.#late.length === 0) this.#write(piece);
+    else {
+      this.#late.at(-1)!.behind.add(piece);
       this.#behindBytes += piece.length;
       this.#checkLimits();
-    } else if (typeof piece === "function") void this.#awaitInOrder(piece);
-    else this.#write(piece);
+    }
   }
 
-  /** Writes what was collected. */
-  flush(): void {
+  /** Gives the socket everything, because the connection is about to end. */
+  flushAll(): void {
+    this.#flush();
+    if (this.#socket.writable) for (const buffer of this.#backlog.take()) this.#socket.write(buffer);
+  }
+
+  #count({ length }: Piece): void {
+    if (length > this.#largestBytes) this.#largestBytes = length;
+    this.#owner.counted(length);
+  }
+
+  /** Writes what was collected, and then a buffer. */
+  #flush(buffer?: Buffer): void {
+    const socket = this.#socket;
     const collected = this.#collected;
     this.#collected = "";
-    if (!this.#socket.writable) return;
-    if (collected !== "") this.#socket.write(collected, "latin1");
+    if (!socket.writable) return;
+    if (socket.writableNeedDrain || this.#backlog.length > 0) {
+      this.#backlog.add(collected);
+      if (buffer !== undefined) this.#backlog.add(buffer);
+    } else {
+      if (buffer !== undefined) socket.cork();
+      // Behind an unfinished write, the socket keeps the string itself, with all that it was cut from.
+      if (collected !== "") socket.write(socket.writableLength > 0 ? copyOf(collected) : collected, "latin1");
+      if (buffer !== undefined) {
+        socket.write(buffer);
+        socket.uncork();
+      }
+    }
+    this.#checkLimits();
+  }
+
+  #refill(): void {
+    const socket = this.#socket;
+    while (this.#backlog.length > 0 && socket.writable && !socket.writableNeedDrain) {
+      socket.cork();
+      for (const buffer of this.#backlog.take(refillBytes)) socket.write(buffer);
+      socket.uncork();
+    }
     this.#checkLimits();
   }
 
   #write(piece: Piece): void {
-    if (typeof piece === "string") {
+    if (typeof piece !== "string") this.#flush(piece);
+    else {
       this.#collected += piece;
-      if (this.#collected.length >= collectedMaxBytes) this.flush();
-    } else if (this.#socket.writable) {
-      this.#socket.cork();
-      if (this.#collected !== "") this.#socket.write(this.#collected, "latin1");
-      this.#collected = "";
-      this.#socket.write(piece);
-      this.#socket.uncork();
-      this.#checkLimits();
+      if (this.#collected.length >= collectedMaxBytes) this.#flush();
     }
     if (this.#isDue) return;
     this.#isDue = true;
@@ -96,21 +136,21 @@ export class Output {
     Output.#due = [];
     for (const output of due) {
       output.#isDue = false;
-      output.flush();
+      output.#flush();
     }
   }
 
-  async #awaitInOrder(first: LateReply): Promise<void> {
-    this.#behind = [first];
+  async #awaitInOrder(): Promise<void> {
     // The list grows while this waits.
-    for (const piece of this.#behind) {
+    for (const { reply, behind } of this.#late) {
       if (!this.#socket.writable) break;
-      this.#behindBytes -= piece.length;
-      const known = typeof piece === "function" ? await piece() : piece;
-      this.#largestBytes = Math.max(this.#largestBytes, known.length);
+      const known = await reply();
+      this.#count(known);
       this.#write(known);
+      this.#behindBytes -= behind.length;
+      for (const buffer of behind.take()) this.#write(buffer);
     }
-    this.#behind = undefined;
+    this.#late.length = 0;
     this.#behindBytes = 0;
     this.#owner.caughtUp();
   }

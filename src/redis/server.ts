@@ -9,6 +9,7 @@ import { type Listener, openListener } from "./listener.js";
 import { type Binary, bytesOf } from "./resp/binary.js";
 import { error } from "./resp/replies.js";
 import type { Settings } from "./settings.js";
+import { Statistics } from "./statistics.js";
 
 const warningsPerSecondMax = 10;
 
@@ -19,6 +20,9 @@ export class Server implements Host {
   readonly maxClients: number;
   readonly startedAt = performance.now();
   readonly hasPassword: boolean;
+  readonly countsNetwork: boolean;
+  readonly statistics = new Statistics();
+  readonly scriptDigests = new Set<string>();
   readonly #settings: Settings;
   readonly #passwordDigest: Buffer;
   readonly #opening: Promise<Listener>;
@@ -31,10 +35,11 @@ export class Server implements Host {
   private constructor(peer: Peer, settings: Settings) {
     this.maxClients = settings.maxClients;
     this.hasPassword = settings.password !== undefined;
+    this.countsNetwork = settings.publishCount === "network";
     this.#settings = settings;
     this.#passwordDigest = digestOf(Buffer.from(settings.password ?? ""));
     this.hub = Hub.join(peer, this);
-    this.#opening = this.hub.census.announced.then(() => openListener(settings, this));
+    this.#opening = openListener(settings, this);
   }
 
   /** Resolves when it listens. Throws like `serveRedis`. */
@@ -56,7 +61,9 @@ export class Server implements Host {
     }
     const client = new Client(this, ++this.#lastId, socket);
     this.clients.add(client);
-    if (this.clients.size <= this.maxClients) return;
+    const isWelcome = this.clients.size <= this.maxClients;
+    this.statistics[isWelcome ? "connections" : "rejectedConnections"]++;
+    if (isWelcome) return;
     client.reply(error("ERR max number of clients reached"));
     client.disconnect(`the limit is ${this.maxClients} clients`);
   }
@@ -66,16 +73,18 @@ export class Server implements Host {
     return !this.hasPassword || timingSafeEqual(digestOf(bytesOf(guess)), this.#passwordDigest);
   }
 
-  warn(line: string): void {
+  warn(line: string): boolean {
     const { onWarning } = this.#settings;
     // The application's function must not run, or throw, in the middle of a command.
-    if (++this.#warnings <= warningsPerSecondMax) queueMicrotask(() => onWarning(line));
-    if (this.#warnings > 1) return;
+    if (++this.#warnings > warningsPerSecondMax) return false;
+    queueMicrotask(() => onWarning(line));
+    if (this.#warnings > 1) return true;
     setTimeout(() => {
       const unsaid = this.#warnings - warningsPerSecondMax;
       this.#warnings = 0;
       if (unsaid > 0) onWarning(`… and ${unsaid} more warnings about Redis clients`);
     }, 1_000).unref();
+    return true;
   }
 
   close(): Promise<void> {
@@ -84,11 +93,20 @@ export class Server implements Host {
   }
 
   async #close(): Promise<void> {
-    for (const client of this.clients) client.end();
+    // These lines are the last ones, so the limit of lines must not hide them.
+    const tellLoss = (line: string): void => queueMicrotask(() => this.#settings.onWarning(line));
+    const clients = [...this.clients];
+    for (const client of clients) client.end();
     // `start` reports a listener that has failed.
     const listener = await this.#opening.catch(() => undefined);
     this.hub.leave(this);
-    await Promise.all([listener?.close(), this.hub.bridge.outbox.queued()]);
+    const closing = listener?.close(() => {
+      const count = clients.filter(({ unreadBytes }) => unreadBytes > 0).length;
+      if (count > 0) tellLoss(`the Redis port has closed before ${count} of its clients had read everything`);
+    });
+    const doubt = await this.hub.bridge.outbox.confirm();
+    if (doubt !== undefined) tellLoss(`the last messages of Redis clients may not have reached other peers: ${doubt}`);
+    await closing;
   }
 }
 

@@ -12,6 +12,7 @@ export interface Settings {
   readonly password: string | undefined;
   readonly tls: RedisTlsOptions | undefined;
   readonly maxClients: number;
+  readonly publishCount: "local" | "network";
   readonly onWarning: (line: string) => void;
 }
 
@@ -23,6 +24,7 @@ const optionTypes = {
   tls: "object",
   insecure: "boolean",
   maxClients: "number",
+  publishCount: "string",
   onWarning: "function",
 } as const satisfies Record<keyof RedisOptions, string>;
 
@@ -36,10 +38,13 @@ const socketPathMaxBytes = process.platform === "linux" ? 107 : 103;
 /** @throws HearsayError `bad-option` */
 export async function settingsOf(options: RedisOptions): Promise<Settings> {
   checkTypes(options);
-  const { tls, insecure = false, maxClients = 10_000 } = options;
+  const { tls, insecure = false, maxClients = 10_000, publishCount = "local" } = options;
   const { onWarning = (line) => process.emitWarning(line, "HearsayWarning") } = options;
   if (!Number.isInteger(maxClients) || maxClients < 1) {
     throw badOption(`maxClients must be an integer of at least 1, not ${maxClients}`);
+  }
+  if (publishCount !== "local" && publishCount !== "network") {
+    throw badOption(`publishCount must be "local" or "network", not ${JSON.stringify(publishCount)}`);
   }
   const place = placeOf(options);
   const password = await passwordOf(options.password, onWarning);
@@ -48,7 +53,7 @@ export async function settingsOf(options: RedisOptions): Promise<Settings> {
     const danger = `other machines can reach the Redis port on ${place.host}, so it needs ${lacks.join(" and ")}`;
     throw new HearsayError("bad-option", `${danger}: pass password and tls, or insecure: true`, { cause: { danger } });
   }
-  return { place, password, tls, maxClients, onWarning };
+  return { place, password, tls, maxClients, publishCount, onWarning };
 }
 
 function checkTypes(options: RedisOptions): void {

@@ -1,6 +1,6 @@
 /** Which clients of this peer subscribe to what, and the delivery of a message to them. */
-import { globMatcher, globPrefix } from "../index.js";
-import type { Piece } from "./output.js";
+import { GlobIndex, globMatcher } from "../index.js";
+import type { Piece } from "./backlog.js";
 import { type Binary, bytesOf, copyOf } from "./resp/binary.js";
 import { bulk, type Protocol, pushHeader } from "./resp/replies.js";
 
@@ -26,8 +26,6 @@ interface Audience {
   readonly since: Map<Subscriber, number>;
   /** The beginning of its messages in each protocol. */
   readonly heads: Readonly<Record<Protocol, Binary>>;
-  /** Only for patterns. */
-  readonly glob: { readonly prefix: Binary; readonly matches: (name: Uint8Array) => boolean } | undefined;
 }
 
 /** A larger message is encoded once, and its subscribers share the memory. */
@@ -43,6 +41,7 @@ export class Subscriptions {
     pattern: new Map(),
     shard: new Map(),
   };
+  readonly #patterns = new GlobIndex<Audience>(bytesOf);
   readonly #now: () => number;
 
   /** @param now - the clock of the peer */
@@ -59,9 +58,11 @@ export class Subscriptions {
 
   remove(subscriber: Subscriber, kind: Kind, name: Binary): void {
     if (!subscriber.names[kind].delete(name)) return;
-    const { since } = this.#audiences[kind].get(name)!;
-    since.delete(subscriber);
-    if (since.size === 0) this.#audiences[kind].delete(name);
+    const audience = this.#audiences[kind].get(name)!;
+    audience.since.delete(subscriber);
+    if (audience.since.size > 0) return;
+    this.#audiences[kind].delete(name);
+    if (kind === "pattern") this.#patterns.delete(name, audience);
   }
 
   removeAll(subscriber: Subscriber): void {
@@ -71,6 +72,12 @@ export class Subscriptions {
   /** Number of subscribers of a name. */
   count(kind: Kind, name: Binary): number {
     return this.#audiences[kind].get(name)?.since.size ?? 0;
+  }
+
+  /** Number of deliveries that a message on a channel would cause, with those to patterns. */
+  receivers(kind: Kind, name: Binary): number {
+    const matching = kind === "channel" ? this.#patterns.find(name) : [];
+    return matching.reduce((sum, { since }) => sum + since.size, this.count(kind, name));
   }
 
   /** Number of names that have subscribers. */
@@ -107,11 +114,7 @@ export class Subscriptions {
       this.#send(exact, body, publishedBy);
     }
     if (kind === "shard" || this.#audiences.pattern.size === 0) return this.deliveries - before;
-    let nameBytes: Buffer | undefined;
-    for (const audience of this.#audiences.pattern.values()) {
-      if (!name.startsWith(audience.glob!.prefix)) continue;
-      nameBytes ??= bytesOf(name);
-      if (!audience.glob!.matches(nameBytes)) continue;
+    for (const audience of this.#patterns.find(name)) {
       body ??= bodyOf(name, payload);
       this.#send(audience, body, publishedBy);
     }
@@ -129,14 +132,13 @@ export class Subscriptions {
   }
 
   #open(kind: Kind, name: Binary): Audience {
-    const glob = kind === "pattern" ? { prefix: prefixOf(name), matches: globMatcher(bytesOf(name)) } : undefined;
     const audience = {
       name,
       since: new Map(),
       heads: kind === "pattern" ? headsOf(4, "pmessage", name) : channelHeads[kind],
-      glob,
     };
     this.#audiences[kind].set(name, audience);
+    if (kind === "pattern") this.#patterns.add(name, audience);
     return audience;
   }
 }
@@ -144,12 +146,6 @@ export class Subscriptions {
 function headsOf(itemCount: number, ...words: Binary[]): Record<Protocol, Binary> {
   const items = words.map(bulk).join("");
   return { 2: pushHeader(2, itemCount) + items, 3: pushHeader(3, itemCount) + items };
-}
-
-/** Enough of a pattern's literal beginning to rule out most names. */
-function prefixOf(pattern: Binary): Binary {
-  // The cut may separate a backslash from its byte, so the last byte does not count.
-  return pattern.length <= 256 ? globPrefix(pattern) : globPrefix(pattern.slice(0, 256)).slice(0, -1);
 }
 
 /** The end of a message, which is the same for all subscribers: its channel and its payload. */

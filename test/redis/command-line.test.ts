@@ -54,9 +54,15 @@ test("clients and channels show in the metrics", async () => {
   await until(() => urlOf() !== undefined, "the endpoint listens");
   const metrics = await (await fetch(new URL("/metrics", urlOf() as string))).text();
   expect(metrics.match(/^hearsay_redis_.*/gm)).toEqual(
-    ["clients 3", "channels 3", "patterns 1", "published_total 1", "delivered_total 2", "dropped_clients_total 0"].map(
-      (line) => `hearsay_redis_${line}`,
-    ),
+    [
+      "clients 3",
+      "channels 3",
+      "patterns 1",
+      "published_total 1",
+      "delivered_total 2",
+      "dropped_clients_total 0",
+      "refused_commands_total 0",
+    ].map((line) => `hearsay_redis_${line}`),
   );
 });
 

@@ -1,4 +1,5 @@
 /** Where the server differs from Redis 7.0, or where random requests don't reach. */
+import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { dial, request, servedPeer, subscriber } from "./wire-client.js";
 
@@ -78,4 +79,73 @@ test("INFO, COMMAND and HELP describe the server", async () => {
   expect(await client.call("COMMAND")).toHaveLength((await client.call("COMMAND", "COUNT")) as number);
   expect(await client.call("COMMAND", "INFO", "publish")).toEqual([["publish", 3, [], 0, 0, 0, [], [], [], []]]);
   expect(await client.call("PUBSUB", "HELP")).toContain("PUBSUB NUMSUB [channel ...]");
+});
+
+test("a refused command is logged once, without its arguments, and counted each time", async () => {
+  const server = await servedPeer();
+  const client = await dial(server);
+  await client.call("CLIENT", "MAINT_NOTIFICATIONS", "ON");
+  for (let i = 0; i < 3; i++) {
+    for (const words of [["set", "lock", "private"], ["EVAL", "return 1", "0"], ["odd\x1b"]])
+      await client.call(...words);
+  }
+  expect(server.warnings).toEqual([
+    expect.stringMatching(/^refused the command SET: Hearsay is not a key-value store.*client 127.0.0.1:/),
+    expect.stringMatching(/^refused the command EVAL: /),
+    expect.stringMatching(/^refused the command ODD\?: Hearsay has no such command/),
+  ]);
+  expect(server.warnings.join()).not.toContain("private");
+  expect(await client.call("INFO", "hearsay")).toContain("hearsay_refused_commands:9\r\n");
+});
+
+test("a refusal that a full log has left out is logged at its next time", async () => {
+  const server = await servedPeer();
+  const client = await dial(server);
+  client.write([..."abcdefghijk"].map((name) => request(name)).join(""));
+  await client.take(11);
+  await expect
+    .poll(async () => (await client.call("k")) && server.warnings.join(), { interval: 200 })
+    .toContain("command K");
+});
+
+test.each([
+  "for i = 2, #ARGV do\n  redis.call('publish', ARGV[i], ARGV[1])\nend",
+  'for i = 2, #ARGV do redis.call("publish", ARGV[i], ARGV[1]) end',
+  "  for at=2,#ARGV do redis.call('PUBLISH',ARGV[at],ARGV[1]);end\n",
+])("the script %j publishes on each channel, by its text or its digest", async (script) => {
+  const server = await servedPeer();
+  const [listener, client] = [await subscriber(server, "PSUBSCRIBE", "*"), await dial(server)];
+  const digest = createHash("sha1").update(script).digest("hex");
+  expect(await client.call("EVALSHA", digest, "0", "lost", "a")).toMatch(/^-NOSCRIPT/);
+  expect(await client.call("EVAL", script, "0", "one", "a", "b")).toBe(null);
+  expect(await client.call("SCRIPT", "EXISTS", digest, "0")).toEqual([1, 0]);
+  expect(await client.call("SCRIPT", "FLUSH")).toBe("OK");
+  expect(await client.call("SCRIPT", "LOAD", script)).toBe(digest);
+  expect(await client.call("EVALSHA", digest, "1", "key", "two", "c")).toBe(null);
+  const heard = ((await listener.take(3)) as string[][]).map(([, , channel, payload]) => `${channel} ${payload}`);
+  expect(heard).toEqual(["a one", "b one", "c two"]);
+  expect(await client.call("EVAL", script, "3", "x")).toMatch(/^-ERR Number of keys/);
+  expect(await client.call("EVAL", script, "0", "x".repeat(2 ** 20), ...Array(200).fill("a"))).toMatch(/too large/);
+  for (const other of [script.replace("2", "1"), `${script} return 1`]) {
+    expect(await client.call("EVAL", other, "0", "x", "a")).toMatch(/no keys or scripts/);
+    expect(await client.call("SCRIPT", "LOAD", other)).toMatch(/no keys or scripts/);
+  }
+});
+
+test("INFO counts connections, commands, errors and bytes", async () => {
+  const client = await dial(await servedPeer());
+  const requests = request("PING") + request("PING") + request("ECHO") + request("SELECT", "99");
+  client.write(requests);
+  await client.take(4);
+  const text = (await client.call("INFO", "ALL")) as string;
+  expect(Object.fromEntries(text.split("\r\n").map((line) => line.split(":")))).toMatchObject({
+    total_connections_received: "1",
+    total_commands_processed: "3",
+    total_error_replies: "2",
+    total_net_input_bytes: `${requests.length + request("INFO", "ALL").length}`,
+    total_net_output_bytes: expect.stringMatching(/^[1-9]/),
+    cmdstat_ping: expect.stringMatching(/^calls=2,usec=\d+,usec_per_call=[\d.]+,rejected_calls=0,failed_calls=0$/),
+    cmdstat_echo: expect.stringContaining("rejected_calls=1"),
+    cmdstat_select: expect.stringContaining("failed_calls=1"),
+  });
 });

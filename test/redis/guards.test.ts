@@ -205,6 +205,29 @@ describe("a subscriber that does not read", () => {
     expect(server.warnings).toEqual([expect.stringContaining("it has left more than 32 MiB unread")]);
   });
 
+  test("gets its backlog in order when it reads again", async () => {
+    const server = await servedPeer();
+    const [slow, publisher] = [await subscriber(server, "SUBSCRIBE", "a"), await dial(server)];
+    slow.socket.pause();
+    const payloads = Array.from({ length: 2_000 }, (_, index) =>
+      `${index}\xff`.padEnd(index % 5 === 0 ? 20_000 : index),
+    );
+    publisher.write(payloads.map((payload) => request("PUBLISH", "a", payload)).join(""));
+    await publisher.take(payloads.length);
+    const expected = payloads.map((payload) => request("message", "a", payload)).join("");
+    slow.socket.resume();
+    await slow.until(() => slow.text.length >= expected.length);
+    expect(slow.text === expected).toBe(true);
+  });
+
+  test("is named in the log if the server closes first", async () => {
+    const server = await servedPeer();
+    (await subscriber(server, "SUBSCRIBE", "a")).socket.pause();
+    await (await dial(server)).call("PUBLISH", "a", mebibyte.repeat(24));
+    await server.close();
+    expect(server.warnings).toContain("the Redis port has closed before 1 of its clients had read everything");
+  });
+
   test("is disconnected after a minute above 8 MiB, unless it has caught up", async () => {
     const server = await servedPeer();
     const [slow, late] = [await subscriber(server, "SUBSCRIBE", "a"), await subscriber(server, "SUBSCRIBE", "a")];

@@ -200,14 +200,79 @@ test("a new peer's subscribers stay, though the network has dropped messages fro
   await network.advance(5_000);
   const server = await served(network.addPeer());
   const gap = server.peer.once("gap");
-  const listener = await subscriber(server, "SUBSCRIBE", "a");
-  await network.advance(1);
-  await network.until(writer.publish("a", "while it joins"));
+  const subscribing = subscriber(server, "SUBSCRIBE", "a");
   expect(await network.until(gap)).toMatchObject({ first: 1 });
+  await network.advance(5_000);
+  const listener = await subscribing;
   await network.until(writer.publish("a", "later"));
   await network.advance(60_000);
-  expect(await listener.take(2)).toEqual([message("a", "while it joins"), message("a", "later")]);
+  expect(await listener.next()).toEqual(message("a", "later"));
   expect(server.warnings).toEqual([]);
+});
+
+test("nothing is confirmed before the peer has joined, and INFO tells its status", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2, config: { reconcile: { history: "none" } } }));
+  const writer = network.peers[0]!;
+  await network.until(writer.publish("a", "earlier"));
+  await network.advance(5_000);
+  const server = await served(network.addPeer());
+  const [listener, publisher, operator] = [await dial(server), await dial(server), await dial(server)];
+  const status = async () => /hearsay_status:(\w+)/.exec((await operator.call("INFO")) as string)![1];
+  listener.write(request("PING") + request("SUBSCRIBE", "a"));
+  publisher.write(request("PING") + request("PUBLISH", "b", "x"));
+  await Promise.all([listener.next(), publisher.next()]);
+  expect([await status(), listener.text, publisher.text]).toEqual(["joining", "", ""]);
+  await network.advance(1_000);
+  await Promise.all([listener.next(), publisher.next()]);
+  await network.until(writer.publish("a", "new"));
+  await network.advance(1_000);
+  expect([await listener.next(), await status()]).toEqual([message("a", "new"), "connected"]);
+  network.partition([server.peer], network.peers.slice(0, 2));
+  await network.advance(60_000);
+  expect(await status()).toBe("alone");
+  await server.close();
+  expect(server.warnings).toEqual([expect.stringMatching(/^the last messages of Redis clients may not have reached/)]);
+});
+
+test("a subscriber of a peer that has started alone gets what was published after its confirmation", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2, config: { reconcile: { history: "none" } } }));
+  const [writer, other] = network.peers as [Peer, Peer];
+  await network.until(writer.publish("a", "earlier"));
+  const peer = network.addPeer();
+  network.partition([peer], [writer, other]);
+  const server = await served(peer);
+  await network.advance(60_000);
+  const listener = await subscriber(server, "SUBSCRIBE", "a");
+  await network.until(writer.publish("a", "since"));
+  network.heal();
+  await network.advance(120_000);
+  expect(await listener.next()).toEqual(message("a", "since"));
+});
+
+test("a server that closes waits until another peer has its messages, and then has nothing to tell", async () => {
+  const { here, there, publisher } = await twoServers();
+  const listener = await subscriber(here, "SUBSCRIBE", "a");
+  publisher.write(request("PUBLISH", "a", "x".repeat(1_000)).repeat(500));
+  await publisher.take(500);
+  const news = here.peer.subscribe("a");
+  await there.close();
+  expect([news.buffered, there.warnings]).toEqual([500, []]);
+  await listener.take(500);
+});
+
+test("PUBLISH can count the whole network, with one question for a pipeline", async () => {
+  const [here, there] = await servedPeers(2, { publishCount: "network" });
+  for (const server of [here!, here!, there!]) await subscriber(server, "SUBSCRIBE", "a");
+  await subscriber(here!, "PSUBSCRIBE", "[ab]");
+  await subscriber(here!, "SSUBSCRIBE", "a");
+  const [publisher, ask] = [await dial(there!), vi.spyOn(there!.peer, "ask")];
+  publisher.write([..."abc"].map((channel) => request("PUBLISH", channel, "x")).join("") + request("PING"));
+  expect(await publisher.take(4)).toEqual([4, 1, 0, "PONG"]);
+  expect(ask).toHaveBeenCalledTimes(1);
+  publisher.write(request("MULTI") + request("SPUBLISH", "a", "x") + request("PUBLISH", "b", "x") + request("EXEC"));
+  expect((await publisher.take(4))[3]).toEqual([1, 1]);
+  publisher.write(request("PUBLISH", "b", "x").repeat(2_500));
+  expect(await publisher.take(2_500)).toEqual(Array(2_500).fill(1));
 });
 
 test.runIf(process.env.HEARSAY_LONG)("a transaction of more messages than the peer's queue takes arrives", async () => {

@@ -13,7 +13,7 @@ import { freePorts } from "../support/ports.js";
 import { isInstalled } from "./redis-server.js";
 import { secret } from "./wire-client.js";
 
-const composed = parse(readFileSync("deploy/redis/compose.yaml", "utf8"));
+const composed = parse(readFileSync("deploy/redis/compose.yaml", "utf8"), { merge: true });
 const deployment = parse(readFileSync("deploy/redis/kubernetes.yaml", "utf8"));
 const [sidecar] = deployment.spec.template.spec.initContainers;
 
@@ -47,6 +47,25 @@ test("the peers have the image of this version", () => {
   expect([sidecar.image, composed["x-peer"].image]).toEqual([0, 1].map(() => `hearsay:${packageJson.version}`));
 });
 
+test("a lone sidecar passes the checks that let its program start, and leaves port 8080 free", async () => {
+  const workshop = new Workshop();
+  const peer = workshop.run(["peer", "--json", "--host=127.0.0.1", "--redis=0", "--http=0"]);
+  const urlOf = () => peer.events().find(({ event }) => event === "http")?.url as string | undefined;
+  await until(() => urlOf() !== undefined, "the endpoint listens", peer);
+  const composePath = /:7947(\/\w+)/.exec(composed["x-peer"].healthcheck.test.at(-1))![1];
+  for (const path of [sidecar.startupProbe.httpGet.path, sidecar.livenessProbe.httpGet.path, composePath]) {
+    expect((await fetch(new URL(path, urlOf()))).status).toBe(200);
+  }
+  expect(JSON.stringify([deployment, composed])).not.toContain("8080");
+});
+
+test.each(["listener", "teller"])("in Compose, the network namespace of %s outlives its peer", (name) => {
+  const { [name]: program, [`${name}-peer`]: peer, [`${name}-pod`]: pod } = composed.services;
+  expect([program.network_mode, peer.network_mode]).toEqual([`service:${name}-pod`, `service:${name}-pod`]);
+  expect(pod.entrypoint).toEqual(["sleep", "infinity"]);
+  expect(peer.environment.HEARSAY_PEERS).toContain(`${name}-pod:7946`);
+});
+
 test.runIf(isInstalled("redis-tools", "redis-cli", "--version"))(
   "with the commands of both files, a message goes from one program to the other",
   async () => {
@@ -63,7 +82,7 @@ test.runIf(isInstalled("redis-tools", "redis-cli", "--version"))(
         word
           .replace(/\/run\/secrets\/(hearsay\/)?/, "")
           .replace("0.0.0.0", "127.0.0.1")
-          .replace(/7946|6379|8080/, (port) => `${{ 7946: peer, 6379: redis, 8080: http }[port]}`),
+          .replace(/7946|6379|7947/, (port) => `${{ 7946: peer, 6379: redis, 7947: http }[port]}`),
       );
     // As in the Compose file, each peer finds itself in the list too.
     const env = { HEARSAY_PEERS: ports.map(([peer]) => `127.0.0.1:${peer}`).join() };

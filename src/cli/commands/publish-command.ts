@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
-import { peerDefaults } from "../../core/config.js";
 import { action } from "../action.js";
 import { exitFine, exitInterrupted } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
@@ -11,6 +10,7 @@ import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
 import { takeTerminal } from "../terminal/departure.js";
 import { withProgress } from "../terminal/output.js";
+import { wholeInput } from "../terminal/whole-input.js";
 import type { VisitOptions } from "../visit.js";
 
 /** The options of `hearsay publish`. */
@@ -72,20 +72,6 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   const isDone = await Promise.race([work(), stopped]).finally(() => peer.close());
   if (isDone) return exitFine;
   throw new Failure("stopped before another peer had the message", exitInterrupted);
-}
-
-/** Reads all of standard input. Throws a {@link Failure} if it is larger than a message may be. */
-async function wholeInput(): Promise<Uint8Array> {
-  const { maxPayloadBytes } = peerDefaults;
-  const pieces: Buffer[] = [];
-  let bytes = 0;
-  for await (const piece of process.stdin) {
-    pieces.push(piece as Buffer);
-    bytes += (piece as Buffer).length;
-    if (bytes > maxPayloadBytes)
-      throw usageFailure(`a message can have at most ${maxPayloadBytes} bytes, and this input has more`);
-  }
-  return Buffer.concat(pieces);
 }
 
 const publishExamples = `

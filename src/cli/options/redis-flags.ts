@@ -14,6 +14,7 @@ export interface RedisFlags {
   readonly redisTlsKey?: string;
   readonly redisInsecure?: boolean;
   readonly redisMaxClients?: number;
+  readonly redisPublishCount?: "local" | "network";
 }
 
 /** Adds the flags to a command. */
@@ -35,7 +36,13 @@ export function withRedisFlags(command: Command): Command {
     .option("--redis-tls-cert <file>", "certificate of the Redis port, which then speaks only TLS")
     .option("--redis-tls-key <file>", "private key of that certificate")
     .option("--redis-insecure", "let Redis clients of other machines in without a password, or without TLS")
-    .option("--redis-max-clients <count>", "most Redis clients at a time (default: 10000)", countValue(1, 1_000_000));
+    .option("--redis-max-clients <count>", "most Redis clients at a time (default: 10000)", countValue(1, 1_000_000))
+    .addOption(
+      new Option(
+        "--redis-publish-count <scope>",
+        "whose subscribers the reply to PUBLISH counts (default: local)",
+      ).choices(["local", "network"]),
+    );
 }
 
 function redisValue(text: string): RedisPlace {

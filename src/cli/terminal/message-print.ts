@@ -21,7 +21,7 @@ export function messageLine(message: ReceivedMessage, isChat: boolean): string {
 }
 
 /** The payload, with a line end. A payload that is not UTF-8 is in base64. */
-export function payloadText(message: ReceivedMessage): string {
+export function payloadText(message: WithPayload): string {
   const text = textOrBase64(message);
   return text.endsWith("\n") ? text : `${text}\n`;
 }

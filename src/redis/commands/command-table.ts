@@ -4,12 +4,22 @@ import { array, bulk, integer, map, nil } from "../resp/replies.js";
 import { clientCommands } from "./client-commands.js";
 import { connectionCommands } from "./connection-commands.js";
 import { pubsubCommands } from "./pubsub-commands.js";
+import { scriptCommands } from "./script-commands.js";
 import { serverCommands } from "./server-commands.js";
 import { type Command, type Commands, keywordOf, type Session } from "./session.js";
 import { transactionCommands } from "./transaction-commands.js";
 
 /** Commands whose second word is a subcommand. */
-export const containers: ReadonlySet<string> = new Set(["client", "command", "config", "function", "pubsub"]);
+export const containers: ReadonlySet<string> = new Set([
+  "client",
+  "command",
+  "config",
+  "function",
+  "latency",
+  "pubsub",
+  "script",
+  "slowlog",
+]);
 
 /** Name, arity, flags, the places of keys, categories, tips, key specifications and subcommands. */
 function describe({ protocol }: Session, name: string): Binary {
@@ -49,7 +59,13 @@ const describingCommands: Commands = {
 
 /** Each command by its name in lower case. */
 export const commands: ReadonlyMap<string, Command> = new Map(
-  [pubsubCommands, connectionCommands, clientCommands, transactionCommands, serverCommands, describingCommands].flatMap(
-    (some) => Object.entries(some),
-  ),
+  [
+    pubsubCommands,
+    connectionCommands,
+    clientCommands,
+    transactionCommands,
+    scriptCommands,
+    serverCommands,
+    describingCommands,
+  ].flatMap((some) => Object.entries(some)),
 );

@@ -3,11 +3,15 @@ import type { Binary } from "../resp/binary.js";
 import { error } from "../resp/replies.js";
 import { commands, containers } from "./command-table.js";
 import { keyCommands } from "./key-commands.js";
-import { type Command, isSubscribed, keywordOf, quoted, type Session, wrongArity } from "./session.js";
+import { type Command, isSubscribed, keywordOf, quoted, runCommand, type Session, wrongArity } from "./session.js";
 import { queue } from "./transaction-commands.js";
 
 /** A web page can make a browser send a request to this port, with commands in its body. These lines come first. */
 const httpWords: ReadonlySet<string> = new Set(["post", "host:"]);
+
+/** Clients send these to find out whether the server has them, and work without. */
+const probes: ReadonlySet<string> = new Set(["client|maint_notifications"]);
+const noKeys = "Hearsay is not a key-value store. It has pub/sub, but no keys or scripts";
 
 /** Works off a request of at least one word. */
 export function dispatch(session: Session, words: readonly Binary[]): void {
@@ -16,32 +20,46 @@ export function dispatch(session: Session, words: readonly Binary[]): void {
   const command = first.includes("|") ? undefined : commands.get(name);
   if (command === undefined) {
     if (httpWords.has(first)) session.disconnect("it sent an HTTP request, perhaps for a web page");
-    else refuse(session, name, whyUnknown(first, words));
+    else {
+      // A line like `GET / HTTP/1.1` is logged at its `Host:`, and must not use up the one line for `GET`.
+      const isQuiet = probes.has(name) || (words.length === 3 && words[2]!.startsWith("HTTP/"));
+      if (!isQuiet) report(session, name, keyCommands.has(first) ? noKeys : "Hearsay has no such command");
+      refuse(session, name, whyUnknown(first, words));
+    }
     return;
   }
-  const refusal = refusalOf(session, name, command, words.length);
+  const refusal = refusalOf(session, name, command, words);
   if (refusal !== undefined) {
+    session.host.statistics.of(name).rejected++;
+    report(session, name, refusal.endsWith(noKeys) ? noKeys : refusal.replace(/^ERR /, ""));
     refuse(session, name, refusal);
-    return;
-  }
-  const { transaction } = session;
-  const isQueued = transaction !== undefined && !command.isNeverQueued;
-  const reply = isQueued ? queue(transaction, command, words) : command.run(session, words);
-  if (reply !== undefined) session.reply(reply);
+  } else if (session.transaction === undefined || command.isNeverQueued) runCommand(session, name, command, words);
+  else session.reply(queue(session.transaction, name, command, words));
 }
 
-function refusalOf(session: Session, name: string, command: Command, wordCount: number): string | undefined {
+/** Arguments stay out of the log, and so does all that a client without the password has sent. */
+function report({ host, title, isAuthenticated }: Session, name: string, why: string): void {
+  const shown = name
+    .replace("|", " ")
+    .replace(/[^ -~]/g, "?")
+    .toUpperCase();
+  const what = isAuthenticated ? `the command ${shown}: ${why}` : "a command before AUTH";
+  host.hub.refusals.add(what, title, (line) => host.warn(line));
+}
+
+function refusalOf(session: Session, name: string, command: Command, words: readonly Binary[]): string | undefined {
   const { arity } = command;
+  const wordCount = words.length;
   if (arity > 0 ? wordCount !== arity : wordCount < -arity) return wrongArity(name);
   if (!session.isAuthenticated && !command.worksBeforeAuth) return "NOAUTH Authentication required.";
+  if (command.accepts?.(words) === false) return `ERR unknown command ${quoted(words[0]!)}: ${noKeys}`;
   if (session.protocol === 3 || command.worksSubscribed || !isSubscribed(session)) return undefined;
   return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
 }
 
 function whyUnknown(first: string, words: readonly Binary[]): Binary {
   const unknown = `ERR unknown command ${quoted(words[0]!)}`;
-  if (keyCommands.has(first))
-    return `${unknown}: Hearsay is not a key-value store. It has pub/sub, but no keys or scripts`;
+  if (keyCommands.has(first)) return `${unknown}: ${noKeys}`;
   if (containers.has(first)) {
     if (words.length === 1) return wrongArity(first);
     return `ERR unknown subcommand ${quoted(words[1]!)}. Try ${first.toUpperCase()} HELP.`;

@@ -49,7 +49,13 @@ function unsubscribe(word: string, kind: Kind): Command {
 function publish(kind: ChannelKind): Command {
   return {
     arity: 3,
-    run: (session, words) => integer(session.host.hub.bridge.publish(session, kind, words[1]!, words[2]!)),
+    run(session, words) {
+      const { hub, countsNetwork } = session.host;
+      const here = hub.bridge.publish(session, kind, words[1]!, words[2]!);
+      if (!countsNetwork) return integer(here);
+      const elsewhere = hub.census.receivers(kind, words[1]!);
+      return async () => integer(here + (await elsewhere));
+    },
   };
 }
 

@@ -1,49 +1,9 @@
 /** What clients and tools ask about the server. */
 import { globMatcher } from "../../index.js";
 import { type Binary, bytesOf } from "../resp/binary.js";
-import { array, bulk, error, integer, map, ok, verbatim } from "../resp/replies.js";
-import { type Command, type Commands, isSubscribed, keywordOf, redisVersion, type Session } from "./session.js";
-
-function sectionsOf({ host }: Session): Record<string, Record<string, string | number>> {
-  const { subscriptions } = host.hub;
-  return {
-    Server: {
-      redis_version: redisVersion,
-      server_name: "hearsay",
-      redis_mode: "standalone",
-      process_id: process.pid,
-      tcp_port: host.port,
-      uptime_in_seconds: Math.floor((performance.now() - host.startedAt) / 1000),
-    },
-    Clients: {
-      connected_clients: host.clients.size,
-      maxclients: host.maxClients,
-      blocked_clients: 0,
-      pubsub_clients: [...host.clients].filter(isSubscribed).length,
-    },
-    Memory: { used_memory: process.memoryUsage.rss(), maxmemory: 0, maxmemory_policy: "noeviction" },
-    Persistence: { loading: 0 },
-    Stats: {
-      pubsub_channels: subscriptions.size("channel"),
-      pubsub_patterns: subscriptions.size("pattern"),
-      pubsubshard_channels: subscriptions.size("shard"),
-    },
-    Replication: { role: "master", connected_slaves: 0 },
-    Cluster: { cluster_enabled: 0 },
-    Keyspace: {},
-  };
-}
-
-function info(session: Session, words: readonly Binary[]): Binary {
-  const wanted = new Set(words.slice(1).map(keywordOf));
-  const wantsAll = wanted.size === 0 || ["all", "default", "everything"].some((word) => wanted.has(word));
-  const sections = Object.entries(sectionsOf(session)).filter(([title]) => wantsAll || wanted.has(title.toLowerCase()));
-  const texts = sections.map(([title, fields]) => {
-    const lines = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
-    return `# ${title}\r\n${lines.join("")}`;
-  });
-  return verbatim(session.protocol, texts.join("\r\n"));
-}
+import { array, bulk, error, integer, map, ok } from "../resp/replies.js";
+import { info } from "./info-command.js";
+import { type Command, type Commands, keywordOf, type Session } from "./session.js";
 
 function getConfig({ host, protocol }: Session, words: readonly Binary[]): Binary {
   const settings = { appendonly: "no", databases: 16, maxclients: host.maxClients, save: "", timeout: 0 };
@@ -75,6 +35,11 @@ export const serverCommands: Commands = {
   role: { arity: 1, run: () => array([bulk("master"), integer(0), array([])]) },
   cluster: { arity: -2, run: () => error("ERR This instance has cluster support disabled") },
   "config|get": { arity: -3, usage: "pattern [pattern ...]", run: getConfig },
+  // redis_exporter asks at each scrape. These are Redis' answers with its slow log and latency tracking turned off.
+  "slowlog|get": { arity: -2, run: () => array([]) },
+  "slowlog|len": { arity: 2, run: () => integer(0) },
+  "latency|latest": { arity: 2, run: () => array([]) },
+  "latency|histogram": { arity: -2, run: ({ protocol }) => map(protocol, {}) },
   flushall: flush(1),
   flushdb: flush(1),
   "function|flush": flush(2),

@@ -4,6 +4,7 @@ import type { Publisher } from "../network/outbox.js";
 import type { LateReply } from "../output.js";
 import type { Binary } from "../resp/binary.js";
 import type { Protocol } from "../resp/replies.js";
+import type { Statistics } from "../statistics.js";
 import type { Subscriber } from "../subscriptions.js";
 
 /** The release of Redis whose pub/sub this server follows. Clients choose their commands by it. */
@@ -19,13 +20,19 @@ export interface Host {
   /** By `performance.now()`. */
   readonly startedAt: number;
   readonly hasPassword: boolean;
+  /** Whether `PUBLISH` counts the subscribers of all peers. */
+  readonly countsNetwork: boolean;
+  readonly statistics: Statistics;
+  /** The SHA-1 of each script that `EVALSHA` may name. */
+  readonly scriptDigests: Set<string>;
   isPassword(guess: Binary): boolean;
-  warn(line: string): void;
+  /** @returns false if the line is left out, because there are too many */
+  warn(line: string): boolean;
 }
 
 /** The commands between `MULTI` and `EXEC`. */
 export interface Transaction {
-  readonly queued: { readonly command: Command; readonly words: readonly Binary[] }[];
+  readonly queued: { readonly name: string; readonly command: Command; readonly words: readonly Binary[] }[];
   bytes: number;
   /** Whether a command was refused. `EXEC` then runs none. */
   hasFailed: boolean;
@@ -36,6 +43,8 @@ export interface Session extends Subscriber, Publisher {
   readonly host: Host;
   readonly id: number;
   readonly address: string;
+  /** Its address and name, for the log. */
+  readonly title: string;
   /** When it connected, and when it last sent anything, by `performance.now()`. */
   readonly connectedAt: number;
   readonly activeAt: number;
@@ -69,12 +78,27 @@ export interface Command {
   readonly worksSubscribed?: boolean;
   /** Whether it runs at once after `MULTI`. */
   readonly isNeverQueued?: boolean;
+  /** False refuses a request like a command for keys. Default: true. */
+  accepts?(words: readonly Binary[]): boolean;
+  /** The memory that a request needs beyond its words. Default: 0. */
+  copiedBytes?(words: readonly Binary[]): number;
   /** @returns its reply, unless it has written that itself */
   run(session: Session, words: readonly Binary[]): Binary | LateReply | undefined;
 }
 
 /** Commands by their names in lower case. A subcommand's name is like `client|id`. */
 export type Commands = Readonly<Record<string, Command>>;
+
+/** Runs a command, counts it, and replies. */
+export function runCommand(session: Session, name: string, command: Command, words: readonly Binary[]): void {
+  const startMs = performance.now();
+  const reply = command.run(session, words);
+  const totals = session.host.statistics.of(name);
+  totals.calls++;
+  totals.ms += performance.now() - startMs;
+  if (typeof reply === "string" && reply[0] === "-") totals.failed++;
+  if (reply !== undefined) session.reply(reply);
+}
 
 /** Whether a connection has any subscription. */
 export function isSubscribed({ names }: Session): boolean {

@@ -2,19 +2,20 @@
 import type { Binary } from "../resp/binary.js";
 import { error, ok } from "../resp/replies.js";
 import { argumentOverheadBytes, requestMaxBytes } from "../resp/request-parser.js";
-import type { Command, Commands, Session, Transaction } from "./session.js";
+import { type Command, type Commands, runCommand, type Session, type Transaction } from "./session.js";
 
 /** What a queued command counts beside its words. */
 const commandOverheadBytes = 64;
 
 /** Adds a command to a transaction. @returns the reply */
-export function queue(transaction: Transaction, command: Command, words: readonly Binary[]): Binary {
+export function queue(transaction: Transaction, name: string, command: Command, words: readonly Binary[]): Binary {
   transaction.bytes += words.reduce((sum, word) => sum + word.length + argumentOverheadBytes, commandOverheadBytes);
+  transaction.bytes += Math.max(0, command.copiedBytes?.(words) ?? 0);
   if (transaction.bytes > requestMaxBytes) {
     transaction.hasFailed = true;
     return error("ERR the transaction is too large: the limit is 128 MiB");
   }
-  if (!transaction.hasFailed) transaction.queued.push({ command, words });
+  if (!transaction.hasFailed) transaction.queued.push({ name, command, words });
   return "+QUEUED\r\n";
 }
 
@@ -29,10 +30,7 @@ function exec(session: Session): Binary | undefined {
   if (transaction === undefined) return error("ERR EXEC without MULTI");
   if (!transaction.hasFailed) {
     session.reply(`*${transaction.queued.length}\r\n`);
-    for (const { command, words } of transaction.queued) {
-      const reply = command.run(session, words);
-      if (reply !== undefined) session.reply(reply);
-    }
+    for (const { name, command, words } of transaction.queued) runCommand(session, name, command, words);
   }
   session.transaction = undefined;
   return transaction.hasFailed ? error("EXECABORT Transaction discarded because of previous errors.") : undefined;

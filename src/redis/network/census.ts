@@ -15,9 +15,9 @@ const pageMaxBytes = 131_072;
 /** Longer names and patterns count only at their own peer. */
 const nameMaxBytes = 65_536;
 
-/** The answer to `names` is their counts. The answer to the other is a {@link Page}. */
+/** The answer to `names` is their counts; release 0.3 ignores `withPatterns`. The answer to the other is a {@link Page}. */
 type Question =
-  | { readonly kind: Kind; readonly names: readonly Binary[] }
+  | { readonly kind: Kind; readonly names: readonly Binary[]; readonly withPatterns?: boolean }
   | { readonly kind: Kind; readonly pattern: Binary | undefined; readonly after: Binary | undefined };
 
 /** Names in ascending order. */
@@ -26,12 +26,13 @@ interface Page {
   readonly isLast: boolean;
 }
 
-/** The census of one peer. Its promises never reject: a peer that does not answer has no living subscribers. */
+/** The census of one peer. Its counts and lists never reject: a peer that does not answer has no living subscribers. */
 export class Census {
-  /** Resolves when the other peers know that they must ask this one, or have had their time. */
-  readonly announced: Promise<unknown>;
   readonly #peer: Peer;
   readonly #warn: (line: string) => void;
+  readonly #signal: AbortSignal;
+  /** The channels whose receivers the next question asks for. */
+  readonly #wanted = new Map<Kind, { readonly names: Binary[]; readonly counts: Promise<Map<Binary, number>> }>();
   /** Peers with an overdue answer. They are not asked until it comes, so a frozen peer causes one wait and not many. */
   readonly #silent = new Set<PeerId>();
 
@@ -39,22 +40,40 @@ export class Census {
   constructor(peer: Peer, subscriptions: Subscriptions, warn: (line: string) => void, signal: AbortSignal) {
     this.#peer = peer;
     this.#warn = warn;
+    this.#signal = signal;
     const stop = peer.answer(topic, (question) => answerOf(question, subscriptions));
     signal.addEventListener("abort", stop);
+  }
+
+  /** Resolves when the other peers know that they must ask this one, or have had their time. Rejects at the end. */
+  async announce(): Promise<void> {
     // A peer that knows of a subscription also knows of the earlier responders.
-    const marker = peer.listen(topic, () => {}, { signal });
-    this.announced = within(patienceMs, marker.ready())
-      .catch(() => {})
-      .finally(marker);
+    const marker = this.#peer.listen(topic, () => {}, { signal: this.#signal });
+    await within(patienceMs, marker.ready()).finally(marker);
+  }
+
+  /** The deliveries that a message causes at other peers. The messages of a pipeline share one question. */
+  async receivers(kind: Kind, name: Binary): Promise<number> {
+    if (!this.#wanted.has(kind)) {
+      const names: Binary[] = [];
+      const counts = Promise.resolve().then(() => {
+        this.#wanted.delete(kind);
+        return this.counts(kind, names, true);
+      });
+      this.#wanted.set(kind, { names, counts });
+    }
+    const { names, counts } = this.#wanted.get(kind)!;
+    names.push(name);
+    return (await counts).get(name) ?? 0;
   }
 
   /** The number of subscribers of each name at other peers. A name without any may be missing. */
-  async counts(kind: Kind, names: readonly Binary[]): Promise<Map<Binary, number>> {
+  async counts(kind: Kind, names: readonly Binary[], withPatterns = false): Promise<Map<Binary, number>> {
     const pages = pagesOf([...new Set(names)]);
     const sums = new Map<Binary, number>();
     await this.#atOthers(async (other) => {
       for (const page of pages) {
-        const counts = await this.#ask<number[]>(other, { kind, names: page });
+        const counts = await this.#ask<number[]>(other, { kind, names: page, withPatterns });
         if (counts === undefined) return;
         for (const [index, name] of page.entries()) sums.set(name, (sums.get(name) ?? 0) + (counts[index] ?? 0));
       }
@@ -122,7 +141,10 @@ function within<Result>(limitMs: number, promise: Promise<Result>): Promise<Resu
 
 function answerOf(message: ReceivedMessage, subscriptions: Subscriptions): Uint8Array {
   const question = message.json<Question>();
-  if ("names" in question) return json(question.names.map((name) => subscriptions.count(question.kind, name)));
+  if ("names" in question) {
+    const count = question.withPatterns ? "receivers" : "count";
+    return json(question.names.map((name) => subscriptions[count](question.kind, name)));
+  }
   const { kind, pattern, after } = question;
   const rest = subscriptions.names(kind, pattern).filter((name) => after === undefined || name > after);
   const [names = [], more] = pagesOf(rest.sort());

@@ -1,5 +1,6 @@
 /** The messages of clients, from `PUBLISH` until the peer hands them back to its own listeners. */
 import type { Peer, ReceivedMessage } from "../../index.js";
+import { reservedPrefix } from "./wrapping.js";
 
 /** A client, as far as publishing goes. */
 export interface Publisher {
@@ -22,6 +23,11 @@ const overheadBytes = 1_024;
 /** No client waits for an acknowledgement, and asking for one costs a packet and keeps the message in memory. */
 const howToPublish = { inParts: true, ack: false } as const;
 
+/** An empty message whose acknowledgement stands for all earlier ones: a peer gets a publisher's messages in order. */
+const barrierTopic = `${reservedPrefix}barrier`;
+/** Longest wait for that acknowledgement. Docker kills a container ten seconds after SIGTERM. */
+const barrierLimitMs = 2_000;
+
 /** The outbox of one peer. */
 export class Outbox {
   readonly #peer: Peer;
@@ -33,6 +39,7 @@ export class Outbox {
   #addedBytes = 0;
   #offeredBytes = 0;
   #takenBytes = 0;
+  #confirmedBytes = 0;
   readonly #waiters: { readonly addedBytes: number; resolve(): void }[] = [];
 
   constructor(peer: Peer) {
@@ -53,6 +60,24 @@ export class Outbox {
   queued(): Promise<void> {
     if (!this.isBehind) return Promise.resolve();
     return new Promise((resolve) => this.#waiters.push({ addedBytes: this.#addedBytes, resolve }));
+  }
+
+  /** Waits until another peer has all that was added so far. @returns the reason if that is not sure */
+  async confirm(): Promise<string | undefined> {
+    const addedBytes = this.#addedBytes;
+    if (addedBytes === this.#confirmedBytes) return undefined;
+    await this.queued();
+    try {
+      await this.#peer.publish(barrierTopic, "", { signal: AbortSignal.timeout(barrierLimitMs) });
+      this.#confirmedBytes = addedBytes;
+      return undefined;
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      const others = this.#peer.peers({ where: { isSelf: false } });
+      // A closed peer has done its own flush. And peers that have left miss nothing.
+      if (code === "closed" || (others.length > 0 && others.every(({ status }) => status === "left"))) return undefined;
+      return code === "aborted" ? `no other peer has confirmed them within ${barrierLimitMs} ms` : message;
+    }
   }
 
   add(publisher: Publisher, topic: string, payload: Buffer): void {

@@ -49,5 +49,6 @@ function optionsOf(flags: RedisFlags & SecretOptions): RedisOptions {
     tls: cert === undefined || key === undefined ? undefined : { cert, key },
     insecure: flags.redisInsecure === true || isOpenAnyway,
     maxClients: flags.redisMaxClients,
+    publishCount: flags.redisPublishCount,
   };
 }

@@ -1,0 +1,108 @@
+/** `hearsay request` and `hearsay dispatch`: join the network for a moment, call one peer, print its answer, and leave. */
+import { Command, Option } from "commander";
+import { HearsayError } from "../../api/errors.js";
+import type { Peer } from "../../api/peer.js";
+import type { Answer } from "../../api/requests.js";
+import { action } from "../action.js";
+import { exitAlone, exitFine } from "../exit-codes.js";
+import { Failure } from "../failure.js";
+import { contactOptions, day, portOption, secondsOption } from "../options/flags.js";
+import { countValue, durationValue, topicValue } from "../options/values.js";
+import { payloadFields, payloadText } from "../terminal/message-print.js";
+import { type Output, withProgress } from "../terminal/output.js";
+import { wholeInput } from "../terminal/whole-input.js";
+import type { VisitOptions } from "../visit.js";
+
+interface RequestCommandOptions extends VisitOptions {
+  readonly key?: string;
+  readonly retry?: boolean;
+}
+
+interface DispatchCommandOptions extends VisitOptions {
+  readonly attempts?: number;
+  /** In milliseconds. */
+  readonly jobTimeout?: number;
+}
+
+/** `hearsay request`. */
+export function requestCommand(): Command {
+  return callCommand("request", "request")
+    .summary("ask one peer that answers a topic, and print its answer")
+    .description("Joins the network, asks one peer whose program calls peer.answer() for this topic, and leaves.")
+    .option("--key <key>", "requests with the same key go to the same responder")
+    .option("--retry", "ask another responder if the first one dies or leaves; the request may then run twice")
+    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the answer", 10))
+    .addHelpText("after", requestExamples)
+    .action(action(runRequest));
+}
+
+/** `hearsay dispatch`. */
+export function dispatchCommand(): Command {
+  return callCommand("dispatch", "job")
+    .summary("give a job to a worker, and print its result")
+    .description(
+      "Joins the network, gives the job to one peer whose program calls peer.work() for this topic, and waits for the " +
+        "result. The job exists only while this command runs.",
+    )
+    .option("--attempts <count>", "how often the job may be begun (default: 5)", countValue(1, 1_000_000))
+    .addOption(
+      new Option("--job-timeout <time>", "longest wait for a worker and its result (default: no limit)").argParser(
+        durationValue(1, day),
+      ),
+    )
+    .addOption(secondsOption("--timeout <time>", "longest wait for another peer", 10))
+    .addHelpText("after", dispatchExamples)
+    .action(action(runDispatch));
+}
+
+function callCommand(name: string, what: string): Command {
+  return contactOptions(new Command(name))
+    .argument("<topic>", `topic of the ${what}, 1 to 255 bytes`, topicValue)
+    .argument("[text]", `text of the ${what}, or - to read it from standard input (default: empty)`)
+    .addOption(portOption());
+}
+
+function runRequest(topic: string, text: string | undefined, options: RequestCommandOptions): Promise<number> {
+  const { key, retry, timeout: timeoutMs } = options;
+  return call(text, options, "the answer", (peer, payload) => peer.request(topic, payload, { key, retry, timeoutMs }));
+}
+
+function runDispatch(topic: string, text: string | undefined, options: DispatchCommandOptions): Promise<number> {
+  const { attempts, jobTimeout: timeoutMs } = options;
+  return call(text, options, "the result", (peer, payload, output) => {
+    peer.on("no-worker", ({ message }) => output.warning(message));
+    return peer.dispatch(topic, payload, { attempts, timeoutMs });
+  });
+}
+
+async function call(
+  text: string | undefined,
+  options: VisitOptions,
+  awaited: string,
+  begin: (peer: Peer, payload: Uint8Array | string, output: Output) => Promise<Answer>,
+): Promise<number> {
+  const { visiting } = await import("../visit.js");
+  const payload = text === "-" ? await wholeInput() : (text ?? "");
+  return visiting(options, `stopped before ${awaited} came`, async (peer, output) => {
+    try {
+      const answer = await withProgress(output, `waiting for ${awaited}`, begin(peer, payload, output));
+      output.text(payloadText(answer));
+      output.jsonLine({ peer: answer.peer.address, id: answer.peer.id, ...payloadFields(answer) });
+      return exitFine;
+    } catch (error) {
+      if (!(error instanceof HearsayError) || error.code === "closed") throw error;
+      output.jsonLine({ error: error.code, message: error.message, detail: error.detail });
+      throw error.code === "no-responder" ? new Failure(error.message, exitAlone, error) : error;
+    }
+  });
+}
+
+const requestExamples = `
+Examples:
+  hearsay request price '{"item":"tea"}' --seed 127.0.0.1:5001
+  hearsay request render - --key ann < page.md   reads the seeds from config.txt`;
+
+const dispatchExamples = `
+Examples:
+  hearsay dispatch resize photo-17.jpg --seed 127.0.0.1:5001
+  hearsay dispatch report - --job-timeout 10m < query.json`;

@@ -1,0 +1,86 @@
+/** `hearsay topics`: joins the network for a moment, and lists what its peers do with each topic. */
+import { Command } from "commander";
+import type { PeerTopics } from "../../api/calls/survey.js";
+import { isWantedTopic } from "../../api/topic.js";
+import type { TopicState } from "../../api/topic-counts.js";
+import { printable } from "../../observe/words.js";
+import { action } from "../action.js";
+import { exitFine, exitTimeout } from "../exit-codes.js";
+import { contactOptions, portOption, secondsOption } from "../options/flags.js";
+import { topicValue } from "../options/values.js";
+import { withProgress } from "../terminal/output.js";
+import type { VisitOptions } from "../visit.js";
+
+/** A peer reports no more topics than this. */
+const reportedMax = 1_000;
+
+/** The columns of the table, and what each peer adds to them. */
+const columns: Readonly<Record<string, (state: TopicState) => number | boolean>> = {
+  subscribers: ({ subscriptions }) => subscriptions > 0,
+  responders: ({ answers }) => answers,
+  workers: ({ works }) => works,
+  published: ({ published }) => published,
+  handled: ({ handled }) => handled,
+  failed: ({ failed }) => failed,
+  running: ({ running }) => running,
+  waiting: ({ waitingJobs, buffered }) => waitingJobs + buffered,
+};
+
+/** `hearsay topics`. */
+export function topicsCommand(): Command {
+  return contactOptions(
+    new Command("topics")
+      .summary("list the topics of a network, and who serves them")
+      .description("Joins the network, asks all peers what they do with each topic, prints a table, and leaves."),
+  )
+    .argument("[topic]", "only this topic, or with orders/* those that begin with orders/ (default: all)", topicValue)
+    .addOption(portOption())
+    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the answers", 10))
+    .addHelpText("after", topicsExamples)
+    .action(action(runTopics));
+}
+
+async function runTopics(wanted: string | undefined, options: VisitOptions): Promise<number> {
+  const { visiting } = await import("../visit.js");
+  return visiting(options, "stopped before all peers had answered", async (peer, output) => {
+    const survey = await withProgress(output, "waiting for answers", peer.topics({ timeoutMs: options.timeout }));
+    const reports = survey.flatMap(({ peer: other, topics }): PeerTopics[] => {
+      if (topics.length >= reportedMax) output.warning(`${other.address} tells only its ${reportedMax} busiest topics`);
+      return other.isSelf ? [] : [{ peer: other, topics: topics.filter(({ topic }) => isWantedTopic(wanted, topic)) }];
+    });
+    for (const { peer: other, topics } of reports) {
+      for (const state of topics) output.jsonLine({ peer: other.address, id: other.id, ...state });
+    }
+    const states = reports.flatMap(({ topics }) => topics);
+    if (states.length === 0) output.note(wanted === undefined ? "No peer uses a topic" : `No peer uses ${wanted}`);
+    else for (const line of tableOf(states)) output.line(line);
+    const { missing = [] } = survey;
+    for (const { peer: silent, reason, message } of missing) {
+      output.warning(`No answer from ${silent.address}: ${message}`);
+      output.jsonLine({ peer: silent.address, id: silent.id, missing: reason, message });
+    }
+    return missing.length === 0 ? exitFine : exitTimeout;
+  });
+}
+
+/** The topic is the last column, so that a long one needs no cut. */
+function tableOf(states: readonly TopicState[]): string[] {
+  const reads = Object.values(columns);
+  const sums = new Map<string, number[]>();
+  for (const state of states) {
+    const before = sums.get(state.topic);
+    sums.set(
+      state.topic,
+      reads.map((read, index) => (before?.[index] ?? 0) + Number(read(state))),
+    );
+  }
+  const rows = [...sums.keys()].sort().map((topic) => [...sums.get(topic)!.map(String), printable(topic)]);
+  rows.unshift([...Object.keys(columns), "topic"]);
+  const widths = reads.map((_, index) => rows.reduce((most, row) => Math.max(most, row[index]!.length), 0));
+  return rows.map((row) => row.map((cell, index) => cell.padStart(widths[index] ?? 0)).join("  "));
+}
+
+const topicsExamples = `
+Examples:
+  hearsay topics --seed 127.0.0.1:5001
+  hearsay topics "orders/*" --json | jq 'select(.works) | .peer'`;
