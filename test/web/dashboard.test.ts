@@ -185,9 +185,8 @@ describe.skipIf(browserPath === undefined)("the dashboard of one seed, and of on
     await page.click(".token button");
     await page.waitForSelector(".connection.live");
     await page.getByText("1 registered").first().waitFor();
-    expect(await page.isDisabled("#publish")).toBe(true);
-    expect(await page.isDisabled('button:has-text("Partition")')).toBe(true);
-    await page.getByText(/Only networks started by “hearsay up” can be changed/).waitFor();
+    expect(await page.locator(".actions button, .actions input").count()).toBe(0);
+    await page.getByText("A seed can't publish").waitFor();
 
     await page.goto(said(endpoint, peer)!);
     await page.fill("#token", token);

@@ -45,8 +45,13 @@ describe("the rows of the directory", () => {
     expect(names({ statuses: new Set() })).toEqual([]);
   });
 
+  test("by name have the living peers first, in both directions", () => {
+    expect(names({})).toEqual(["p1", "p10", "p2"]);
+    expect(names({ isDescending: true })).toEqual(["p10", "p1", "p2"]);
+    expect(rowsOf([entry("p10"), entry("p2")], everything).map(({ name }) => name)).toEqual(["p2", "p10"]);
+  });
+
   test.each<[SortKey, string[]]>([
-    ["name", ["p1", "p2", "p10"]],
     ["status", ["p1", "p2", "p10"]],
     ["since", ["p2", "p1", "p10"]],
     ["rtt", ["p1", "p10", "p2"]],

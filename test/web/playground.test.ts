@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { scenarioFragment, scenarioOfFragment } from "../../src/sim/scenario/fragment.js";
 import { runScenario } from "../../src/sim/scenario/run.js";
 import { at, count, crash, heal, partition, scenario, share, these } from "../../src/sim/scenario/scenario.js";
-import { linkFields, statuses } from "../../web/playground/frames.js";
+import { hasArrived, linkFields, statuses } from "../../web/playground/frames.js";
 import { ofScene, scenes } from "../../web/playground/scenes.js";
 import { LiveStage, TraceStage } from "../../web/playground/stage.js";
 import { type Running, until, Workshop } from "../cli/running.js";
@@ -57,6 +57,18 @@ describe("the stage, in Node.js", () => {
     expect([stage.hash, stage.at, stage.broken]).toEqual([hash, lastedMs, violations]);
     expect(hash).not.toBe(runScenario(small).hash);
     expect(() => stage.do([heal()])).toThrow("nothing can be done from 6000 ms on");
+  });
+
+  test("counts the copies of a message when its last peer has it, and not before", () => {
+    const stage = new LiveStage(scenario({ peers: 10, forMs: 6_000 }));
+    const seen = new Set<string>();
+    for (let time = 0; time < 6_000; time += 5) {
+      stage.to(time);
+      const last = stage.chronicle.recent.at(-1);
+      if (last !== undefined)
+        seen.add(`${last.reached >= last.peers ? "at all" : "under way"} ${hasArrived(last, time)}`);
+    }
+    expect([...seen].sort()).toEqual(["at all true", "under way false"]);
   });
 
   test("what befalls ours befalls the classic network beside it, which loses what ours delivers", () => {
@@ -205,6 +217,11 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     const [above, below] = await boxes();
     expect(below.y).toBeGreaterThanOrEqual(above.y + above.height);
     expect([above.x, above.width]).toEqual([0, 390]);
+    for (const control of [page.locator("select.scenes"), page.getByRole("button", { name: "Partition" })]) {
+      const box = (await control.boundingBox())!;
+      expect(box.y).toBeLessThan(above.y);
+      expect(box.height).toBeGreaterThanOrEqual(40);
+    }
     // Both are drawn: an empty canvas would be all of one colour.
     const painted = await page.evaluate<number[]>(
       `[...document.querySelectorAll(".pair canvas.points")].map((canvas) => {

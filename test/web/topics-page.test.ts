@@ -20,7 +20,7 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
   const row = async (topic: string) => (await page.innerText(`tr[data-topic="${topic}"]`)).replace(/\s+/g, " ");
 
   beforeAll(async () => {
-    // Only the built entry has the dashboard's files beside it.
+    // Only the built entry has the dashboard's files.
     const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
     const { addMetrics, createPeer }: typeof import("../../src/index.js") = await built("index.js");
     const { createAdmin }: typeof import("../../src/admin/index.js") = await built("admin/index.js");
@@ -77,11 +77,16 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     expect(await page.innerText(".custom")).toMatch(/Open carts\s+1,234/);
   });
 
-  test("publishes", async () => {
-    const demo = mail.subscribe("demo");
+  test("publishes on the topic that is typed, shows all of it, and has no buttons of the demo", async () => {
+    const topic = "tenants/a-customer-with-a-long-name/orders/created";
+    const demo = mail.subscribe(topic);
+    await page.fill("#publish-topic", topic);
     await page.fill("#publish", "from the page");
     await page.keyboard.press("Enter");
     expect((await demo.next()).value?.text()).toBe("from the page");
+    const origin = page.locator(".message .origin", { hasText: topic });
+    expect(await origin.evaluate((element) => element.scrollWidth - element.clientWidth)).toBe(0);
+    expect(await page.locator(".actions button").allInnerTexts()).toEqual(["Publish"]);
   });
 
   test("fits a phone, and had no errors", async () => {

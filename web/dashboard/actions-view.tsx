@@ -2,15 +2,15 @@ import { useState } from "preact/hooks";
 import type { ActionName } from "../../src/http/schemas.js";
 import { isEnded } from "../graph/picture.js";
 import type { Deeds } from "./deeds.js";
-import { network, picture, selected, self, whyNot } from "./state.js";
+import { actions, network, picture, selected, self, whyNot } from "./state.js";
 
-/** Actions on the whole network. Those that this endpoint does not support are disabled, with the reason. */
+/** Actions on the whole network, as far as this endpoint has them. Without a connection, they are disabled. */
 export function ActionsView({ deeds }: { readonly deeds: Deeds }) {
-  const missing = (["publish", "add-peer", "partition"] as const).map(whyNot).filter((why) => why !== undefined);
+  const why = whyNot("publish");
   return (
     <section class="card actions" aria-label="Actions">
       <h2>Actions</h2>
-      <PublishForm deeds={deeds} />
+      {actions.value.has("publish") ? <PublishForm deeds={deeds} /> : null}
       <div class="buttons">
         <Deed action="add-peer" words="Add a peer" run={() => deeds.addPeers(1)} />
         <Deed
@@ -21,7 +21,7 @@ export function ActionsView({ deeds }: { readonly deeds: Deeds }) {
         />
         <Deed action="heal" words="Heal" run={() => deeds.heal()} title="Repair all cut paths" />
       </div>
-      {missing.length === 0 ? null : <p class="why">{missing.at(-1)}</p>}
+      {why === undefined ? null : <p class="why">{why}</p>}
     </section>
   );
 }
@@ -33,9 +33,10 @@ interface DeedProps {
   readonly run: () => Promise<boolean>;
 }
 
-/** A button for an action. It is disabled while the action runs. */
+/** A button for an action, if the endpoint has it. It is disabled while the action runs. */
 export function Deed({ action, words, title, run }: DeedProps) {
   const [isBusy, setBusy] = useState(false);
+  if (!actions.value.has(action)) return null;
   const why = whyNot(action);
   const onClick = async () => {
     setBusy(true);
@@ -50,27 +51,37 @@ export function Deed({ action, words, title, run }: DeedProps) {
 }
 
 function PublishForm({ deeds }: { readonly deeds: Deeds }) {
+  // In an application, a message may start real work, so its topic is never a default.
+  const [topic, setTopic] = useState(self.value?.kind === "network" ? "demo" : "");
   const [text, setText] = useState("");
   const [isBusy, setBusy] = useState(false);
   const why = whyNot("publish");
   const speaker = speakerOf();
+  const isComplete = topic.trim() !== "" && text.trim() !== "";
   const onSubmit = async (event: Event) => {
     event.preventDefault();
-    if (text.trim() === "") return;
+    if (!isComplete) return;
     setBusy(true);
-    if (await deeds.publish("demo", text, speaker)) setText("");
+    if (await deeds.publish(topic.trim(), text, speaker)) setText("");
     setBusy(false);
   };
   return (
     <form class="publish" onSubmit={onSubmit}>
       <input
+        id="publish-topic"
+        aria-label="Topic of the message"
+        placeholder="Topic"
+        value={topic}
+        required
+        autocapitalize="off"
+        spellcheck={false}
+        disabled={why !== undefined}
+        onInput={({ currentTarget }) => setTopic(currentTarget.value)}
+      />
+      <input
         id="publish"
         aria-label="Message to all peers"
-        placeholder={
-          why === undefined
-            ? `Message${speaker === undefined ? "" : ` from ${speaker}`} to all …`
-            : "Seeds can’t publish"
-        }
+        placeholder={`Message${speaker === undefined ? "" : ` from ${speaker}`} to all …`}
         value={text}
         maxLength={1_000}
         disabled={why !== undefined}

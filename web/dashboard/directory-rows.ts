@@ -26,7 +26,11 @@ export function rowsOf(entries: readonly DirectoryEntryAnswer[], look: Look, nam
   const found = inOrder(entries, nameOf).filter(
     (entry) => look.statuses.has(entry.status) && words.every((word) => has(entry, word)),
   );
-  if (look.sort === "name") return look.isDescending ? found.reverse() : found;
+  if (look.sort === "name") {
+    // After a deployment, half of the entries are those of ended processes.
+    const hasEnded = ({ status }: DirectoryEntryAnswer): number => Number(status === "dead" || status === "left");
+    return (look.isDescending ? found.reverse() : found).sort((a, b) => hasEnded(a) - hasEnded(b));
+  }
   const sign = look.isDescending ? -1 : 1;
   const compare = comparisons[look.sort];
   // The sort is stable: equal rows stay sorted by name.

@@ -148,11 +148,9 @@ export function whyNot(action: ActionName): string | undefined {
   if (connection.value.type !== "live") return "There is no connection to the endpoint.";
   if (actions.value.has(action)) return undefined;
   const kind = self.value?.kind;
-  if (kind === "network") return "This network does not support this action.";
-  const what = kind === "seed" ? "a seed" : "a single peer";
-  return action === "publish"
+  return kind === "seed"
     ? "A seed can't publish: open the page of a peer."
-    : `This is the page of ${what}. Only networks started by “hearsay up” can be changed from here.`;
+    : "This endpoint does not have this action.";
 }
 
 let noteNumber = 0;

@@ -1,4 +1,4 @@
-import type { Frame, MessageSpread, NetworkFrame } from "./frames.js";
+import { type Frame, hasArrived, type MessageSpread, type NetworkFrame } from "./frames.js";
 import { expectedShares, roundsOf } from "./theory.js";
 
 const width = 300;
@@ -117,8 +117,8 @@ function percentOf({ recent }: NetworkFrame): string {
 }
 
 /** How often each of the last messages was sent, for each peer that it reached. 1 is the minimum: a perfect tree. */
-export function Copies({ recent }: { readonly recent: readonly MessageSpread[] }) {
-  const known = recent.filter(({ sent, reached }) => sent > 0 && reached > 1);
+export function Copies({ frame: { recent, at } }: { readonly frame: Frame }) {
+  const known = recent.filter((one) => one.sent > 0 && one.reached > 1 && hasArrived(one, at));
   if (known.length === 0) return null;
   const costs = known.map(({ sent, reached }) => sent / (reached - 1));
   const most = Math.max(2, ...costs);
@@ -147,7 +147,8 @@ export function Copies({ recent }: { readonly recent: readonly MessageSpread[] }
         </text>
       </svg>
       <figcaption>
-        Copies for each peer reached: {costs.at(-1)!.toFixed(2)}. One bar for each message. The least possible is 1
+        Copies for each peer reached: {costs.at(-1)!.toFixed(2)}. One bar for each message that has arrived. The least
+        possible is 1
       </figcaption>
     </figure>
   );

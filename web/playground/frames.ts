@@ -34,6 +34,14 @@ export interface MessageSpread {
   readonly isStraight: boolean;
 }
 
+/** A message that has not reached everybody by then has ended at dead peers or at a partition. */
+const spreadMaxMs = 3_000;
+
+/** Whether a message has spread as far as it will. Before that, its copies on the way would count as wasted. */
+export function hasArrived({ reached, peers, publishedAt }: MessageSpread, at: number): boolean {
+  return reached >= peers || at - publishedAt > spreadMaxMs;
+}
+
 /** Counts since the start. Undefined where a trace does not tell. */
 export interface Counts {
   readonly up: number;

@@ -22,7 +22,7 @@ export function Side({ session, onTrace }: { readonly session: Session; onTrace(
           <section>
             <h2>The last message{frame.beside === undefined ? "" : " (Hearsay)"}</h2>
             <Curve frame={frame} latencyMs={latencyMs} />
-            <Copies recent={frame.recent} />
+            <Copies frame={frame} />
           </section>
           <section>
             <h2>Numbers{frame.beside === undefined ? "" : " (Hearsay)"}</h2>
@@ -41,9 +41,9 @@ function Scenes({ session, onTrace }: { readonly session: Session; onTrace(file:
   const { scenario, name } = session;
   const scene = scenario === undefined ? undefined : sceneOf(scenario);
   return (
-    <section>
+    <section class="scenario">
       <h2>Scenario</h2>
-      <label>
+      <label class="choice">
         <span class="unseen">Scenario</span>
         <select
           class="scenes"
