@@ -17,6 +17,7 @@ import { fleetTable } from "./fleet/rows.js";
 import { scenarioNames } from "./fleet/scenarios.js";
 import { fleetSystems, ownBuild } from "./fleet/systems.js";
 import { benchFleet, type FleetOptions, FleetRefusal } from "./fleet.js";
+import { benchJobs, type JobsBenchOptions } from "./jobs.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
 import { benchMaps, mapsTable } from "./maps.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
@@ -83,6 +84,11 @@ interface AskFlags {
 interface RequestFlags extends Omit<RequestBenchOptions, "profileDir" | "progress"> {
   readonly json?: boolean;
   readonly profile?: string;
+}
+
+interface JobsFlags extends Omit<JobsBenchOptions, "dispatchers" | "progress"> {
+  readonly json?: boolean;
+  readonly dispatchers?: number;
 }
 
 interface MapsFlags {
@@ -306,6 +312,19 @@ program
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
   .action(async ({ json, profile, ...plan }: RequestFlags) => {
     report(await benchRequest({ ...plan, profileDir: profile, progress }), table, json);
+  });
+
+program
+  .command("jobs")
+  .description("jobs at four workers with a secret, beside BullMQ on Redis with TLS, which also stores its jobs")
+  .option("--dispatchers <n>", "only this number of dispatchers, in place of 1 and 20", integer(1, 40))
+  .option("--seconds <n>", "seconds of each of the three loads", integer(1, 3_600), 15)
+  .option("--warm-up-seconds <n>", "seconds of load before the first", integer(1, 3_600), 5)
+  .option("--no-rivals", "leave out BullMQ, whose package would be installed first")
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json, dispatchers, ...plan }: JobsFlags) => {
+    const counts = dispatchers === undefined ? [1, 20] : [dispatchers];
+    report(await benchJobs({ ...plan, dispatchers: counts, progress }), table, json);
   });
 
 program

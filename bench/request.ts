@@ -87,7 +87,8 @@ async function start(
   return children.at(-1)!;
 }
 
-async function order<Result>(child: ChildProcess, message: object): Promise<Result> {
+/** Sends a message to a process, and resolves with its answer. */
+export async function order<Result>(child: ChildProcess, message: object): Promise<Result> {
   const exit = new AbortController();
   const abort = (): void => exit.abort(new Error("a process of the benchmark has ended"));
   child.once("exit", abort).send(message);

@@ -1,0 +1,125 @@
+/**
+ * Measures `dispatch` and `work` among processes with a secret, beside BullMQ on Redis with TLS. Each dispatcher and
+ * each worker is a process. BullMQ stores its jobs in Redis, and Hearsay keeps them in their dispatcher's memory.
+ */
+import { type ChildProcess, fork, spawn } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { quantile } from "../lab/experiments/rows.js";
+import { missingProgram } from "./broadcast/systems.js";
+import { ended } from "./ending.js";
+import { prepare } from "./everyday/systems.js";
+import { freePorts } from "./everyday/turn.js";
+import { type Figure, figure } from "./figures.js";
+import { order } from "./request.js";
+
+/** Options of the benchmark. */
+export interface JobsBenchOptions {
+  /** The numbers of dispatchers to try. */
+  readonly dispatchers: readonly number[];
+  /** Of each load. */
+  readonly seconds: number;
+  readonly warmUpSeconds: number;
+  readonly rivals: boolean;
+  readonly progress: (line: string) => void;
+}
+
+/** A job as its worker saw it, in milliseconds of the machine's monotonic clock. */
+interface Run {
+  readonly sentAt: number;
+  readonly begunAt: number;
+  readonly endedAt: number;
+}
+
+/** Jobs under way from all dispatchers together, or else their rate. */
+type Load = { readonly topic: "empty" | "slow" } & ({ readonly underWay: number } | { readonly perSecond: number });
+
+interface Result {
+  readonly emptyPerSecond: number;
+  readonly waitP50Ms: number;
+  readonly idlePercent: number;
+}
+
+const workers = 4;
+/** A slow job waits this long on a timer, in the worker's only slot. Empty jobs have more slots, as they would. */
+const slowMs = 50;
+const concurrency = { empty: 16, slow: 1 };
+/** All dispatchers begin this long after their order. */
+const leadMs = 200;
+const program = fileURLToPath(new URL("./jobs/member.mjs", import.meta.url));
+
+/** Returns the rate of empty jobs, the wait at 80 % load, and how much workers idle under a backlog. */
+export async function benchJobs(options: JobsBenchOptions): Promise<Figure[]> {
+  const missing = options.rivals ? missingProgram("redis") : "--no-rivals";
+  if (missing !== undefined) options.progress(`bullmq is left out: ${missing}`);
+  const figures: Figure[] = [];
+  for (const dispatchers of options.dispatchers) {
+    const ours = await measure("hearsay", dispatchers, options);
+    const theirs = missing === undefined ? await measure("bullmq", dispatchers, options) : undefined;
+    const row = (name: string, field: keyof Result, goal?: number): Figure =>
+      figure(
+        `${dispatchers} dispatching: ${name}; beside bullmq`,
+        workers + dispatchers,
+        ours[field],
+        theirs?.[field] ?? null,
+        goal,
+      );
+    figures.push(row("empty jobs a second", "emptyPerSecond"));
+    if (theirs !== undefined) {
+      const ratio = theirs.emptyPerSecond / ours.emptyPerSecond;
+      figures.push(figure("the rate of bullmq, as a multiple of ours", workers + dispatchers, ratio, null, 0.5));
+    }
+    figures.push(row("median wait at 80 % load, ms", "waitP50Ms", theirs && Number(theirs.waitP50Ms.toPrecision(3))));
+    figures.push(row("idle time of workers while jobs wait, %", "idlePercent", 5));
+  }
+  return figures;
+}
+
+async function measure(name: "hearsay" | "bullmq", dispatchers: number, bench: JobsBenchOptions): Promise<Result> {
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-bench-"));
+  const children: ChildProcess[] = [];
+  const members: ChildProcess[] = [];
+  try {
+    const { options, server } = await prepare(name === "bullmq" ? "redis" : name, folder, bench.progress);
+    bench.progress(`${name}, ${dispatchers} dispatching`);
+    const [port] = await freePorts(1);
+    const [command, ...args] = server?.(port!) ?? [];
+    if (command !== undefined) children.push(spawn(command, args, { stdio: "ignore" }));
+    for (let place = 0; place < workers + dispatchers; place++) {
+      members.push(fork(program, { execArgv: [] }));
+      await order(members.at(-1)!, { name, options, port, place, isWorker: place < workers, concurrency, slowMs });
+    }
+    const turn = async (load: Load, seconds: number) => {
+      const startAt = Number(process.hrtime.bigint()) / 1e6 + leadMs;
+      const endAt = startAt + 1_000 * seconds;
+      const plan = { ...load, dispatchers, startAt, endAt };
+      const counts = await Promise.all(members.slice(workers).map((member) => order<number>(member, plan)));
+      const runs = await Promise.all(members.slice(0, workers).map((member) => order<Run[]>(member, {})));
+      return { endAt, finished: counts.reduce((sum, count) => sum + count), runs: runs.flat() };
+    };
+    const { seconds, warmUpSeconds } = bench;
+    await turn({ topic: "empty", underWay: 320 }, warmUpSeconds);
+    const empty = await turn({ topic: "empty", underWay: 320 }, seconds);
+    const backlog = await turn({ topic: "slow", underWay: 40 }, seconds);
+    const steady = await turn({ topic: "slow", perSecond: (0.8 * workers * 1_000) / slowMs }, seconds);
+    const busyMs = backlog.runs.reduce(
+      (sum, { begunAt, endedAt }) => sum + Math.max(0, Math.min(endedAt, backlog.endAt) - begunAt),
+      0,
+    );
+    return {
+      emptyPerSecond: empty.finished / seconds,
+      waitP50Ms: quantile(
+        steady.runs.map(({ sentAt, begunAt }) => begunAt - sentAt),
+        0.5,
+      ),
+      idlePercent: 100 * (1 - busyMs / (workers * 1_000 * seconds)),
+    };
+  } finally {
+    // The clients first: they would complain of a lost server.
+    await Promise.all(members.map(ended));
+    await Promise.all(children.map(ended));
+    rmSync(folder, { recursive: true });
+  }
+}
