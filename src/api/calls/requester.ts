@@ -42,27 +42,27 @@ export class Request extends Call<Answer | AnswerStream> {
 
   constructor(request: RequestArguments, sources: RequesterSources) {
     super(request, sources);
-    this.#deadline = sources.schedule.now + request.timeoutMs;
+    const { now } = sources.schedule;
+    this.#deadline = now + request.timeoutMs;
     this.begin();
-    this.place();
+    this.place(now);
   }
 
   /** Sends it if a responder is known. Otherwise it waits or fails. */
-  place(): void {
+  place(now: number = this.sources.schedule.now): void {
     if (this.isSettled) return;
     const { providers, parked } = this.sources;
     const { topic, payload, note } = this.request;
     const isPrepared = providers.prepare();
     let provider: Provider | undefined;
     try {
-      provider = isPrepared ? this.#choose() : undefined;
+      provider = isPrepared ? this.#choose(now) : undefined;
     } catch (error) {
       // It comes from the application's `where`.
       this.fail(error);
       return;
     }
     if (provider !== undefined) {
-      const { now } = this.sources.schedule;
       provider.busy++;
       provider.failures.chosen(topic, now);
       this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) });
@@ -115,7 +115,7 @@ export class Request extends Call<Answer | AnswerStream> {
     else this.sources.parked.delete(this);
   }
 
-  #choose(): Provider | undefined {
+  #choose(now: number): Provider | undefined {
     const { topic, key, isWanted } = this.request;
     const { providers, random } = this.sources;
     let choices = providers.responders(topic);
@@ -129,10 +129,7 @@ export class Request extends Call<Answer | AnswerStream> {
       return choices[peers.indexOf(ownerOf(key, peers)!)];
     }
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
-    choices = preferred(
-      choices,
-      ({ failures }) => failures.isEmpty || !failures.isEjected(topic, this.sources.schedule.now),
-    );
+    choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
     // While processors are short, a responder with nothing open is better than a handshake with another one.
     choices = this.sources.schedule.runner.call((core) =>
       core.isBusy ? preferred(choices, ({ busy, peer }) => busy === 0 && core.isLinkedTo(peer.id)) : choices,

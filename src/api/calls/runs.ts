@@ -116,9 +116,11 @@ export class Runs {
     return this.#calls;
   }
 
-  /** The topic of each run's handler. */
+  /** The topic of the handler of each run that has begun. */
   topics(): string[] {
-    return [...this.#runs.values()].flatMap(({ handler }) => (handler.kind === "internal" ? [] : handler.topic));
+    return [...this.#runs.values()].flatMap(({ handler, hasBegun }) =>
+      handler.kind === "internal" || !hasBegun ? [] : handler.topic,
+    );
   }
 
   /** Says that a question was not begun. */

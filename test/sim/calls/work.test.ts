@@ -45,6 +45,20 @@ test("dispatchers share a worker's slots in turn", async () => {
   expect(world.network.now - start).toBeLessThan(150 * 30);
 });
 
+test("a distant dispatcher gets as many turns as a near one", async () => {
+  const { world, peers } = await peersOf(3);
+  const far = peers[0].address;
+  world.network.setLatencyDraw((...path) => (path.includes(far) ? 80 : 1));
+  const order: string[] = [];
+  peers[2].work("t", (job) => world.sleep(20 + (order.push(job.origin) % 7)), { concurrency: 8 });
+  await world.until(Promise.all(peers.slice(0, 2).map((peer) => peer.ask("links"))));
+  const jobs = peers.slice(0, 2).flatMap((peer) => Array.from({ length: 200 }, () => peer.dispatch("t")));
+  await world.until(Promise.all(jobs));
+  // From its first job on.
+  const shared = order.slice(order.indexOf(peers[0].id)).slice(0, 160);
+  expect(shared.filter((id) => id === peers[0].id).length).toBeGreaterThan(70);
+});
+
 test("no job waits behind another dispatcher's long one while a worker is free", async () => {
   const { world, peers } = await peersOf(4);
   for (const peer of peers.slice(2)) peer.work("t", (job) => (job.text() === "long" ? new Promise(() => {}) : ""));

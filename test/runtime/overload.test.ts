@@ -1,0 +1,45 @@
+/** Responders and workers that compute, on the real event loop. */
+import { expect, test } from "vitest";
+import { deferred } from "../../src/api/waiting.js";
+import { linkedPeers } from "../support/loopback.js";
+
+const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+test.each(["request", "dispatch"] as const)("the event loop turns within a burst of %s", async (call) => {
+  const [caller, server] = await linkedPeers(2);
+  const inTurn = { now: 0, most: 0 };
+  const handle = async () => {
+    await undefined;
+    block(12);
+    inTurn.most = Math.max(inTurn.most, ++inTurn.now);
+    setImmediate(() => (inTurn.now = 0));
+  };
+  server!.answer("t", handle);
+  server!.work("t", handle, { concurrency: 20 });
+  await Promise.all(Array.from({ length: 20 }, () => caller![call]("t")));
+  expect(inTurn.most).toBeLessThanOrEqual(3);
+});
+
+test("behind a backlog a request is busy or moves, and a cancelled backlog is not begun", async () => {
+  const [caller, slow, other] = await linkedPeers(3);
+  const measured = deferred();
+  let runs = 0;
+  slow!.answer("t", () => {
+    block(20);
+    if (++runs === 10) measured.resolve();
+  });
+  const stop = new AbortController();
+  const how = { timeoutMs: Number.POSITIVE_INFINITY, signal: stop.signal };
+  // Twenty seconds of work.
+  const backlog = Promise.allSettled(Array.from({ length: 1_000 }, () => caller!.request("t", "", how)));
+  await measured.promise;
+  await expect(caller!.request("t", "", { timeoutMs: 10_000 })).rejects.toMatchObject({ code: "busy" });
+  other!.answer("t", () => "");
+  await caller!.findPeers({ answers: "t", timeoutMs: 10_000 });
+  const keyed = Array.from({ length: 20 }, (_, i) => caller!.request("t", "", { key: `${i}`, timeoutMs: 5_000 }));
+  expect(new Set((await Promise.all(keyed)).map(({ peer }) => peer.id))).toEqual(new Set([other!.id]));
+  stop.abort();
+  await backlog;
+  await slow!.drain();
+  expect(runs).toBeLessThan(500);
+});
