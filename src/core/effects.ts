@@ -16,6 +16,9 @@ export type LinkId = number;
 /** The protocol of a link: Hearsay's own, or the classic texts. The side that dials chooses it. */
 export type Dialect = "native" | "classic";
 
+/** The step in which a driver reports arriving bytes: one TLS record, the least that an encrypted link hands over. */
+export const progressBytes = 16_384;
+
 /** Why a link ended or could not be made, if the core did not close it. */
 export type DownReason =
   /** Nothing listens at that address: strong evidence that the process is gone. */
@@ -82,6 +85,8 @@ export interface Core<Message> {
   /** A link has ended, or could not be made. */
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message): void;
+  /** Another {@link progressBytes} have arrived on a link, whether or not they complete a message. */
+  receiving?(now: number, link: LinkId): void;
   /**
    * The bytes that wait on a link have exceeded the driver's limit (true), or have fallen far enough below it (false).
    * The driver still accepts messages for a congested link, but the core should send few.

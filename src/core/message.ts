@@ -312,6 +312,11 @@ export interface Spread {
   readonly count: number;
 }
 
+/** Says that the sender is reading bulk data from this link. Whatever was written behind that is late, not lost. */
+export interface Progress {
+  readonly type: "progress";
+}
+
 /** The messages of a standing link that belong to no channel. */
 export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread;
 
@@ -637,6 +642,7 @@ export type Message =
   | Receipt
   | Channel
   | StraightMessage
+  | Progress
   | RelayMessage
   | Register
   | Registered

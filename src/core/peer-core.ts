@@ -315,6 +315,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.endInput(now);
   }
 
+  receiving(now: number, link: LinkId): void {
+    this.#linksAt(now).receiving(now, link);
+  }
+
   congested(now: number, link: LinkId, isCongested: boolean): void {
     this.#linksAt(now).congested(now, link, isCongested);
     this.#router.drain(now);
@@ -348,6 +352,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       heard: (now, link) => {
         const neighbor = overlay.neighborOn(link);
         if (neighbor !== undefined) keepalive.heard(now, neighbor);
+      },
+      progressed: (now, link) => {
+        const neighbor = overlay.neighborOn(link);
+        if (neighbor !== undefined) keepalive.progressed(now, neighbor);
       },
       receiveStraight: (now, standing, message) => straight.receive(now, standing, message),
       receiveRelayed: (now, standing, message) => this.#receiveRelayed(now, standing, message),

@@ -184,8 +184,12 @@ export class PeerParts {
     this.keepalive = new Keepalive(config.links, health, io);
     const { history } = this;
     const neighbors = () => this.neighbors;
-    const fetch = new Fetch(history, this.pace, this.timers, (id, knownSince) =>
-      this.straight.isComing(links.now, id, knownSince),
+    const fetch = new Fetch(
+      history,
+      this.pace,
+      this.timers,
+      (id, knownSince) => this.straight.isComing(links.now, id, knownSince),
+      ({ link }) => links.isTransferringOn(link),
     );
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, this.pace, io);
     this.serve = new Serve(history, io, this.signatures);
@@ -277,6 +281,7 @@ export class PeerParts {
         signatures,
         neighbors,
         isLinkedTo: (id) => links.isStandingTo(id),
+        isTransferringOn: (link) => links.isTransferringOn(link),
         maxPayloadBytes: config.maxPayloadBytes,
       },
       io,
@@ -299,7 +304,7 @@ export class PeerParts {
     );
     const { own, broadcast, straight, keepalive } = this;
     const isAlone = () => this.overlay.isAlone;
-    this.publisher = new Publisher(config.publish, { own, broadcast, straight, keepalive, isAlone }, io);
+    this.publisher = new Publisher(config.publish, { own, broadcast, straight, keepalive, links, isAlone }, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(
       self,

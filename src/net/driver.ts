@@ -613,6 +613,10 @@ export class Driver<C extends Core<AnyMessage>, Event>
     else this.#settle();
   }
 
+  receiving(connection: NativeConnection): void {
+    if (!this.#isClosed) this.call((core, at) => connection.isOpen && core.receiving?.(at, connection.link));
+  }
+
   ended(connection: Connection): void {
     const at = this.#inputTime();
     if (this.#isClosed || !connection.isKnown) return;

@@ -7,7 +7,7 @@
 import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
 import type { Batch } from "../core/batch.js";
-import type { LinkId } from "../core/effects.js";
+import { type LinkId, progressBytes } from "../core/effects.js";
 import type { Message } from "../core/message.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
@@ -33,6 +33,8 @@ export interface NativeLimits {
 export interface NativeOwner extends ConnectionOwner {
   /** Something waits to be written. The owner calls {@link NativeConnection.flush} after the input. */
   flushLater(connection: NativeConnection): void;
+  /** Another {@link progressBytes} have arrived. */
+  receiving(connection: NativeConnection): void;
   /** The link has become congested, or is no longer. May be called during a flush. */
   congestionChanged(connection: NativeConnection): void;
   /** The core has closed the link. Call {@link NativeConnection.expire} if the other side does not end it soon. */
@@ -56,6 +58,7 @@ export class NativeConnection extends Connection {
   #isCongested = false;
   #isCongestionTold = false;
   #streamWrites = 0;
+  #unreportedBytes = 0;
   /** Whether a message waits to be written that must not be delayed. */
   isAwaited = false;
   /** Time of the last write, by `performance.now()`. */
@@ -114,6 +117,11 @@ export class NativeConnection extends Connection {
     }
     if (reading.messages[0]?.type === "straight") this.#streamWrites = 0;
     if (reading.messages.length > 0) this.#owner.received(this, reading.messages);
+    this.#unreportedBytes += bytes.length;
+    if (this.#unreportedBytes >= progressBytes) {
+      this.#unreportedBytes %= progressBytes;
+      this.#owner.receiving(this);
+    }
     if (reading.refusal === undefined || !this.isOpen) return;
     this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
     this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");

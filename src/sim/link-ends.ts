@@ -7,6 +7,7 @@ import type { Queued } from "./queue.js";
 /** Kinds of events. Those up to `eased` are inputs of a core. The others stay inside the kernel. */
 export type EventKind =
   | "message"
+  | "slice"
   | "up"
   | "ended"
   | "down"
@@ -31,7 +32,7 @@ export type Farewell = "reset" | "end";
 export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   at = 0;
   next: SimEvent<Message> | undefined = undefined;
-  /** Size of a `message`. Set only if bandwidth is limited. */
+  /** Size of a `slice`, or of a `message` without the slices before it. Set only if bandwidth is limited. */
   bytes = 0;
   /** The same, set only if work takes time. */
   frameBytes = 0;
@@ -121,6 +122,10 @@ export class LinkEnd<Message> {
   readonly remote: Address;
   /** Data that waits for bandwidth. Undefined if none has waited yet. */
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
+  /** Data that waits until a slice before it has left the uplink. Undefined if none is there. */
+  behindSlice: SimEvent<Message>[] | undefined = undefined;
+  /** Bytes that have arrived since the core was last told of its progress. Counted only if bandwidth is limited. */
+  unreportedBytes = 0;
   /** Bytes that the core has sent and that have not left yet. Counted only if bandwidth is limited. */
   waitingBytes = 0;
   /** Whether the core was told that the link is congested, or is about to be told. */

@@ -1,6 +1,6 @@
 /** A virtual process: a core, its timer, and the inputs that wait while it is frozen, blocked or busy. */
 import { type Address, splitAddress } from "../core/address.js";
-import type { Core, Dialect, DownReason, Effects, LinkId, MeetingEffects } from "../core/effects.js";
+import { type Core, type Dialect, type DownReason, type Effects, type LinkId, type MeetingEffects, progressBytes } from "../core/effects.js";
 import type { Random } from "../core/random.js";
 import { SimulationError } from "./errors.js";
 import { type Farewell, type LinkEnd, SimEvent } from "./link-ends.js";
@@ -369,7 +369,9 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       trace.add(at, this.#number, traceMessage, end.id);
       this.#world.travelled?.(event, tcp.sentAt?.get(event) ?? at);
       this.core.receive(this.now, end.id, event.message as Message);
-    } else if (event.kind === "up") {
+      if (event.bytes > 0) this.#countArrived(end, event.bytes);
+    } else if (event.kind === "slice") this.#countArrived(end, event.bytes);
+    else if (event.kind === "up") {
       end.seen = "up";
       trace.add(at, this.#number, traceUp, end.id);
       this.core.linkUp(this.now, end.id, end.remote, end.dialect);
@@ -389,6 +391,13 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       trace.add(at, this.#number, traceDown[reason], end.id);
       this.core.linkDown(this.now, end.id, reason);
     }
+  }
+
+  #countArrived(end: LinkEnd<Message>, bytes: number): void {
+    end.unreportedBytes += bytes;
+    if (end.unreportedBytes < progressBytes || end.seen !== "up") return;
+    end.unreportedBytes %= progressBytes;
+    this.core.receiving?.(this.now, end.id);
   }
 
   #feedWake(event: SimEvent<Message>): void {

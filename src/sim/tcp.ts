@@ -6,7 +6,7 @@
  * `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 import { type Address, joinAddress } from "../core/address.js";
-import type { Dialect, LinkId } from "../core/effects.js";
+import { type Dialect, type LinkId, progressBytes } from "../core/effects.js";
 import { Alarms } from "./alarms.js";
 import { SimulationError } from "./errors.js";
 import { type Endpoint, type Farewell, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
@@ -15,6 +15,9 @@ import type { Paths } from "./paths.js";
 import { EventQueue } from "./queue.js";
 import { giveUpMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.js";
 import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.js";
+
+/** Smaller messages travel in one piece. A full batch of small payloads is one of them. */
+const slicedAboveBytes = 131_072;
 
 /** The kernel of all processes in a network. Times are those of its queue. */
 export class Tcp<Message> {
@@ -84,7 +87,17 @@ export class Tcp<Message> {
     event.frameBytes = frameBytes;
     this.sentAt?.set(event, this.queue.now);
     if (this.uplinks.isOn) this.#count(end, event);
+    if (event.bytes > slicedAboveBytes) this.#sendSlices(end, event);
     this.#transmit(end, event);
+  }
+
+  /** Sends most of the bytes of a large message ahead of it, so that the other side sees them arrive. */
+  #sendSlices(end: LinkEnd<Message>, event: SimEvent<Message>): void {
+    for (; event.bytes > progressBytes; event.bytes -= progressBytes) {
+      const slice = new SimEvent<Message>("slice", end.there!, end.other);
+      slice.bytes = progressBytes;
+      this.#transmit(end, slice);
+    }
   }
 
   /** Sends a flight of a TLS handshake. */
@@ -167,6 +180,7 @@ export class Tcp<Message> {
   dispatch(event: SimEvent<Message>): void {
     switch (event.kind) {
       case "message":
+      case "slice":
       case "up":
       case "ended":
       case "down":

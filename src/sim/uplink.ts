@@ -2,9 +2,10 @@
  * Limits bandwidth: data waits until the data before it is through.
  *
  * There are two limits. A **link** has a limit in each direction, and a buffer of its own. A **peer** has one uplink,
- * which all its links share: first come, first served, so a large message on one link delays a probe on another. Real
- * uplinks are kinder to the probe: TCP gives each connection its share. Downloads are not limited. Only the bytes of
- * messages count, without the headers of TCP and IP, and without SYN, FIN and RST.
+ * which all its links share: first come, first served, so a burst on one link delays a probe on another. Real uplinks
+ * are kinder to the probe: TCP gives each connection its share. Here only large messages take turns, slice by slice.
+ * Downloads are not limited. Only the bytes of messages count, without the headers of TCP and IP, and without SYN, FIN
+ * and RST.
  *
  * The buffer is bounded as in the real driver: from {@link queueMaxBytes} on, a link is congested until a quarter is
  * left. Far above that, it breaks.
@@ -104,6 +105,7 @@ export class Uplinks<Message> {
     if (pipe?.timer !== timer) return;
     for (let one = this.#shift(pipe, now); one !== undefined; one = this.#shift(pipe, now)) {
       this.#launch(one.end, one.event);
+      if (one.event.kind === "slice") for (const event of this.#takeBehindSlice(one.end)) this.#sendOn(one.end, event);
     }
     this.#await(pipe, end);
   }
@@ -113,11 +115,18 @@ export class Uplinks<Message> {
     const { now } = this.#queue;
     const back: SimEvent<Message>[] = [];
     for (const pipe of [this.#ofPeers.get(end.owner.address), end.pipe]) {
+      if (pipe === end.pipe) back.push(...this.#takeBehindSlice(end));
       if (pipe === undefined || pipe.size === 0) continue;
       for (const { event } of pipe.remove(end, now)) back.push(event);
       this.#await(pipe, end);
     }
     return back;
+  }
+
+  #takeBehindSlice(end: LinkEnd<Message>): SimEvent<Message>[] {
+    const waiting = end.behindSlice ?? [];
+    end.behindSlice = undefined;
+    return waiting;
   }
 
   #linkPace({ owner }: LinkEnd<Message>): number {
@@ -132,6 +141,10 @@ export class Uplinks<Message> {
 
   /** Moves an event from the link's own buffer to the uplink of its peer. */
   #sendOn(end: LinkEnd<Message>, event: SimEvent<Message>): void {
+    if (end.behindSlice !== undefined) {
+      end.behindSlice.push(event);
+      return;
+    }
     const { address } = end.owner;
     const pace = this.#peerPace(end);
     let pipe = this.#ofPeers.get(address);
@@ -143,6 +156,7 @@ export class Uplinks<Message> {
       pipe = new Pipe();
       this.#ofPeers.set(address, pipe);
     }
+    if (event.kind === "slice") end.behindSlice = [];
     this.#push(pipe, pace, end, event);
   }
 

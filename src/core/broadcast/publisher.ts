@@ -12,6 +12,7 @@ import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
+import type { StandingLinks } from "../links/standing-links.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf, PublishFailure } from "../peer-events.js";
 import type { Signatures } from "../signatures.js";
@@ -60,6 +61,7 @@ export interface PublisherParts {
   readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "keep" | "resend">;
   readonly straight: Pick<StraightWay, "hasRoom" | "publish" | "publishUnretained">;
   readonly keepalive: Pick<Keepalive, "request">;
+  readonly links: Pick<StandingLinks, "progressAt">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
 }
@@ -234,7 +236,10 @@ export class Publisher {
   /** Fails overdue requests. */
   timeout(now: number): void {
     // Under overload an ack is late, not lost. An error would make the application publish again, and add to the load.
-    const extraMs = this.#config.publishTimeoutMs * (this.#io.timers.slowdown - 1);
+    const { publishTimeoutMs } = this.#config;
+    const extraMs = publishTimeoutMs * (this.#io.timers.slowdown - 1);
+    // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
+    this.#patientUntil = Math.max(this.#patientUntil, this.#parts.links.progressAt + publishTimeoutMs);
     if (this.#patientUntil <= now) this.#failOverdue(now, now - extraMs);
     if (extraMs > 0) this.#patientUntil = Math.max(this.#patientUntil, now + lateMs);
     this.#setTimer();

@@ -63,6 +63,8 @@ export interface DirectSources {
   readonly maxPayloadBytes: number;
   neighbors(): readonly Neighbor[];
   isLinkedTo(id: PeerId): boolean;
+  /** Whether bulk data moves on the connection that carries a link. */
+  isTransferringOn(link: LinkId): boolean;
 }
 
 interface DirectLink extends Conversation {
@@ -242,12 +244,18 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   /** Sends unconfirmed messages again, if necessary another way. */
   override timeout(now: number): void {
     const latenessMs = now - this.timer.at;
+    const { isTransferringOn } = this.#sources;
+    for (const one of this.all) {
+      if (one.deadline <= now && one.state === "greeted" && isTransferringOn(one.links[0]!)) this.#touch(now, one);
+    }
     super.timeout(now);
     for (const outbox of this.#outboxes.values()) {
       // The time in which this process was stopped does not count against the receiver.
       if (latenessMs > lateMs) outbox.deadline = Math.min(outbox.deadline + latenessMs, now + sendTimeoutMs);
       if (outbox.retryAt > now) continue;
-      if (outbox.deadline <= now) this.#expire(now, outbox);
+      // A message or its receipt is behind bulk data, or is that data. A second copy would wait there too.
+      if (outbox.link !== undefined && this.owns(outbox.link) && isTransferringOn(outbox.link)) this.#startWait(now, outbox);
+      else if (outbox.deadline <= now) this.#expire(now, outbox);
       else this.#retry(now, outbox);
     }
     for (let due = this.#questions.first; due !== undefined && due.deadline <= now; due = this.#questions.first) {

@@ -52,7 +52,7 @@ export interface CheckerSources {
   readonly keepalive: Keepalive;
   readonly health: LocalHealth;
   readonly stillness: Stillness;
-  readonly links: Pick<StandingLinks, "isStandingTo" | "takeRedial" | "wasHeardSince">;
+  readonly links: Pick<StandingLinks, "isStandingTo" | "isTransferringWith" | "takeRedial" | "wasHeardSince">;
   neighbors(): readonly Neighbor[];
 }
 
@@ -382,7 +382,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
     // Under overload, a peer that sends anything is behind with its reading. Keepalive finds one that never catches up.
-    const isExcused = this.io.timers.isOverloaded && (isRoutine || links.wasHeardSince(id, begunAt));
+    const isBehind = this.io.timers.isOverloaded && (isRoutine || links.wasHeardSince(id, begunAt));
+    const isExcused = isBehind || links.isTransferringWith(id);
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (!health.isDoubtful(now) && !isExcused) {
       const neighbor = this.#neighbor(id);

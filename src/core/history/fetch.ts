@@ -91,12 +91,21 @@ export class Fetch {
   readonly #missing = new Map<string, Missing>();
   readonly #asked = new Map<Neighbor, Asked>();
   readonly #isComing: IsComing;
+  readonly #isTransferring: (neighbor: Neighbor) => boolean;
   #rangesHeld = 0;
   /** The longest recent delay of a batch after its announcement or request. */
   #latenessMs = 0;
 
-  constructor(history: History, pace: Pace, timers: Timers, isComing: IsComing = () => false) {
+  /** @param isTransferring - whether bulk data moves on the link to a neighbor */
+  constructor(
+    history: History,
+    pace: Pace,
+    timers: Timers,
+    isComing: IsComing = () => false,
+    isTransferring: (neighbor: Neighbor) => boolean = () => false,
+  ) {
     this.#isComing = isComing;
+    this.#isTransferring = isTransferring;
     this.#history = history;
     this.#pace = pace;
     this.#timers = timers;
@@ -210,7 +219,7 @@ export class Fetch {
     this.#tidy(missing);
     this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;
-      const { sentAt } = this.#asked.get(source.neighbor)!;
+      const sentAt = this.#isTransferring(source.neighbor) ? now : this.#asked.get(source.neighbor)!.sentAt;
       source.dueAt = Math.min(Math.max(source.askedAt, sentAt) + answerMs, source.askedAt + patience * answerMs);
       return source.dueAt > now;
     });

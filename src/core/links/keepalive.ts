@@ -37,6 +37,11 @@ const unresponsiveSignMs = 1_000;
 const lateNeighborsMin = 3;
 /** A neighbor whose acks were late gets twice their time for the next, but at most this many times `probeTimeoutMs`. */
 const slowFactor = 4;
+/**
+ * Behind bulk data, an ack may take this many times `unresponsiveMaxMs`: two minutes, in which 128 kbit/s carry 2 MB.
+ * Without a limit, a neighbor that streams and never reads would stay.
+ */
+const transferFactor = 20;
 /** Probes are numbered from 1 to this, and then from 1 again. */
 const noncesMax = 0x3fff_ffff;
 
@@ -151,6 +156,15 @@ export class Keepalive {
     watched.heardAt = now;
     if (now - watched.unansweredSince >= unresponsiveSignMs) watched.spokeSince = Math.min(watched.spokeSince, now);
     this.#health.heard(now);
+  }
+
+  /** Bulk data moves on a neighbor's link. A probe or its ack may wait behind that. */
+  progressed(now: number, neighbor: Neighbor): void {
+    const watched = this.#find(neighbor);
+    if (watched === undefined || watched.unansweredSince === never) return;
+    if (now - watched.askedAt > transferFactor * this.#config.unresponsiveMaxMs) return;
+    watched.unansweredSince = now;
+    watched.spokeSince = never;
   }
 
   /** When the neighbor last sent something; −Infinity if it is not a neighbor. */

@@ -35,6 +35,10 @@ export interface StandingLink {
   /** The other end of the connection. In a meeting, that is the relay. */
   readonly remote: Address;
   readonly isCongested: boolean;
+  /** When the other side last reported that it reads bulk data. A deadline for its answer runs only from then on. */
+  readonly progressAt: number;
+  /** When bulk data last arrived. */
+  readonly receivingAt: number;
   /** Whether this side has opened it. */
   readonly isDialed: boolean;
   /** The links of parts that it carries, by channel. */
@@ -50,6 +54,8 @@ export interface LinkOwner {
   congested(now: number, link: LinkId, isCongested: boolean): void;
   /** Something has arrived on the connection that carries this link, on whichever channel. */
   heard(now: number, link: LinkId): void;
+  /** Bulk data moves on the connection that carries this link, in either direction. */
+  progressed(now: number, link: LinkId): void;
   /** A standing link has come up, has ended, or is no longer congested. */
   standingChanged(now: number, standing: StandingLink): void;
   receiveStraight(now: number, standing: StandingLink, message: StraightMessage): void;
@@ -85,6 +91,10 @@ class Connection {
   isDoubted = false;
   /** When its last frame came. */
   heardAt = Number.NEGATIVE_INFINITY;
+  progressAt = Number.NEGATIVE_INFINITY;
+  receivingAt = Number.NEGATIVE_INFINITY;
+  /** When this side last sent a `progress`. */
+  reportedAt = Number.NEGATIVE_INFINITY;
   /** It gets no new users, and ends with its last channel. */
   isRetired = false;
   /** The channels that frames belong to at the moment, in each direction. */
@@ -128,6 +138,16 @@ const sparesMax = 3;
 /** After a change of secrets, older connections get no new channels for this long: they may be the next to go. */
 const renewalMs = 10_000;
 
+/** The least time between two reports of progress. It is below every deadline that they extend. */
+const progressIntervalMs = 500;
+/** A transfer counts as under way for this long after its last sign. At 8 kB/s, a TLS record takes so long. */
+const transferPauseMs = 2_000;
+
+/** Whether bulk data moves on a link, in either direction. Answers wait behind it, and a new link would begin anew. */
+export function isTransferring(now: number, { progressAt, receivingAt }: StandingLink | Connection): boolean {
+  return now - Math.max(progressAt, receivingAt) < transferPauseMs;
+}
+
 /** Whether a part's link was opened as a channel of a standing link, and not as a connection of its own. */
 export function isChannel(link: LinkId): boolean {
   return link < 0;
@@ -137,6 +157,8 @@ export function isChannel(link: LinkId): boolean {
 export class StandingLinks {
   /** Connections dialed since the start. A channel is no connection. */
   dialCount = 0;
+  /** The latest {@link StandingLink.progressAt} of all links. */
+  progressAt = Number.NEGATIVE_INFINITY;
   /** Set by the core, before the first input. */
   owner!: LinkOwner;
   readonly #self: HelloSelf;
@@ -256,6 +278,17 @@ export class StandingLinks {
   /** Whether a frame has come from a peer since then, on any standing link. */
   wasHeardSince(id: PeerId, since: number): boolean {
     return this.#byPeer.get(id)?.some(({ heardAt }) => heardAt >= since) ?? false;
+  }
+
+  /** See {@link isTransferring}: on any standing link to a peer. */
+  isTransferringWith(id: PeerId): boolean {
+    return this.#byPeer.get(id)?.some((connection) => isTransferring(this.now, connection)) ?? false;
+  }
+
+  /** See {@link isTransferring}: on the connection that carries a part's link. */
+  isTransferringOn(link: LinkId): boolean {
+    const connection = this.#places.get(link)?.connection;
+    return connection !== undefined && isTransferring(this.now, connection);
   }
 
   /** Whether a part may dial once more, because an answer is late. */
@@ -392,12 +425,11 @@ export class StandingLinks {
   receive(now: number, link: LinkId, message: Message): boolean {
     const connection = this.#connections.get(link);
     if (connection === undefined) return false;
-    connection.isDoubted = false;
-    connection.heardAt = now;
-    if (connection.channels.size > 0) for (const user of connection.channels.values()) this.owner.heard(now, user);
+    this.#heard(now, connection);
     if (connection.isStanding && straightTypes.has(message.type)) {
       this.owner.receiveStraight(now, connection as StandingLink, message as StraightMessage);
     } else if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
+    else if (connection.isStanding && message.type === "progress") this.#progressed(now, connection);
     else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
     else if (connection.isStanding && relayTypes.has(message.type)) {
       this.owner.receiveRelayed(now, connection as StandingLink, message as RelayMessage);
@@ -406,6 +438,33 @@ export class StandingLinks {
       if (user !== undefined && !this.#opening.has(user)) this.owner.receive(now, user, message);
     }
     return true;
+  }
+
+  /** Bulk data arrives. That is a sign of life, and its sender can't see it: the kernel hides how far TCP has got. */
+  receiving(now: number, link: LinkId): void {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return;
+    this.#heard(now, connection);
+    if (now - connection.receivingAt < transferPauseMs) this.#tellProgress(now, connection);
+    connection.receivingAt = now;
+    if (!connection.isStanding || now - connection.reportedAt < progressIntervalMs) return;
+    connection.reportedAt = now;
+    this.#write(connection, { type: "progress" });
+  }
+
+  #heard(now: number, connection: Connection): void {
+    connection.isDoubted = false;
+    connection.heardAt = now;
+    if (connection.channels.size > 0) for (const user of connection.channels.values()) this.owner.heard(now, user);
+  }
+
+  #progressed(now: number, connection: Connection): void {
+    this.progressAt = connection.progressAt = now;
+    this.#tellProgress(now, connection);
+  }
+
+  #tellProgress(now: number, { channels }: Connection): void {
+    for (const user of channels.values()) this.owner.progressed(now, user);
   }
 
   congested(now: number, link: LinkId, isCongested: boolean): void {
@@ -531,7 +590,9 @@ export class StandingLinks {
     if (all.some(({ channels }) => channels.size === 0)) this.#idleTimer.setBy(this.now + tidyMs);
     if (all.length <= (this.#self.contact.id < id ? 1 : sparesMax)) return;
     const best = this.#usable(id);
-    for (const other of all) if (other !== best && other.channels.size === 0) this.#close(other);
+    for (const other of all) {
+      if (other !== best && other.channels.size === 0 && !isTransferring(this.now, other)) this.#close(other);
+    }
   }
 
   #closeIdle(): void {

@@ -5,7 +5,7 @@ import type { Directory } from "../directory/directory.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { isCapable, type Neighbor } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf, helloOf } from "../links/handshake.js";
-import type { StandingLink, StandingLinks } from "../links/standing-links.js";
+import { isTransferring, type StandingLink, type StandingLinks } from "../links/standing-links.js";
 import { type Hello, type Message, straightCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { markOf, Partner, type PartnerSources } from "./partner.js";
@@ -104,7 +104,7 @@ export class Partners extends Conversations<Dial> {
     return this.#byProcess.size === 0 ? undefined : this.#byProcess.get(keyOf(process));
   }
 
-  /** The partner from which a frame has come. A newer link replaces the one in use, which may be dead. */
+  /** The partner from which a frame has come. A newer link replaces a quiet one, which may be dead. */
   speaker(now: number, standing: StandingLink): Partner {
     let partner = this.#byLink.get(standing);
     if (partner === undefined || !partner.isPresent) {
@@ -114,7 +114,8 @@ export class Partners extends Conversations<Dial> {
     }
     partner.heardAt = now;
     if (partner.reach === "legacy") partner.reach = "fine";
-    if (partner.link === undefined || partner.link.link < standing.link) partner.attach(now, standing);
+    const { link } = partner;
+    if (link === undefined || (link.link < standing.link && !isTransferring(now, link))) partner.attach(now, standing);
     return partner;
   }
 

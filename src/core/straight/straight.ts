@@ -532,8 +532,11 @@ export class StraightWay {
         if (partner.link === undefined) this.partners.connect(now, partner);
       }
       const stalledMs = this.#stalledMsOf(partner);
-      if (now >= partner.waitingSince + stalledMs) this.#overdue(now, partner);
-      this.#checkBy(Math.min(partner.receiptAt, partner.waitingSince + stalledMs));
+      // The partner is still reading, so the batch that it must confirm is on its way.
+      const progressAt = partner.link?.progressAt ?? Number.NEGATIVE_INFINITY;
+      const dueAt = Math.max(partner.waitingSince, progressAt) + stalledMs;
+      if (now >= dueAt) this.#overdue(now, partner);
+      this.#checkBy(Math.min(partner.receiptAt, Math.max(dueAt, partner.waitingSince + stalledMs)));
     }
     this.#report(now, true);
   }

@@ -57,6 +57,10 @@ export class ShiftedCore implements Core<AnyMessage> {
     else this.core.receive(now + this.aheadMs, link, message);
   }
 
+  receiving(now: number, link: LinkId): void {
+    if (!this.#others?.owns(link)) this.core.receiving(now + this.aheadMs, link);
+  }
+
   congested(now: number, link: LinkId, isCongested: boolean): void {
     if (!this.#others?.owns(link)) this.core.congested(now + this.aheadMs, link, isCongested);
   }

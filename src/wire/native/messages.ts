@@ -121,6 +121,7 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   }),
   dropped: plain("dropped", 136, { number: varint, count: varint, seq: varint }),
   spread: plain("spread", 137, { seq: varint, count: varint }),
+  progress: plain("progress", 138, {}),
   "dial-request": plain("dial-request", 150, { address }),
   "dial-report": plain("dial-report", 151, { address, outcome: choice(...dialOutcomes) }),
   // The name of a meeting has the form of an id.
