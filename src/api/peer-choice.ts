@@ -3,6 +3,7 @@
 import { observerTag, withObserverTag } from "../core/directory/observer.js";
 import type { Dialect } from "../core/effects.js";
 import type { PeerId } from "../core/identity.js";
+import { maxPauseLimitMs, maxPauseTag } from "../core/max-pause.js";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../core/record.js";
 import { relaysTag } from "../core/undialable.js";
 import { HearsayError } from "./errors.js";
@@ -77,13 +78,23 @@ export function checkedTags(tags: Tags): Tags {
 /**
  * The tags for a peer's own record.
  *
- * @throws HearsayError `bad-option` for invalid tags, and if `observer` is no boolean
+ * @throws HearsayError `bad-option` for invalid tags, and for an invalid `observer` or `maxPauseMs`
  */
-export function ownTags(tags: Tags, observer = false): Tags {
-  const checked = checkedTags(tags);
+export function ownTags(tags: Tags, observer = false, maxPauseMs = 0): Tags {
+  const checked = withMaxPause(checkedTags(tags), maxPauseMs);
   if (observerTag in checked) {
     throw new HearsayError("bad-option", `the tag ${observerTag} is reserved: start the peer with observer: true`);
   }
   if (relaysTag in checked) throw new HearsayError("bad-option", `the tag ${relaysTag} is reserved`);
   return choice("observer", observer, [true, false]) ? checkedTags(withObserverTag(checked)) : checked;
+}
+
+function withMaxPause(tags: Tags, maxPauseMs: number): Tags {
+  if (maxPauseTag in tags) {
+    throw new HearsayError("bad-option", `the tag ${maxPauseTag} is reserved: use the option maxPauseMs`);
+  }
+  if (typeof maxPauseMs !== "number" || !(maxPauseMs >= 0 && maxPauseMs <= maxPauseLimitMs)) {
+    throw new HearsayError("bad-option", `maxPauseMs must be a number from 0 to ${maxPauseLimitMs}, not ${maxPauseMs}`);
+  }
+  return maxPauseMs === 0 ? tags : checkedTags({ ...tags, [maxPauseTag]: String(Math.ceil(maxPauseMs)) });
 }

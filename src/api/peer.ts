@@ -91,6 +91,8 @@ export interface PeerTraits {
   readonly directory: "full" | "neighbors";
   /** Whether it never owns a key. Default: false. */
   readonly isObserver?: boolean;
+  /** How long its process may stand still. Default: 0. */
+  readonly maxPauseMs?: number;
 }
 
 /**
@@ -113,6 +115,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   readonly #copies: PayloadCopies;
   readonly #knowsAll: boolean;
   readonly #isObserver: boolean;
+  readonly #maxPauseMs: number;
   readonly #runner: PeerRunner;
   readonly #inbox: PeerInbox;
   readonly #followers: Followers;
@@ -128,6 +131,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#copies = new PayloadCopies(traits.maxPayloadBytes);
     this.#knowsAll = traits.directory === "full";
     this.#isObserver = traits.isObserver ?? false;
+    this.#maxPauseMs = traits.maxPauseMs ?? 0;
     this.#runner = runner;
     this.#inbox = inbox;
     Object.defineProperty(this, "address", Peer.#addressProperty);
@@ -628,7 +632,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags; `closed`
    */
   setTags(tags: Tags): void {
-    const checked = ownTags(tags, this.#isObserver);
+    const checked = ownTags(tags, this.#isObserver, this.#maxPauseMs);
     this.#mustBeOpen();
     this.#runner.call((core, now) => core.setTags(now, checked));
     // The peer's own record causes no event.

@@ -88,6 +88,7 @@ Environment variables. An option on the command line takes precedence:
   HEARSAY_LISTEN                   port, ip or ip:port to listen on
   HEARSAY_ADVERTISE                ip or name at which others reach a peer, with or without a port
   HEARSAY_NETWORK                  name of the network
+  HEARSAY_MAX_PAUSE_MS             how long a peer's process may stand still, in milliseconds
   HEARSAY_SECRET                   the network's secret: see hearsay secret --help
   HEARSAY_TLS_CERT, HEARSAY_TLS_KEY, HEARSAY_TLS_CA
                                    files with certificates, instead of a secret`;

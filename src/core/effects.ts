@@ -59,6 +59,8 @@ export interface Effects<Message, Event> {
   close(link: LinkId): void;
   /** Passes an event to the owner of this core. */
   notify(event: Event): void;
+  /** Whether a dial still waits for an answer of the other machine. That of a frozen process answers at once. */
+  isConnecting?(link: LinkId): boolean;
   /** Without these, two peers that can't be dialed get no link to each other. */
   readonly meetings?: MeetingEffects | undefined;
 }

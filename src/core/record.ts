@@ -56,6 +56,7 @@ export interface PeerRecord extends Contact, PeerProfile {
  * - `replaced`: another peer answers at its address, so the process is gone.
  * - `silent`: nothing comes from it, neither on its link nor on a new one.
  * - `unresponsive`: the peer sends messages, but no answers; or it was active a moment ago, and can't be dialed now.
+ *   For a peer that may pause: its machine answers no dial, so this is no pause.
  */
 export type Evidence = "refused" | "replaced" | "silent" | "unresponsive";
 

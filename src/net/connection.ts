@@ -85,6 +85,11 @@ export abstract class Connection {
     return this.isKnown && !this.isDoomed;
   }
 
+  /** Whether TCP has not connected yet. */
+  get isConnecting(): boolean {
+    return this.socket.connecting || this.#undone !== undefined;
+  }
+
   /** The IP of this side; undefined before the socket has one. */
   get localIp(): string | undefined {
     return canonicalIp(this.socket.localAddress ?? "");

@@ -321,6 +321,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
         if (!this.#handshakes.isUnderWay(connection)) connection.close();
       },
       notify: (event) => this.#owner.event(event),
+      isConnecting: (link) => this.#connections.get(link)?.isConnecting === true,
       meetings: {
         dial: (relay, name) => this.#dialMeeting(relay, name),
         accept: (relay, name) => this.#visit(relay, name, false, (met) => met instanceof Error || this.#accept(met)),

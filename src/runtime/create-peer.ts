@@ -34,6 +34,7 @@ import { loadIdentity } from "../storage/identity-file.js";
 import { SnapshotFile } from "../storage/snapshot-file.js";
 import { unsigned } from "../wire/native/signed.js";
 import { Joining } from "./joining.js";
+import { pauseWarning } from "./pause-warning.js";
 import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
 
 const classicSide = bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex"));
@@ -96,6 +97,8 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   inbox.warn = (message) => process.emitWarning(printable(message), "HearsayWarning");
   const refusals = new Refusals();
   const reporter = new PeerReporter();
+  const { maxPauseMs = 0 } = options;
+  const warnOfPause = pauseWarning(config, maxPauseMs, (message) => inbox.warn(message));
   const joining = new Joining(others, security !== undefined);
   const guessedIp = options.advertise === undefined && isEverywhere(host) ? likelyIp() : undefined;
   const driver = await Driver.start<PeerCore, PeerEvent>(
@@ -123,7 +126,11 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
         refusals.add(reasonOf(turned));
         inbox.notify(turnedEvent(turned));
       },
-      late: (forMs) => reporter.late(identity.id, forMs),
+      late(forMs) {
+        reporter.late(identity.id, forMs);
+        // Peers on wires are frozen on purpose.
+        if (watching.wires === undefined && driver.core.present > 1) warnOfPause(forMs);
+      },
     },
     (effects, port) => {
       joining.listensAt(port);
@@ -185,7 +192,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   };
   const { directory } = config.directory;
   const peer = new Peer(
-    { id, network, maxPayloadBytes, directory, isObserver: options.observer === true },
+    { id, network, maxPayloadBytes, directory, isObserver: options.observer === true, maxPauseMs },
     runner,
     inbox,
   );

@@ -6,6 +6,7 @@
  */
 import { HearsayError } from "../api/errors.js";
 import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress, parseWireAddress } from "../core/address.js";
+import { maxPauseLimitMs } from "../core/max-pause.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 import { warnOfQuotes } from "../net/security/quotes.js";
 
@@ -46,6 +47,11 @@ export const environment = {
       readAdvertised,
       "an IP or a name that others can reach, with a port or without",
     );
+  },
+  /** `HEARSAY_MAX_PAUSE_MS`: a number of milliseconds. */
+  get maxPauseMs(): number | undefined {
+    const read = (text: string) => (/^\d+$/.test(text) && Number(text) <= maxPauseLimitMs ? Number(text) : undefined);
+    return variable("HEARSAY_MAX_PAUSE_MS", read, `a number of milliseconds, at most ${maxPauseLimitMs}`);
   },
   /** `HEARSAY_NETWORK`: the network's name. Without the variable, the default name. */
   get network(): string {

@@ -54,6 +54,11 @@ export interface PeerOptions extends SecurityOptions {
    */
   readonly observer?: boolean;
   /**
+   * How long this process may stand still, as in a long computation: at most 120,000. While its port accepts
+   * connections, other peers wait that long before they declare it dead. Default: 0, so that only the preset counts.
+   */
+  readonly maxPauseMs?: number;
+  /**
    * How long peers wait for each other: `lan` (default), `wan`, `local` for one machine, `classic` for the timing of
    * the original programs. All peers of a network should have the same.
    */
@@ -93,6 +98,7 @@ const optionNames = {
   history: true,
   tags: true,
   observer: true,
+  maxPauseMs: true,
   preset: true,
   directory: true,
   identity: true,
@@ -122,9 +128,9 @@ export interface PeerSettings {
 /** Fills in missing options from environment variables. */
 export function withEnvironment(options: PeerOptions): PeerOptions {
   const { seeds = environment.seeds, peers = environment.peers } = options;
-  const { advertise = environment.advertise } = options;
+  const { advertise = environment.advertise, maxPauseMs = environment.maxPauseMs } = options;
   const listen = listenOf(options);
-  return { ...options, ...given({ seeds, peers, advertise }), listen: given(listenPlace(listen)) };
+  return { ...options, ...given({ seeds, peers, advertise, maxPauseMs }), listen: given(listenPlace(listen)) };
 }
 
 function listenOf({ listen = {} }: PeerOptions): ListenPlace {
@@ -164,7 +170,7 @@ export function settingsOf(options: PeerOptions): PeerSettings {
   const host = interfaceFor(options, { host: listen.host, advertise, contacts: [...seeds, ...peers] });
   checkNetwork(network);
   const config = configOf(options);
-  const tags = ownTags(options.tags ?? {}, options.observer);
+  const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs);
   return { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal };
 }
 

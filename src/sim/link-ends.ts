@@ -139,6 +139,8 @@ export class LinkEnd<Message> {
   /** Only if work takes time: the inputs that wait, and the last turn of the event loop that has written. */
   unread: SimEvent<Message>[] | undefined = undefined;
   writtenInTurn = 0;
+  /** Whether the dial has sent its SYN. It may wait for another handshake with the same address instead. */
+  hasSentSyn = false;
   /** Whether this side has begun its part of a TLS handshake. */
   hasSentFlight = false;
 

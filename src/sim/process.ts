@@ -1,6 +1,14 @@
 /** A virtual process: a core, its timer, and the inputs that wait while it is frozen, blocked or busy. */
 import { type Address, splitAddress } from "../core/address.js";
-import { type Core, type Dialect, type DownReason, type Effects, type LinkId, type MeetingEffects, progressBytes } from "../core/effects.js";
+import {
+  type Core,
+  type Dialect,
+  type DownReason,
+  type Effects,
+  type LinkId,
+  type MeetingEffects,
+  progressBytes,
+} from "../core/effects.js";
 import type { Random } from "../core/random.js";
 import { SimulationError } from "./errors.js";
 import { type Farewell, type LinkEnd, SimEvent } from "./link-ends.js";
@@ -501,6 +509,11 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
     if (this.#process.work !== undefined) this.#process.work.close(link);
     else if (this.#process.blocked) this.#process.postpone(() => tcp.close(this.#process, link));
     else tcp.close(this.#process, link);
+  }
+
+  isConnecting(link: LinkId): boolean {
+    const end = this.#world.tcp.links.get(link);
+    return end?.socket === "opening" && end.hasSentSyn;
   }
 
   notify(event: Event): void {

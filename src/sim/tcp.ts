@@ -250,6 +250,7 @@ export class Tcp<Message> {
 
   #sendSyn(end: LinkEnd<Message>): void {
     if (end.socket !== "opening") return;
+    end.hasSentSyn = true;
     if (this.queue.now - end.since >= giveUpMs) this.#breakLink(end, "timeout");
     else if (this.#getsThrough(end.owner.address, end.remote)) {
       this.queue.schedule(new SimEvent("syn", end.owner, end), this.#arrivalFrom(end));

@@ -64,6 +64,8 @@ export interface TestPeerOptions {
   readonly tags?: Tags | undefined;
   /** Whether the peer never owns a key, as for `createPeer`. Default: false. */
   readonly observer?: boolean | undefined;
+  /** How long the peer may stay frozen before others declare it dead, as for `createPeer`. Default: 0. */
+  readonly maxPauseMs?: number | undefined;
   /** With false, no other peer can dial it, as behind a NAT. It needs a peer that can be dialed. Default: true. */
   readonly dialable?: boolean | undefined;
 }
@@ -172,7 +174,7 @@ export class TestNetwork implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags
    */
   addPeer(options: TestPeerOptions = {}): Peer {
-    const tags = ownTags(options.tags ?? {}, options.observer);
+    const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs);
     const address = addressOf(0, this.#peers.length);
     const testsAddress = options.dialable === false;
     if (testsAddress) this.#network.setUndialable(address, "drop");

@@ -7,6 +7,7 @@ import type { ClassicMessage, MakeClassicSide } from "../core/classic.js";
 import type { PeerConfig } from "../core/config.js";
 import { isObserver } from "../core/directory/observer.js";
 import type { Effects } from "../core/effects.js";
+import { maxPauseMsOf } from "../core/max-pause.js";
 import type { Message } from "../core/message.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { Beginning, PeerEvent, PeerSelf } from "../core/peer-events.js";
@@ -65,6 +66,7 @@ export class VirtualPeer {
       maxPayloadBytes,
       directory: directory.directory,
       isObserver: isObserver({ tags: self.tags ?? {} }),
+      maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
     };
     this.peer = new Peer(traits, runnerOf(this.process, network.files, options), this.#inbox);
     this.process.call((core, now) => core.start(now, beginning));
@@ -96,6 +98,7 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
     end: (link) => effects.end(link),
     close: (link) => effects.close(link),
     notify: (event) => effects.notify(event),
+    isConnecting: (link) => effects.isConnecting!(link),
     meetings: effects.meetings,
     arrived(batch, _round, arrivedAt) {
       inbox.arrived(batch, arrivedAt);

@@ -2,6 +2,7 @@
 
 import { Command, Option } from "commander";
 import { presetNames } from "../../core/config.js";
+import { maxPauseLimitMs } from "../../core/max-pause.js";
 import { action } from "../action.js";
 import { usageFailure } from "../failure.js";
 import {
@@ -15,7 +16,7 @@ import {
   tokenOption,
 } from "../options/flags.js";
 import { withRedisFlags } from "../options/redis-flags.js";
-import { countValue, portValue, tagValues, topicValues } from "../options/values.js";
+import { countValue, durationValue, portValue, tagValues, topicValues } from "../options/values.js";
 import type { PeerCommandOptions } from "./peer/peer-options.js";
 
 /** `hearsay peer`. */
@@ -45,6 +46,11 @@ export function peerCommand(): Command {
     .addOption(historyOption())
     .option("--tag <name=value>", "describe this peer to all others, such as role=worker; can be repeated", tagValues)
     .option("--observer", "never own a key; for a peer that only watches, such as a dashboard")
+    .option(
+      "--max-pause <time>",
+      "how long this process may stand still before others consider it dead (default: as the preset says)",
+      durationValue(0, maxPauseLimitMs),
+    )
     .option(
       "--identity <file>",
       "file with the key of this peer, created if it does not exist; with it, others recognize this peer after a restart (default: a new key at each start)",
@@ -88,6 +94,7 @@ const onlyNative = [
   "subscribe",
   "tag",
   "observer",
+  "maxPause",
   "identity",
   "preset",
   "http",

@@ -3,6 +3,7 @@
 import type { PresetName } from "../../core/config.js";
 import type { Tags } from "../../core/record.js";
 import { type StartedPeer, startPeer } from "../../runtime/create-peer.js";
+import { environment } from "../../runtime/environment.js";
 import { given } from "../../runtime/option-checks.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
 import type { Contacts } from "./contacts.js";
@@ -18,6 +19,7 @@ export interface NativeOptions extends SecretOptions {
   readonly history?: "retained" | "none";
   readonly tag?: Tags;
   readonly observer?: boolean;
+  readonly maxPause?: number;
   readonly identity?: string;
   readonly preset?: PresetName;
 }
@@ -25,8 +27,9 @@ export interface NativeOptions extends SecretOptions {
 /** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
 export function startNative(contacts: Contacts, options: NativeOptions, more: PeerOptions = {}): Promise<StartedPeer> {
   const { port, lastPort, host, advertise, network, history, tag: tags, observer, identity, preset } = options;
+  const { maxPause: maxPauseMs = environment.maxPauseMs } = options;
   const listen = given({ port, lastPort, host });
-  const traits = given({ advertise, network, history, tags, observer, identity, preset });
+  const traits = given({ advertise, network, history, tags, observer, identity, preset, maxPauseMs });
   return startPeer({ ...contacts, listen, ...traits, ...secretOf(options), ...more });
 }
 

@@ -254,7 +254,8 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
       if (latenessMs > lateMs) outbox.deadline = Math.min(outbox.deadline + latenessMs, now + sendTimeoutMs);
       if (outbox.retryAt > now) continue;
       // A message or its receipt is behind bulk data, or is that data. A second copy would wait there too.
-      if (outbox.link !== undefined && this.owns(outbox.link) && isTransferringOn(outbox.link)) this.#startWait(now, outbox);
+      if (outbox.link !== undefined && this.owns(outbox.link) && isTransferringOn(outbox.link))
+        this.#startWait(now, outbox);
       else if (outbox.deadline <= now) this.#expire(now, outbox);
       else this.#retry(now, outbox);
     }

@@ -2,6 +2,8 @@
  * An observer is a peer that never owns a key, such as a tool. Its record says so by a reserved tag: peers of release
  * 0.2 check the signature of such a record and pass it on, which they could not do with a new field.
  */
+
+import { maxPauseTag } from "../max-pause.js";
 import type { Tags } from "../record.js";
 import { isUndialable, relaysTag } from "../undialable.js";
 
@@ -20,7 +22,7 @@ export function withObserverTag(tags: Tags): Tags {
 
 /** The tags that the application of a peer has set. */
 export function applicationTags(record: { readonly tags: Tags }): Tags {
-  if (!isObserver(record) && !isUndialable(record)) return record.tags;
-  const { [observerTag]: _mark, [relaysTag]: _relays, ...others } = record.tags;
+  if (!isObserver(record) && !isUndialable(record) && !(maxPauseTag in record.tags)) return record.tags;
+  const { [observerTag]: _mark, [relaysTag]: _relays, [maxPauseTag]: _pause, ...others } = record.tags;
   return others;
 }

@@ -20,6 +20,7 @@ import { type Conversation, Conversations } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
 import { isChannel, type StandingLinks } from "../links/standing-links.js";
 import type { LocalHealth } from "../local-health.js";
+import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
 import type { Hello, Message, Summary } from "../message.js";
 import type { Stillness } from "../pace.js";
@@ -52,7 +53,10 @@ export interface CheckerSources {
   readonly keepalive: Keepalive;
   readonly health: LocalHealth;
   readonly stillness: Stillness;
-  readonly links: Pick<StandingLinks, "isStandingTo" | "isTransferringWith" | "takeRedial" | "wasHeardSince">;
+  readonly links: Pick<
+    StandingLinks,
+    "isConnecting" | "isStandingTo" | "isTransferringWith" | "takeRedial" | "wasHeardSince"
+  >;
   neighbors(): readonly Neighbor[];
 }
 
@@ -67,6 +71,8 @@ interface Check extends Conversation {
   isComparing: boolean;
   /** Whether only the sweep wants it. */
   isRoutine: boolean;
+  /** Whether its machine has left all dials unanswered. */
+  isUnreachable: boolean;
   /** Connections that the other side has closed without a word. */
   hangUps: number;
   redialAt: number;
@@ -268,6 +274,10 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   /** Ends overdue checks, and dials again where no link is up yet. */
   override timeout(now: number): void {
+    for (const check of this.all) {
+      const dials = check.deadline > now ? [] : check.links.filter((link) => !isChannel(link));
+      check.isUnreachable = dials.length > 0 && dials.every((link) => this.#sources.links.isConnecting(link));
+    }
     super.timeout(now);
     for (const check of this.all) {
       if (check.redialAt > now) continue;
@@ -346,6 +356,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       hasSpoken: false,
       isComparing: false,
       isRoutine: false,
+      isUnreachable: false,
       hangUps: 0,
       // A standing link answers without a handshake. That of a killed peer has ended, so its dial is refused at once.
       links: [this.io.dial(address, id)],
@@ -372,10 +383,14 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   protected failed(now: number, check: Check, reason: DownReason): void {
     if (check.state === "asked") return;
     if (reason === "refused") this.#missed(now, check, "refused");
-    else if (silences.has(reason)) this.#missed(now, check, "silent");
+    else if (silences.has(reason)) {
+      check.isUnreachable ||= reason === "unreachable";
+      this.#missed(now, check, "silent");
+    }
   }
 
-  #missed(now: number, { record, isUrgent, isRoutine, hasSpoken, state, begunAt }: Check, evidence: Evidence): void {
+  #missed(now: number, check: Check, evidence: Evidence): void {
+    const { record, isUrgent, isRoutine, hasSpoken, isUnreachable, state, begunAt } = check;
     const { members, health, keepalive, links } = this.#sources;
     const { id, address, epoch } = record;
     const current = members.get(id);
@@ -388,8 +403,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     else if (!health.isDoubtful(now) && !isExcused) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
-      const isUnresponsive =
-        (hasSpoken && state === "dialing") || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
+      const isUndialed = maxPauseMsOf(current) > 0 ? isUnreachable : hasSpoken && state === "dialing";
+      const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
       this.#accuse(now, current, isUnresponsive ? "unresponsive" : "silent", isUrgent);
     }
   }

@@ -11,6 +11,7 @@
 import type { DirectoryConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { LocalHealth } from "../local-health.js";
+import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
 import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
@@ -39,6 +40,8 @@ export type SuspicionEvent =
 interface Case {
   readonly incarnation: number;
   readonly since: number;
+  /** How long the accused may stand still. Until then, silence alone decides nothing. */
+  readonly maxPauseMs: number;
   /** One per accuser. */
   readonly accusations: Accusation[];
   /** Time of the latest accusation, once there are enough accusers. Undefined while there are too few. */
@@ -118,7 +121,7 @@ export class Suspicion {
   /** Whether enough observers accuse a peer. */
   hasEnoughAccusers(id: PeerId): boolean {
     const one = this.#cases.get(id);
-    return one !== undefined && this.#graceMs(one.accusations) !== undefined;
+    return one !== undefined && this.#graceMs(decisive(one)) !== undefined;
   }
 
   accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
@@ -146,7 +149,8 @@ export class Suspicion {
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
-    if (record.hasLeft) return;
+    // An announced pause is no mistake of its accusers, and must not slow down the cases of other peers.
+    if (record.hasLeft || decisive(one).length === 0) return;
     const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === this.#ownId && evidence !== "refused");
     if (wasWrong) this.#health.wasWrong(now);
     if (hasRestarted || one.agreedAt === undefined) return;
@@ -202,23 +206,25 @@ export class Suspicion {
     let one = this.#cases.get(subject);
     if (one === undefined || one.incarnation !== incarnation) {
       if (one === undefined && this.#cases.size >= casesMax) return undefined;
-      const decideAt = now + suspicionMaxMs;
+      const maxPauseMs = maxPauseMsOf(this.#members.get(subject));
+      const decideAt = now + Math.max(suspicionMaxMs, maxPauseMs);
       const checkAt = this.#nextCheckAt(now);
-      one = { incarnation, since: now, accusations: [], agreedAt: undefined, checkAt, decideAt };
+      one = { incarnation, since: now, maxPauseMs, accusations: [], agreedAt: undefined, checkAt, decideAt };
       this.#cases.set(subject, one);
     }
     const { accusations } = one;
-    const index = accusations.findIndex((other) => other.accuser === accuser);
-    if (index >= 0) {
-      if (!outweighs(accusation, accusations[index]!)) return undefined;
+    const own = accusations.findIndex((other) => other.accuser === accuser);
+    if (own < 0 && accusations.length < accusersMax) accusations.push(accusation);
+    else {
+      // In a full case, better evidence takes the place of weaker: a frozen process may be killed.
+      const index = own >= 0 ? own : accusations.findIndex((other) => outweighs(accusation, other));
+      if (index < 0 || !outweighs(accusation, accusations[index]!)) return undefined;
       accusations[index] = accusation;
-    } else {
-      if (accusations.length >= accusersMax) return undefined;
-      accusations.push(accusation);
     }
     const graceMs = this.#graceMs(accusations);
     if (graceMs !== undefined) {
-      one.decideAt = Math.min(one.decideAt, now + graceMs);
+      const mayPause = one.maxPauseMs > 0 && this.#graceMs(decisive(one)) === undefined;
+      one.decideAt = Math.min(one.decideAt, Math.max(now + graceMs, mayPause ? one.since + one.maxPauseMs : 0));
       one.agreedAt = now;
     }
     this.#timer.setBy(Math.min(one.decideAt, one.checkAt));
@@ -312,6 +318,11 @@ export class Credibility {
     for (const at of this.#refuters.values()) if (now - at <= memoryMs) refuters++;
     return refuters >= Math.min(refutersMax, Math.max(refutersMin, others / refutersShare)) ? silentFactor : 1;
   }
+}
+
+/** The accusations that a pause does not explain. */
+function decisive({ accusations, maxPauseMs }: Case): readonly Accusation[] {
+  return maxPauseMs === 0 ? accusations : accusations.filter(({ evidence }) => evidence !== "silent");
 }
 
 function saysGone({ evidence }: Accusation): boolean {

@@ -74,7 +74,7 @@ interface Target {
   readonly id: PeerId | undefined;
 }
 
-type LinkEffects = Pick<Effects<Message, never>, "dial" | "send" | "close" | "meetings">;
+type LinkEffects = Pick<Effects<Message, never>, "dial" | "send" | "close" | "isConnecting" | "meetings">;
 
 class Connection {
   readonly link: LinkId;
@@ -289,6 +289,12 @@ export class StandingLinks {
   isTransferringOn(link: LinkId): boolean {
     const connection = this.#places.get(link)?.connection;
     return connection !== undefined && isTransferring(this.now, connection);
+  }
+
+  /** See {@link Effects.isConnecting}. False for a channel. */
+  isConnecting(link: LinkId): boolean {
+    const connection = this.#places.get(link)?.connection;
+    return connection !== undefined && this.#effects.isConnecting?.(connection.link) === true;
   }
 
   /** Whether a part may dial once more, because an answer is late. */

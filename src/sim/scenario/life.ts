@@ -147,6 +147,7 @@ export class Life {
             effects.close(link);
           },
           notify: (event) => effects.notify(event),
+          isConnecting: (link) => effects.isConnecting!(link),
           meetings: effects.meetings,
           arrived: ({ messages }, round) => {
             for (const message of messages) owner.arrived(this, message, round);

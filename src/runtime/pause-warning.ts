@@ -1,0 +1,21 @@
+/** Tells an application once that its process has stood still for longer than other peers wait. */
+import type { PeerConfig } from "../core/config.js";
+
+/** @returns a function that takes the length of each pause */
+export function pauseWarning(
+  { links, directory }: PeerConfig,
+  maxPauseMs: number,
+  warn: (message: string) => void,
+): (forMs: number) => void {
+  // The first probe may come at the very beginning of the pause.
+  const allowedMs = Math.max(maxPauseMs, links.probeTimeoutMs + directory.checkTimeoutMs + directory.silentGraceMs);
+  let hasWarned = false;
+  return (forMs) => {
+    if (hasWarned || forMs <= allowedMs) return;
+    hasWarned = true;
+    warn(
+      `this process stood still for ${Math.round(forMs)} ms, and other peers may declare it dead after ${allowedMs} ms. ` +
+        "Move long computations to a worker thread, or raise the option maxPauseMs",
+    );
+  };
+}
