@@ -10,7 +10,13 @@ test("a stuck link is replaced by a new one, not by another that may share its c
   const record = { ...other, incarnation: 1, hasLeft: false, tags: {}, secrets: [] };
   const members = { get: () => record, isPresent: () => true };
   const { io, run, closed, dialed } = partIo<DirectEvent>();
-  const sources = { members, signatures: noSignatures, maxPayloadBytes: 100, neighbors: () => [] };
+  const sources = {
+    members,
+    signatures: noSignatures,
+    maxPayloadBytes: 100,
+    neighbors: () => [],
+    isTransferringOn: () => false,
+  };
   const direct = new DirectMessages(self, sources, io);
   for (const link of [-1, -2]) {
     direct.accept(0, link, other, { type: "receipt", to: idOf(1), toEpoch: 1, by: other.id, byEpoch: 1, seq: 0 });

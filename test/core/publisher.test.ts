@@ -33,6 +33,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
   const publisher = new Publisher(
     { ...publishDefaults, ...config },
     {
+      links: { progressAt: Number.NEGATIVE_INFINITY },
       own: {
         next: (_at, contents) => new NewBatch({ ...own(++seq), publishedAt: 0, address: "a:1" as never }, contents),
         has: ({ origin }) => origin === ("0" as PeerId),

@@ -87,7 +87,8 @@ describe("bandwidth", () => {
     const { a, toB } = stage.pair();
     say(a, toB, `a:${queueMaxBytes}`, "b:1", "c:1");
     stage.network.run(10_000);
-    expect(a.core.log).toEqual(["20 congested", `${20 + Math.ceil(queueMaxBytes / 1_000)} eased`]);
+    // With the first slice of 16 KiB after which less than a quarter is left.
+    expect(a.core.log).toEqual(["20 congested", `${20 + Math.ceil((0.75 * queueMaxBytes + 16_384) / 1_000)} eased`]);
     say(a, toB, `d:${queueHardMaxBytes}`, "e:1");
     stage.network.run(10);
     expect(a.core.log.slice(2)).toEqual(["10020 congested", "10020 down reset"]);

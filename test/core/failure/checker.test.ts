@@ -52,6 +52,8 @@ function scene() {
       isStandingTo: () => links.isStanding,
       takeRedial: () => links.hasRedials,
       wasHeardSince: () => links.wasHeard,
+      isConnecting: () => false,
+      isTransferringWith: () => false,
     },
   } as unknown as CheckerSources;
   const part = partIo<CheckerEvent>();

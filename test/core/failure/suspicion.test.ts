@@ -43,7 +43,7 @@ class Scene {
       present: observers + 1,
       summary: { type: "summary", set: "directory", lower: 0, upper: 0, count: 0 },
       next: () => undefined,
-      get: (one) => ({ id: one, epoch: 5, incarnation: 7 }) as PeerRecord,
+      get: (one) => ({ id: one, epoch: 5, incarnation: 7, tags: {} }) as PeerRecord,
       isPresent,
       statusOf: (one) => (isPresent(one) ? "alive" : "dead"),
       accusationsOf: () => [],

@@ -1,0 +1,73 @@
+/** A payload crosses any link that keeps moving, once, and its sender is not taken for dead meanwhile. */
+import { expect } from "vitest";
+import { seededRuns } from "../seeded.js";
+import { ApiWorld } from "../support/api-world.js";
+
+const megabyte = 1_000_000;
+
+async function withNarrowUplink(randomSeed, size, peerBytesPerS, tuning = {}) {
+  const world = new ApiWorld({ randomSeed, tuning });
+  for (let i = 0; i < size; i++) world.add();
+  await world.run(3_000);
+  const [store, ...others] = world.peers;
+  const trouble = [];
+  for (const peer of world.peers)
+    for (const type of ["suspect", "dead", "gap"]) peer.on(type, () => trouble.push(type));
+  world.network.setBandwidth({ peerBytesPerS }, [store.address]);
+  const isCopy = ({ from, message }) => from === store.address && message.batch?.payloadBytes >= megabyte;
+  return { world, store, others, trouble, copies: () => world.frames.filter(isCopy).length };
+}
+
+for (const [size, bytesPerS, retain] of [
+  [3, 250_000, true],
+  [3, 250_000, false],
+  [2, 30_000, true],
+  [6, 100_000, true],
+]) {
+  const name = `a megabyte with retain: ${retain} reaches ${size - 1} readers over ${bytesPerS} bytes a second`;
+  seededRuns(name, 9, async (randomSeed) => {
+    const { world, store, others, trouble, copies } = await withNarrowUplink(randomSeed, size, bytesPerS);
+    const got = others.map(() => []);
+    for (const [place, peer] of others.entries()) peer.listen("news", ({ payload }) => got[place].push(payload.length));
+    await world.run(1_000);
+    const sent = [store.publish("news", new Uint8Array(megabyte), { retain })];
+    for (let length = 1; length <= 5; length++) {
+      await world.run(1_000);
+      sent.push(store.publish("news", new Uint8Array(length), { retain }));
+    }
+    await world.until(Promise.all(sent));
+    await world.run(10_000);
+    expect(got).toEqual(others.map(() => [megabyte, 1, 2, 3, 4, 5]));
+    expect(trouble).toEqual([]);
+    expect(copies()).toBeLessThanOrEqual(others.length);
+  });
+}
+
+seededRuns("a megabyte goes down a tree once from each peer", 9, async (randomSeed) => {
+  const trees = { broadcast: { straightPeersMax: 0 } };
+  const { world, store, others, trouble, copies } = await withNarrowUplink(randomSeed, 4, 150_000, trees);
+  const got = [];
+  for (const peer of others) peer.listen("news", ({ payload }) => got.push(payload.length));
+  await world.until(store.publish("news", new Uint8Array(megabyte)));
+  await world.run(30_000);
+  expect([got, trouble]).toEqual([[megabyte, megabyte, megabyte], []]);
+  expect(copies()).toBeLessThanOrEqual(others.length);
+});
+
+seededRuns("an answer that takes 40 s on its link arrives, and is sent once", 9, async (randomSeed) => {
+  const { world, store, others, trouble, copies } = await withNarrowUplink(randomSeed, 4, 25_000);
+  store.answer("file", () => new Uint8Array(megabyte));
+  await world.run(1_000);
+  const answer = await world.until(others[0].request("file", "", { timeoutMs: 60_000 }));
+  await world.run(5_000);
+  expect([answer.payload.length, copies(), trouble]).toEqual([megabyte, 1, []]);
+});
+
+seededRuns("a sender that is cut off in the middle of a megabyte is found dead", 6, async (randomSeed) => {
+  const { world, store, others } = await withNarrowUplink(randomSeed, 4, 100_000);
+  void store.publish("news", new Uint8Array(megabyte)).catch(() => {});
+  await world.run(5_000);
+  world.network.partition([[store.address], others.map(({ address }) => address)]);
+  await world.run(8_000);
+  expect(others.map((peer) => peer.peers().find(({ id }) => id === store.id).status)).toEqual(["dead", "dead", "dead"]);
+});
