@@ -36,6 +36,7 @@ export function fleetCommand(): Command {
     .option("--for <time>", "duration of the load (default: 30s)", duration)
     .option("--kinds <list>", `kinds of calls, separated by commas (default: ${kinds})`, kindsValue)
     .option("--overload <burst>", "other programs on each machine during the load, such as 64@10s+10s", overloadValue)
+    .option("--burst <span>", "all peers call at full speed during the load, such as 10s+10s", burstValue)
     .option("--latency <range>", "one-way latency (default: 1ms)", latencyValue)
     .option("--config <json>", "changes to the peers' tunables", configValue)
     .option("--join-limit <time>", "give up if the peers have not joined by then (default: 90s)", duration)
@@ -98,6 +99,12 @@ function overloadValue(text: string): FleetOptions["overload"] {
   const match = /^(\d+)@(.+)\+(.+)$/.exec(text);
   if (match === null) throw new InvalidArgumentError("Expected programs, a time and a duration, such as 64@10s+10s.");
   return { programs: Number(match[1]), atMs: duration(match[2]!), forMs: duration(match[3]!) };
+}
+
+function burstValue(text: string): FleetOptions["burst"] {
+  const match = /^(.+)\+(.+)$/.exec(text);
+  if (match === null) throw new InvalidArgumentError("Expected a time and a duration, such as 10s+10s.");
+  return { atMs: duration(match[1]!), forMs: duration(match[2]!) };
 }
 
 function configValue(text: string): PeerTuning {

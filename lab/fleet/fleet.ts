@@ -16,6 +16,8 @@ export interface FleetOptions extends Pick<WorldOptions, "peers" | "processors">
   readonly kinds?: readonly Kind[] | undefined;
   /** Other programs compute on each machine for a while. `atMs` counts from the beginning of the load. */
   readonly overload?: { readonly programs: number; readonly atMs: number; readonly forMs: number } | undefined;
+  /** All peers call at full speed for a while. `atMs` counts from the beginning of the load. */
+  readonly burst?: { readonly atMs: number; readonly forMs: number } | undefined;
   /** If the peers have not joined by then, there is no load. Default: 90,000. */
   readonly joinLimitMs?: number | undefined;
   /** Called after each virtual second. Calls that are under way have no delay yet. */
@@ -49,7 +51,7 @@ const tailMs = 4_000;
 
 /** Runs a fleet. Throws a RangeError for an invalid option. */
 export async function runFleet(options: FleetOptions): Promise<FleetReport> {
-  const { peers, processors, randomSeed = 1, latencyMs = [1, 1], config = {}, overload, progress } = options;
+  const { peers, processors, randomSeed = 1, latencyMs = [1, 1], config = {}, overload, burst, progress } = options;
   const { forMs = 30_000, joinLimitMs = 90_000, kinds: chosen = kinds } = options;
   if (!Number.isInteger(peers) || peers < 4) throw new RangeError(`a fleet needs at least 4 peers, not ${peers}`);
   const world = new FleetWorld({ peers, processors, randomSeed, latencyMs, config });
@@ -80,6 +82,7 @@ export async function runFleet(options: FleetOptions): Promise<FleetReport> {
     if (ms === forMs - windowMs) lastBegin = sample();
     if (overload !== undefined && ms === overload.atMs) world.overload(overload.programs);
     if (overload !== undefined && ms === overload.atMs + overload.forMs) world.overload(0);
+    if (burst !== undefined && ms === burst.atMs) load.burst(burst.forMs);
     load.tick(chosen);
     await step();
     if (ms + 1 === Math.min(windowMs, forMs)) firstEnd = sample();
@@ -92,8 +95,8 @@ export async function runFleet(options: FleetOptions): Promise<FleetReport> {
   const whole = span(start, sample());
   return {
     joinMs: hasJoined ? joined.atMs : undefined,
-    calls: load.calls.length,
-    failed: failuresOf(load.calls),
+    calls: load.calls.length + load.burstCalls.made,
+    failed: { ...failuresOf(load.calls), ...(load.burstCalls.failed > 0 && { burst: load.burstCalls.failed }) },
     missing: load.calls.reduce((sum, { expected, delaysMs }) => sum + Math.max(0, expected - delaysMs.length), 0),
     falseDeaths: whole.deaths,
     links,

@@ -16,6 +16,11 @@ export const kinds = Object.keys(rates) as Kind[];
 const payloadBytes = 256;
 const requestTimeoutMs = 10_000;
 
+/** Pairs of a broadcast and a request that each peer has under way in a burst, as in `bench/fleet`. */
+const burstWindow = 16;
+/** Stands for the number of a call in the messages of a burst. */
+const burstMark = 0xffff_ffff;
+
 /** The topic of requests. */
 const service = "service";
 
@@ -45,6 +50,8 @@ export interface Call {
 /** The applications of all peers. */
 export class Load {
   readonly calls: Call[] = [];
+  /** The calls of a burst, which are not among {@link calls}. */
+  readonly burstCalls = { made: 0, failed: 0 };
   readonly #peers: readonly Peer[];
   readonly #random: Random;
   readonly #now: () => number;
@@ -56,8 +63,8 @@ export class Load {
     this.#now = now;
     for (const [index, peer] of peers.entries()) {
       peer.listen(["all", `own${index}`], ({ payload }) => {
-        const call = this.calls[new DataView(payload.buffer, payload.byteOffset).getUint32(0)]!;
-        if (call.from !== index) call.delaysMs.push(now() - call.at);
+        const call = this.calls[new DataView(payload.buffer, payload.byteOffset).getUint32(0)];
+        if (call !== undefined && call.from !== index) call.delaysMs.push(now() - call.at);
       });
       if (isResponder(index)) peer.answer(service, ({ payload }) => payload);
     }
@@ -66,6 +73,22 @@ export class Load {
   /** Makes the calls of one millisecond. They come at random moments, from random peers. */
   tick(chosen: readonly Kind[]): void {
     for (const kind of chosen) if (this.#random.below(1_000) < rates[kind]) this.#call(kind);
+  }
+
+  /** Lets each peer call as fast as it gets answers. */
+  burst(forMs: number): void {
+    const until = this.#now() + forMs;
+    const payload = new Uint8Array(payloadBytes);
+    new DataView(payload.buffer).setUint32(0, burstMark);
+    const keepCalling = async (peer: Peer): Promise<void> => {
+      while (this.#now() < until) {
+        const pair = [peer.publish("all", payload), peer.request(service, payload, { timeoutMs: requestTimeoutMs })];
+        const outcomes = await Promise.allSettled(pair);
+        this.burstCalls.made += outcomes.length;
+        this.burstCalls.failed += outcomes.filter(({ status }) => status === "rejected").length;
+      }
+    };
+    for (const peer of this.#peers) for (let lane = 0; lane < burstWindow; lane++) void keepCalling(peer);
   }
 
   #call(kind: Kind): void {

@@ -92,7 +92,7 @@ export class PeerInbox {
   readonly events = new Emitter<PeerEventMap>(this.handlerQueue);
   readonly interceptors = new Interceptors();
   readonly counts = new TopicCounts();
-  readonly publications = new Publications(this.counts);
+  readonly publications = new Publications(this.counts, this.#schedule);
   /** Direct messages of this peer: questions, answers, and promises of `send`. */
   readonly requests: Requests;
   readonly sender: Sender;

@@ -3,6 +3,7 @@
  *
  * A batch closes when the publishing code returns or awaits, so a single message does not wait. Under load it stays open
  * longer (see `net/batch-pace.ts`), so that many messages share its cost.
+ * In an overloaded network it stays open for up to seconds (`Publisher.pauseMs`).
  * A batch closes sooner when it has 64 KiB, or no room for the next message.
  */
 
@@ -12,6 +13,7 @@ import type { PeerEvent, PublishFailure } from "../core/peer-events.js";
 import { closedError, HearsayError } from "./errors.js";
 import { printMessageId } from "./received-message.js";
 import type { PeerRunner } from "./runner.js";
+import type { Schedule } from "./schedule.js";
 import type { TopicCounts } from "./topic-counts.js";
 import type { Wait } from "./waiting.js";
 
@@ -51,10 +53,14 @@ export class Publications {
   readonly #pending = new Map<number, Pending>();
   /** The batch that takes new messages. */
   #open: Pending | undefined;
+  /** A retained batch that stays open while the network is overloaded. Unretained ones pass it. */
+  #paced: Pending | undefined;
   #lastToken = 0;
   readonly #counts: TopicCounts;
+  readonly #schedule: Schedule;
 
-  constructor(counts: TopicCounts) {
+  constructor(counts: TopicCounts, schedule: Schedule) {
+    this.#schedule = schedule;
     this.#counts = counts;
   }
 
@@ -69,39 +75,60 @@ export class Publications {
    * @param content - must not change any more
    */
   add(runner: PeerRunner, content: Content, how: HowToPublish, publication: Publication): void {
-    if (this.#open !== undefined && !hasRoom(this.#open, content, how)) this.flush(runner);
-    const isFirst = this.#open === undefined;
-    this.#open ??= this.#begin(how);
-    const batch = this.#open;
+    let batch = (how.retain ? this.#paced : undefined) ?? this.#open;
+    if (batch !== undefined && !hasRoom(batch, content, how)) {
+      if (how.retain) this.flush(runner);
+      else this.#send(runner, batch, true);
+      batch = undefined;
+    }
+    const isFirst = batch === undefined;
+    if (batch === undefined) batch = this.#open = this.#begin(how);
     batch.contents.push(content);
     batch.topics.add(content.topic);
     batch.bytes += content.payload.length;
     batch.noteBytes += content.note?.length ?? 0;
     batch.publications.push(publication);
-    if (batch.bytes >= batchMaxBytes) this.flush(runner);
+    if (batch.bytes >= batchMaxBytes) this.#send(runner, batch);
     else if (isFirst) {
       runner.soon(
         () => {
-          if (this.#open === batch) this.flush(runner);
+          if (this.#open === batch) this.#send(runner, batch, true);
         },
         how.retain ? this.size - 1 : Math.min(1, this.size - 1),
       );
     }
   }
 
-  /** Closes the batch, and gives it to the core, which may answer before this returns. */
+  /** Closes the batches, and gives them to the core, which may answer before this returns. */
   flush(runner: PeerRunner): void {
-    const batch = this.#open;
-    if (batch === undefined) return;
-    this.#open = undefined;
-    const { token, contents, how, topics, bytes } = batch;
-    if (topics.size === 1) this.#counts.published(contents[0]!.topic, contents.length, bytes);
-    else for (const { topic, payload } of contents) this.#counts.published(topic, 1, payload.length);
+    if (this.#paced !== undefined) this.#send(runner, this.#paced);
+    if (this.#open !== undefined) this.#send(runner, this.#open);
+  }
+
+  /** @param mayWait - whether a retained batch stays open for the core's pause. That pause may grow meanwhile */
+  #send(runner: PeerRunner, batch: Pending, mayWait = false): void {
+    if (this.#open === batch) this.#open = undefined;
+    else this.#paced = undefined;
+    const { token, contents, how } = batch;
     try {
-      runner.call((core, now, publishedAt) => core.publish(now, { token, contents, ...how, publishedAt }));
+      const pauseMs = runner.call((core, now, publishedAt) => {
+        const dueInMs = mayWait && how.retain && core.isBusy ? core.publishPauseMs(now) : 0;
+        if (dueInMs > 0) return dueInMs;
+        this.#count(batch);
+        core.publish(now, { token, contents, ...how, publishedAt });
+        return 0;
+      });
+      if (pauseMs === 0) return;
+      this.#paced = batch;
+      this.#schedule.after(pauseMs, () => this.#paced === batch && this.#send(runner, batch, true));
     } catch (error) {
       for (const publication of this.#take(token)) publication.reject(error);
     }
+  }
+
+  #count({ contents, topics, bytes }: Pending): void {
+    if (topics.size === 1) this.#counts.published(contents[0]!.topic, contents.length, bytes);
+    else for (const { topic, payload } of contents) this.#counts.published(topic, 1, payload.length);
   }
 
   /** @param later - gets the function that resolves the promises, if that must wait */
@@ -121,7 +148,7 @@ export class Publications {
   }
 
   end(): void {
-    this.#open = undefined;
+    this.#open = this.#paced = undefined;
     for (const token of [...this.#pending.keys()])
       for (const publication of this.#take(token)) publication.reject(closedError());
   }

@@ -10,10 +10,10 @@
 import type { Address } from "./address.js";
 import type { Alarms } from "./alarms.js";
 import type { Batch } from "./batch.js";
-import type { PublishRequest } from "./broadcast/publisher.js";
+import type { Publisher, PublishRequest } from "./broadcast/publisher.js";
 import type { ClassicMessage, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
-import type { DirectRequest } from "./direct/direct.js";
+import type { DirectMessages, DirectRequest } from "./direct/direct.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
 import { EventRouter } from "./event-router.js";
 import { inReleaseOrder } from "./history/sequencer.js";
@@ -165,6 +165,17 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       this.#parts.effects.notify({ type: "publish-failed", token: request.token, code: "too-large", message });
     } else this.#parts.publisher.publish(now, request);
     this.#router.drain(now);
+  }
+
+  /** See {@link Publisher.pauseMs}. */
+  publishPauseMs(now: number): number {
+    return this.#parts.publisher.pauseMs(now);
+  }
+
+  /** See {@link DirectMessages.prepareLink}. */
+  prepareLink(now: number, id: PeerId): void {
+    this.#linksAt(now);
+    this.#parts.direct.prepareLink(now, id);
   }
 
   /** Sends messages to one peer. The outcome is a `sent` or `send-failed` event with the request's token. */

@@ -281,6 +281,7 @@ export class PeerParts {
         signatures,
         neighbors,
         isLinkedTo: (id) => links.isStandingTo(id),
+        wasHeardSince: (id, since) => links.wasHeardSince(id, since),
         isTransferringOn: (link) => links.isTransferringOn(link),
         maxPayloadBytes: config.maxPayloadBytes,
       },
@@ -297,6 +298,7 @@ export class PeerParts {
         isSuspect: (id) => members.statusOf(id) === "suspect",
         isDirectoryKnown,
         topics: this.topics,
+        keepalive: this.keepalive,
         chooseTree: (now) => this.broadcast.chooseTree(now, epoch),
         sendDirect: (now, request) => this.direct.send(now, request),
       },
@@ -304,7 +306,12 @@ export class PeerParts {
     );
     const { own, broadcast, straight, keepalive } = this;
     const isAlone = () => this.overlay.isAlone;
-    this.publisher = new Publisher(config.publish, { own, broadcast, straight, keepalive, links, isAlone }, io);
+    const isLarge = () => this.holdsAll && members.present > smallNetworkMax;
+    this.publisher = new Publisher(
+      config.publish,
+      { own, broadcast, straight, keepalive, links, isAlone, isLarge },
+      io,
+    );
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(
       self,
@@ -316,7 +323,7 @@ export class PeerParts {
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),
         knowsAll: this.holdsAll,
-        isLarge: () => this.holdsAll && members.present > smallNetworkMax,
+        isLarge,
       },
       io,
     );

@@ -2,6 +2,7 @@
  * Sends each request to one responder: the less busy of two at random (Mitzenmacher, *The power of two choices*, 2001),
  * or the owner of its key.
  */
+
 import type { Random } from "../../core/random.js";
 import type { PeerState } from "../../core/record.js";
 import { HearsayError } from "../errors.js";
@@ -9,6 +10,7 @@ import { type Note, writeNote } from "../message-note.js";
 import { ownerOf } from "../ownership.js";
 import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
+import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
 import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
 import type { Provider } from "./providers.js";
@@ -130,9 +132,8 @@ export class Request extends Call<Answer | AnswerStream> {
     }
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
-    // While processors are short, a responder with nothing open is better than a handshake with another one.
-    choices = this.sources.schedule.runner.call((core) =>
-      core.isBusy ? preferred(choices, ({ busy, peer }) => busy === 0 && core.isLinkedTo(peer.id)) : choices,
+    choices = this.sources.schedule.runner.call((core, at) =>
+      core.isBusy ? linked(core, at, choices, random) : choices,
     );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);
@@ -140,6 +141,21 @@ export class Request extends Call<Answer | AnswerStream> {
     const other = choices[(first + 1 + random.below(choices.length - 1)) % choices.length]!;
     return other.busy < one.busy ? other : one;
   }
+}
+
+/**
+ * The responders that need no further handshake. While processors are short, one may take longer than any request: a
+ * busy Node.js process accepts one connection in each turn of its event loop. If all have calls open, a link to one
+ * more is opened in the background.
+ */
+function linked(core: PeerRequests, now: number, all: readonly Provider[], random: Random): readonly Provider[] {
+  const ready = all.filter(({ peer }) => core.isLinkedTo(peer.id));
+  if (ready.length === 0) return preferred(all, ({ busy }) => busy > 0);
+  if (ready.length < all.length && ready.every(({ busy }) => busy > 0)) {
+    const others = all.filter((provider) => !ready.includes(provider));
+    core.prepareLink(now, others[random.below(others.length)]!.peer.id);
+  }
+  return preferred(ready, ({ busy }) => busy === 0);
 }
 
 /** The good ones, if there are any. */

@@ -60,10 +60,12 @@ export interface PublisherParts {
   readonly own: Pick<OwnEpoch, "next" | "has">;
   readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "keep" | "resend">;
   readonly straight: Pick<StraightWay, "hasRoom" | "publish" | "publishUnretained">;
-  readonly keepalive: Pick<Keepalive, "request">;
+  readonly keepalive: Pick<Keepalive, "queueingDelayMs" | "request">;
   readonly links: Pick<StandingLinks, "progressAt">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
+  /** Whether the network is too large for links between all peers. */
+  isLarge(): boolean;
 }
 
 interface Waiting {
@@ -96,6 +98,13 @@ interface Sent {
 /** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
 const lazyReceiptMs = 2_500;
 
+/**
+ * In an overloaded network, a publisher's batches are this many queueing delays apart, and at most that long. A batch
+ * then crosses most hops of a tree before the next one begins.
+ */
+const delaysPerBatch = 4;
+const pauseMaxMs = 5_000;
+
 /** The publishing side of one peer. */
 export class Publisher {
   readonly #config: PublishConfig;
@@ -117,6 +126,9 @@ export class Publisher {
   /** No request times out before this time. */
   #patientUntil = Number.NEGATIVE_INFINITY;
   #lastMark = 0;
+  /** When the last retained batch went out, and the one before. */
+  #sentAt = -never;
+  #sentBeforeAt = -never;
   #hasLeft = false;
 
   constructor(config: PublishConfig, parts: PublisherParts, io: PartIo<PublisherEvent>) {
@@ -146,6 +158,17 @@ export class Publisher {
       this.#waitingBytes += bytes;
       this.#deadlineTimer.setBy(waiting.deadline);
     }
+  }
+
+  /**
+   * How long the next retained batch should stay open for more messages. One ack admits a batch, but every peer must
+   * handle it. So many publishers can give a network minutes of work in seconds, unless they yield to its queues.
+   */
+  pauseMs(now: number): number {
+    if (!this.#io.timers.isOverloaded || !this.#parts.isLarge()) return 0;
+    const pauseMs = Math.min(pauseMaxMs, delaysPerBatch * this.#parts.keepalive.queueingDelayMs(now));
+    // After a rest, two batches pass at once: a peer that seldom publishes has nothing to gain.
+    return Math.max(0, Math.min(this.#sentAt + pauseMs, this.#sentBeforeAt + 2 * pauseMs) - now);
   }
 
   /** A neighbor has received everything that was sent before this mark was requested. */
@@ -333,6 +356,8 @@ export class Publisher {
       this.#goUnretained(now, request, batch, deadline);
       return;
     }
+    this.#sentBeforeAt = this.#sentAt;
+    this.#sentAt = now;
     const { windowMax, windowMaxBytes } = this.#config;
     const isHalfFull =
       2 * (this.#sent.size + 1) > windowMax || 2 * (this.#sentBytes + batch.payloadBytes) > windowMaxBytes;

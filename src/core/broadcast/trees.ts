@@ -181,7 +181,7 @@ export class Trees {
   heard(now: number, tree: Tree, neighbor: Neighbor): void {
     tree.activeAt = now;
     const edge = edgeTo(tree, neighbor);
-    if (!isPruned(now, edge)) edge.isEager = true;
+    if (!this.#isPruned(now, edge)) edge.isEager = true;
   }
 
   /** A message of the root itself. The first copy of a flood takes the fastest path: its sender becomes the parent. */
@@ -202,7 +202,7 @@ export class Trees {
     const spare = neighbor === tree.parent ? from : neighbor;
     if (spare === undefined || spare === tree.parent) return;
     const edge = edgeTo(tree, spare);
-    if (!edge.isChild && !isPruned(now, edge)) this.#prune(now, tree, edge);
+    if (!edge.isChild && !this.#isPruned(now, edge)) this.#prune(now, tree, edge);
   }
 
   /** A neighbor reports its distance from some roots. */
@@ -244,7 +244,7 @@ export class Trees {
   isBroken(now: number, tree: Tree, announcedAt: number): boolean {
     if (tree.activeAt <= announcedAt) return true;
     if (now - tree.missedAt > missingForgottenMs) tree.missedAt = now;
-    if (now - tree.missedAt < missingLongMs) return false;
+    if (now - tree.missedAt < missingLongMs * this.#io.timers.slowdown) return false;
     tree.missedAt = never;
     return true;
   }
@@ -285,7 +285,7 @@ export class Trees {
     this.#formerParents = this.#formerParents.filter(({ at }) => at > now);
     this.#pruneTimer.set(Math.min(...this.#formerParents.map(({ at }) => at)));
     for (const { tree, edge } of due) {
-      const isSpare = !edge.isChild && edge.neighbor !== tree.parent && !isPruned(now, edge);
+      const isSpare = !edge.isChild && edge.neighbor !== tree.parent && !this.#isPruned(now, edge);
       if (isSpare && tree.edges.includes(edge)) this.#prune(now, tree, edge);
     }
   }
@@ -343,6 +343,11 @@ export class Trees {
   /** The longest distance to a root on whose tree this peer publishes, in milliseconds. */
   get #borrowMsMax(): number {
     return this.#averageMs * (this.#share >= busyShare ? borrowLinksBusyMax : borrowLinksMax);
+  }
+
+  /** Whether the neighbor was pruned so recently that copies may still be under way. */
+  #isPruned(now: number, { prunedAt }: Edge): boolean {
+    return now - prunedAt < settlingMs * this.#io.timers.slowdown;
   }
 
   /** The average delay to a neighbor, in milliseconds. */
@@ -476,11 +481,6 @@ export class Trees {
     }
     if (oldest !== undefined) this.#trees.delete(oldest.id);
   }
-}
-
-/** Whether the neighbor was pruned so recently that copies may still be under way. */
-function isPruned(now: number, { prunedAt }: Edge): boolean {
-  return now - prunedAt < settlingMs;
 }
 
 /** The delay to a neighbor in whole milliseconds, at least one, so that each hop counts. */

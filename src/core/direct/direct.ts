@@ -18,6 +18,7 @@ import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations, helloOf } from "../links/handshake.js";
 import type { Members } from "../members.js";
 import { type Direct, type DirectKind, epochKey, type Message, type Receipt } from "../message.js";
+import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.js";
 import { sample } from "../random.js";
@@ -63,6 +64,7 @@ export interface DirectSources {
   readonly maxPayloadBytes: number;
   neighbors(): readonly Neighbor[];
   isLinkedTo(id: PeerId): boolean;
+  wasHeardSince(id: PeerId, since: number): boolean;
   /** Whether bulk data moves on the connection that carries a link. */
   isTransferringOn(link: LinkId): boolean;
 }
@@ -89,13 +91,15 @@ const dialTimeoutMs = 3_000;
 /** An unused link is closed after this time. */
 const idleMs = 60_000;
 const dialedMax = 64;
+/** The budget for dials that no message waits for. With it, 64 peers spend a tenth of a core on handshakes. */
+const preparationsPerSecond = 0.2;
 /** The first pause before an unconfirmed message is sent another way. It doubles with each retry. */
 const retryMs = 1_000;
 /** The longest pause between two retries. */
 const retryMaxMs = 8_000;
 /** A link without confirmations is replaced after this many retries: three seconds at first. */
 const stuckRetries = 2;
-/** While this process is overloaded, nothing is sent again until a receiver has confirmed nothing for this long. */
+/** While this process is overloaded, nothing is sent again until a receiver has been silent for this long. */
 const overloadWaitMs = 12_000;
 /** A large message gets the time that it needs at this speed, before its link counts as stuck. */
 const slowBytesPerMs = 250;
@@ -142,6 +146,7 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   readonly #unconfirmed = new Set<Heard>();
   /** Outboxes that wait for a free dial, oldest first. */
   readonly #undialed = new Set<Outbox>();
+  readonly #preparations = new Budget(preparationsPerSecond, 1);
   #hasLeft = false;
 
   constructor(self: PeerSelf, sources: DirectSources, io: PartIo<DirectEvent>) {
@@ -161,6 +166,13 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
     else if (to === this.#self.contact.id) this.#sendToSelf(now, request);
     else this.#queue(now, this.#outboxTo(now, receiver), request);
     this.setTimer();
+  }
+
+  /** Opens a link that no message waits for, if the budget allows. Later messages to that peer need no handshake. */
+  prepareLink(now: number, id: PeerId): void {
+    const { members } = this.#sources;
+    if (this.#hasLeft || !members.isPresent(id) || this.all.some(({ state }) => state !== "greeted")) return;
+    if (this.#preparations.take(now, 1)) this.#linkTo(now, members.get(id)!);
   }
 
   /** The caller no longer waits for the answer. */
@@ -459,9 +471,12 @@ export class DirectMessages extends Conversations<DirectLink, DirectEvent> {
   #retry(now: number, outbox: Outbox): void {
     const { to } = outbox;
     // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
-    const isSlow = this.io.timers.isOverloaded && outbox.deadline - now > sendTimeoutMs - overloadWaitMs;
+    const since = Math.max(outbox.deadline - sendTimeoutMs, now - overloadWaitMs);
+    const isSlow =
+      this.io.timers.isOverloaded && (since > now - overloadWaitMs || this.#sources.wasHeardSince(to.id, since));
     if (isSlow && this.#linksTo(to).length > 0) {
-      outbox.retryAt = now + retryMs;
+      // On a grid, so that all outboxes share one wake-up.
+      outbox.retryAt = (Math.floor(now / retryMs) + 2) * retryMs;
       return;
     }
     outbox.retries++;

@@ -292,7 +292,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   /** A check gets its time from the local health, and that has a cap: overload must not hide a frozen peer for long. */
-  protected override get isExtensible(): boolean {
+  protected override isExtensible(): boolean {
     return false;
   }
 

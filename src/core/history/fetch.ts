@@ -17,8 +17,9 @@ import type { History } from "./history.js";
 const waitMs = 300;
 /** Upper limit for {@link waitMs} when batches come late. */
 const waitMaxMs = 2_000;
-/** The wait of an overloaded peer. A batch then takes up to a second for each hop of a tree. */
-const overloadWaitMs = 5_000;
+/** Limits for the wait of an overloaded peer. The first covers the time until acks show how long the queues are. */
+const overloadWaitMinMs = 2_000;
+const overloadWaitMaxMs = 15_000;
 /** The next neighbor is asked if one sends nothing for this time, or for 1.5 times the longest recent delay. */
 const retryMs = 400;
 /** Upper limit for {@link retryMs} when batches come late. */
@@ -119,9 +120,13 @@ export class Fetch {
 
   get waitMs(): number {
     // While processes compete for processors, a batch that is late is not lost, and a repair would be as late.
-    const { isBusy, isOverloaded, slowdown } = this.#timers;
-    const usualMs = isOverloaded ? overloadWaitMs : isBusy ? waitMs : this.#pace.atMost(waitMs);
-    return Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs * slowdown);
+    const usualMs = this.#timers.isBusy ? waitMs : this.#pace.atMost(waitMs);
+    return Math.max(this.overloadWaitMs, Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs));
+  }
+
+  /** How long a batch may take to cross a tree while this peer is overloaded: some round trips. Otherwise 0. */
+  get overloadWaitMs(): number {
+    return this.#timers.isOverloaded ? Math.max(overloadWaitMinMs, this.#pace.atMost(overloadWaitMaxMs)) : 0;
   }
 
   /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */
@@ -229,6 +234,12 @@ export class Fetch {
       if (askedAt === undefined) continue;
       open = union(open, seqs);
       openUntil = Math.min(openUntil, dueAt);
+    }
+    // Queues may have grown since the announcement.
+    const { overloadWaitMs } = this;
+    for (const source of missing.sources) {
+      const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince;
+      if (mayWait) source.dueAt = Math.max(source.dueAt, source.knownSince + overloadWaitMs);
     }
     const due = missing.sources.filter(({ askedAt, dueAt }) => askedAt === undefined && dueAt <= now);
     for (const source of due.sort((a, b) => this.#openAt(a.neighbor) - this.#openAt(b.neighbor))) {

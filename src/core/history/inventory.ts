@@ -139,7 +139,7 @@ export class Inventory implements ComparedSet {
     const lacking = subtract(kept, this.#history.seen(origin, epoch));
     const heardAt = this.#history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
     const isOld = now - neighbor.since < youngMs && now - heardAt > quietMs;
-    this.#fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : waitMs);
+    this.#fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : Math.max(waitMs, this.#fetch.overloadWaitMs));
   }
 }
 

@@ -114,8 +114,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
 
   /** Under overload a new attempt would be no quicker, and would waste the work of this one. So this one goes on. */
   #isExtended(now: number, one: One): boolean {
-    if (!this.io.timers.isOverloaded || !this.isExtensible || one.state === "parting" || one.state === "greeted")
-      return false;
+    if (!this.io.timers.isOverloaded || !this.isExtensible(one)) return false;
     const since = this.#overdueSince.get(one) ?? now;
     this.#overdueSince.set(one, since);
     one.deadline = Math.min(now + this.#timeoutMs, since + this.#timeoutMs * extensionsMax);
@@ -151,9 +150,9 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     this.timer.set(this.nextAt);
   }
 
-  /** Whether deadlines grow under overload. */
-  protected get isExtensible(): boolean {
-    return true;
+  /** Whether its deadline grows under overload. That of a link which is only idle does not. */
+  protected isExtensible({ state }: One): boolean {
+    return state !== "parting" && state !== "greeted";
   }
 
   /** When {@link timeout} must run next. */
@@ -290,6 +289,11 @@ export class Handshakes extends Conversations<Handshake> {
       epoch: 0,
       capabilities: 0,
     });
+  }
+
+  /** After its hello, the other side may have sent a window of direct messages, and would send all again. */
+  protected override isExtensible({ state }: Handshake): boolean {
+    return state !== "parting";
   }
 
   protected failed(now: number, handshake: Handshake, reason: DownReason): void {

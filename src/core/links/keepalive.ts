@@ -165,11 +165,21 @@ export class Keepalive {
     if (now - watched.askedAt > transferFactor * this.#config.unresponsiveMaxMs) return;
     watched.unansweredSince = now;
     watched.spokeSince = never;
+    watched.silences = 0;
   }
 
   /** When the neighbor last sent something; −Infinity if it is not a neighbor. */
   heardAt(neighbor: Neighbor): number {
     return this.#find(neighbor)?.heardAt ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** How long the slowest neighbor has taken lately to answer a probe, if that was late. Otherwise about 0. */
+  queueingDelayMs(now: number): number {
+    let slowestMs = 0;
+    for (const { delayMs, nonce, askedAt } of this.#all) {
+      slowestMs = Math.max(slowestMs, delayMs, nonce === 0 ? 0 : now - askedAt - jitterMaxMs);
+    }
+    return slowestMs;
   }
 
   /** Whether a neighbor has been sending messages for long without answering a probe. */

@@ -93,6 +93,8 @@ class Connection {
   heardAt = Number.NEGATIVE_INFINITY;
   progressAt = Number.NEGATIVE_INFINITY;
   receivingAt = Number.NEGATIVE_INFINITY;
+  /** When the driver last reported arriving bytes. Small frames add up to a report too, but slowly. */
+  steppedAt = Number.NEGATIVE_INFINITY;
   /** When this side last sent a `progress`. */
   reportedAt = Number.NEGATIVE_INFINITY;
   /** It gets no new users, and ends with its last channel. */
@@ -451,8 +453,11 @@ export class StandingLinks {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     this.#heard(now, connection);
-    if (now - connection.receivingAt < transferPauseMs) this.#tellProgress(now, connection);
+    const isBulk = now - connection.steppedAt < transferPauseMs;
+    connection.steppedAt = now;
+    if (!isBulk) return;
     connection.receivingAt = now;
+    this.#tellProgress(now, connection);
     if (!connection.isStanding || now - connection.reportedAt < progressIntervalMs) return;
     connection.reportedAt = now;
     this.#write(connection, { type: "progress" });

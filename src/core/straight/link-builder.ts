@@ -1,7 +1,9 @@
 /**
  * Builds a publisher's links to its readers, while trees carry what these would. No message waits for such a dial, so
- * the dials take only the processor time that is left over.
+ * the dials pause while queues are long. They go on under a light overload, because that ends with them: a tree costs
+ * each peer a signature check for each batch.
  */
+import type { Keepalive } from "../links/keepalive.js";
 import type { PartIo } from "../part.js";
 import { jittered } from "../random.js";
 import { never, type Timer } from "../timers.js";
@@ -12,8 +14,8 @@ import type { Partners } from "./partners.js";
  * network that builds its links at once needs about half of a core for that, whatever its size.
  */
 const pausePerReaderMs = 6;
-/** The pause is this many times as long while this process is busy. */
-const busyFactor = 4;
+/** No link is built while a neighbor's ack takes longer than this. A message then needs seconds to cross a tree. */
+const queueingMaxMs = 500;
 /** A publisher builds links for this long after a batch that some reader did not get straight. */
 const buildMs = 20_000;
 
@@ -22,9 +24,15 @@ export class LinkBuilder {
   readonly #partners: Partners;
   readonly #io: Pick<PartIo<never>, "timers" | "random">;
   readonly #timer: Timer;
+  readonly #keepalive: Pick<Keepalive, "queueingDelayMs">;
   #until = -never;
 
-  constructor(partners: Partners, io: Pick<PartIo<never>, "timers" | "random">) {
+  constructor(
+    partners: Partners,
+    keepalive: Pick<Keepalive, "queueingDelayMs">,
+    io: Pick<PartIo<never>, "timers" | "random">,
+  ) {
+    this.#keepalive = keepalive;
     this.#partners = partners;
     this.#io = io;
     this.#timer = io.timers.add("build-links", (now) => this.#dialNext(now));
@@ -47,14 +55,13 @@ export class LinkBuilder {
     if (unlinked.length === 0) return;
     const next = unlinked.find(({ dialAt, reach }) => now >= dialAt && reach !== "legacy");
     // A slow handshake is waited for. More of them would only make it slower.
-    const hasRoom = !this.#partners.isDialing && !this.#io.timers.isOverloaded;
+    const isQueueing = this.#io.timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs;
+    const hasRoom = !this.#partners.isDialing && !isQueueing;
     if (next !== undefined && hasRoom) this.#partners.build(now, next);
     this.#pause(now);
   }
 
   #pause(now: number): void {
-    const { random, timers } = this.#io;
-    const pauseMs = pausePerReaderMs * this.#partners.present(now).length * (timers.isBusy ? busyFactor : 1);
-    this.#timer.set(now + jittered(random, pauseMs));
+    this.#timer.set(now + jittered(this.#io.random, pausePerReaderMs * this.#partners.present(now).length));
   }
 }

@@ -12,6 +12,7 @@ import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
 import type { PeerId } from "../identity.js";
 import { OwnInterest } from "../legacy/interest.js";
+import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLink } from "../links/standing-links.js";
 import { type Direct, type Forward, type Hello, listMax, type Straight, type StraightMessage } from "../message.js";
 import { smallNetworkMax } from "../pace.js";
@@ -51,6 +52,7 @@ export interface StraightSources
   extends Pick<PartnersSources, "links" | "members" | "neighbors">,
     Pick<DetourSources, "sendDirect"> {
   readonly topics: Topics;
+  readonly keepalive: Pick<Keepalive, "queueingDelayMs">;
   /** The tree for a batch of this peer. */
   chooseTree(now: number): PeerId;
   isSuspect(id: PeerId): boolean;
@@ -134,7 +136,7 @@ export class StraightWay {
       isSuspect: (partner) => sources.isSuspect(partner.process.id),
       isObserver: (partner) => isObserver(sources.members.get(partner.process.id) ?? { tags: {} }),
     });
-    this.#builder = new LinkBuilder(this.partners, io);
+    this.#builder = new LinkBuilder(this.partners, sources.keepalive, io);
     this.#interestTimer = io.timers.add("tell-interest", (now) => this.#tellInterest(now));
     this.#checkTimer = io.timers.add("check-partners", (now) => this.#check(now));
   }
@@ -209,8 +211,11 @@ export class StraightWay {
     if (2 * readers.length < all.length || all.length - readers.length > listMax) return undefined;
     // A peer of release 0.3 forwards nothing.
     if (this.#sources.topics.isMixed) return undefined;
-    const to = all.filter((one) => !isServed(one)).map(({ mark }) => mark >>> 0);
-    const forward: Forward = { tree: this.#sources.chooseTree(now), to };
+    const rest = all.filter((one) => !isServed(one));
+    const tree = this.#sources.chooseTree(now);
+    // If the root lacks the batch, it travels up the tree as well, and each of the rest causes some two spare copies.
+    if (4 * rest.length > all.length && rest.some(({ process }) => process.id === tree)) return undefined;
+    const forward: Forward = { tree, to: rest.map(({ mark }) => mark >>> 0) };
     this.#dispatch.send(now, batch, true, isAwaited, { readers, forward });
     this.#relay(now, batch, forward);
     return all.length;
