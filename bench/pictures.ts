@@ -2,6 +2,7 @@
  * `npm run pictures`: takes the pictures of the README and writes them to docs/pictures. They show the dashboard of a
  * network that `hearsay up` runs.
  */
+import { execFileSync } from "node:child_process";
 import { mkdirSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
@@ -71,6 +72,8 @@ async function settled(page: Page): Promise<void> {
 async function shoot(page: Page, name: string): Promise<void> {
   await page.waitForSelector(".notes li", { state: "detached" });
   await page.screenshot({ path: `${folder}${name}` });
+  // With a palette, a picture has a third of the size. The package has one of them.
+  execFileSync("pngquant", ["--force", "--strip", "--ext", ".png", `${folder}${name}`]);
   const { size } = statSync(`${folder}${name}`);
   process.stdout.write(`docs/pictures/${name} ${Math.round(size / 1_000)} kB\n`);
   if (size > bytesMax) throw new Error(`${name} has ${size} bytes, and may have ${bytesMax}`);
