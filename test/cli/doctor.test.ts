@@ -97,6 +97,14 @@ test("it names misspelt variables, and lines that programs read differently", as
   expect(inShell.text).toContain("HEARSAY_PEER use HEARSAY_PEERS");
 });
 
+test("it knows each variable that the manual lists", async () => {
+  const pages = ["api/create-peer", "cli/shared-options"].map((name) => readFileSync(`docs/${name}.md`, "utf8"));
+  const rows = pages.flatMap((page) => page.match(/^\| `HEARSAY_[^|]*/gm) ?? []);
+  const names = rows.join().match(/HEARSAY_\w+/g)!;
+  writeFileSync(join(workshop.folder, "all.env"), names.map((name) => `${name}=\n`).join(""));
+  expect((await doctor({}, "--env-file", "all.env")).causes).toEqual(["warning settings no-contacts"]);
+});
+
 describe.each([
   ["with a secret", withSecret],
   ["without a secret", {}],

@@ -153,7 +153,7 @@ test("random and made-up secrets are taken as they are", () => {
     const printable = String.fromCharCode(...bytes.subarray(0, 16).map((byte) => 33 + (byte % 94)));
     secrets.push(`/${bytes.toString("base64").slice(0, 31)}`, printable);
   }
-  expect(secrets.filter((secret) => secretIn(secret, secret) !== secret)).toEqual([]);
+  expect(secrets.filter((secret) => secretIn(secret, secret, () => {}) !== secret)).toEqual([]);
 });
 
 test("the note of hearsay secret is skipped, before or after the secret, and is no secret itself", async () => {
