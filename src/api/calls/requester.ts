@@ -12,7 +12,7 @@ import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
 import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
-import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
+import { Call, type CallRequest, type CallSources, cancel, errorOf, withTimeout } from "./call.js";
 import type { Provider } from "./providers.js";
 
 /** A request, checked. */
@@ -104,6 +104,10 @@ export class Request extends Call<Answer | AnswerStream> {
     const { schedule } = this.sources;
     if (note?.detail !== undefined) provider.failures.succeeded(topic);
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
+    // What has expired, or could not be delivered, may be the first piece of a stream that now waits for its reader.
+    if (note?.state === "piece" || (reason === "failed" && note === undefined && !provider.isMute)) {
+      schedule.soon(() => cancel(this.sources, provider.peer.id, this.request.note.call));
+    }
     const hasNotBegun = reason === "no-handler" || reason === "busy";
     if (!hasNotBegun && !(retry && (reason === "dead" || reason === "left"))) this.fail(this.#error);
     else {

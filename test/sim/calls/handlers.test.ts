@@ -141,6 +141,27 @@ describe("returned streams", () => {
     expect([node.destroyed, isCancelled, events]).toEqual([true, true, []]);
   });
 
+  test.each([
+    ["has expired on the way", "expired"],
+    ["can't be delivered", "failed"],
+  ])("one is ended if its first piece %s", async (_how, code) => {
+    const { world, caller, server } = await twoPeers({ latencyMs: [5, 5] });
+    let isEnded = false;
+    server.answer("t", async function* () {
+      try {
+        for (;;) yield { payload: "tick", expiresInMs: 1 };
+      } finally {
+        isEnded = true;
+      }
+    });
+    // The caller drops what is meant for an earlier process.
+    world.alter = (frame) =>
+      code === "failed" && frame.type === "direct" && frame.kind === "answer" ? { ...frame, toEpoch: 1 } : frame;
+    expect(await world.until(codeOf(caller.request("t", "", { timeoutMs: 110_000 })))).toBe(code);
+    await world.run(200);
+    expect([isEnded, server.ownTopics()[0]!.running]).toEqual([true, 0]);
+  });
+
   test("drainSignal lets an endless one end in good order", async () => {
     const { world, caller, server } = await twoPeers({ isSettlingByItself: false });
     server.answer("t", async function* ({ drainSignal }) {
