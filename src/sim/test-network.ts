@@ -76,6 +76,14 @@ export interface UntilOptions {
   readonly limitMs?: number | undefined;
 }
 
+/** What a closing peer waits for. It does not end while the peer is frozen. */
+interface Wait {
+  readonly endAt: number;
+  isFrozen(): boolean;
+  isSettled(): boolean;
+  resolve(): void;
+}
+
 /** Most peers or seeds at the start. One thread can't run more. */
 const countMax = 10_000;
 /** Virtual milliseconds within which all peers must have a neighbor. */
@@ -114,8 +122,7 @@ export class TestNetwork implements AsyncDisposable {
   #settledActivity = 0;
   /** Number of running calls that let time pass. */
   #runs = 0;
-  /** What closing peers wait for. */
-  readonly #waits = new Set<{ readonly endAt: number; isSettled(): boolean; resolve(): void }>();
+  readonly #waits = new Set<Wait>();
 
   private constructor(options: TestNetworkOptions) {
     const { randomSeed = 1, latencyMs = [10, 50], lossRate = 0, config, seeds = 0, processors } = options;
@@ -180,7 +187,7 @@ export class TestNetwork implements AsyncDisposable {
     if (testsAddress) this.#network.setUndialable(address, "drop");
     const contact = { id: peerIdOf(this.#ids), address };
     const self = { contact, epoch: this.now, network: networkName, tags, testsAddress };
-    const virtual = new VirtualPeer(this.#network, {
+    const virtual: VirtualPeer = new VirtualPeer(this.#network, {
       self,
       config: this.#config,
       makeClassic: bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex")),
@@ -188,7 +195,7 @@ export class TestNetwork implements AsyncDisposable {
       onActivity: () => {
         this.#activity++;
       },
-      settle: (isSettled, limitMs) => this.#settle(isSettled, limitMs),
+      settle: (isSettled, limitMs) => this.#settle(isSettled, limitMs, () => virtual.process.frozen),
     });
     this.#peers.push(virtual.peer);
     this.#virtual.set(virtual.peer, virtual);
@@ -322,23 +329,25 @@ export class TestNetwork implements AsyncDisposable {
   #step(end: number): boolean {
     let asked = 0;
     let stop = end;
-    for (const { endAt } of this.#waits) stop = Math.min(stop, endAt);
+    for (const { endAt, isFrozen } of this.#waits) if (!isFrozen()) stop = Math.min(stop, endAt);
     return this.#network.runUntil(() => asked++ > 0, stop - this.now) || stop < end;
   }
 
   /** Lets a closing peer wait, if time passes. Otherwise a plain `await peer.close()` would never end. */
-  async #settle(isSettled: () => boolean, limitMs: number): Promise<number> {
+  async #settle(isSettled: () => boolean, limitMs: number, isFrozen: () => boolean): Promise<number> {
     const start = this.now;
     // In `until(peer.close())`, the peer is called first.
     await undefined;
     if (this.#runs > 0 && limitMs > 0) {
-      await new Promise<void>((resolve) => this.#waits.add({ endAt: start + Math.ceil(limitMs), isSettled, resolve }));
+      const endAt = start + Math.ceil(limitMs);
+      await new Promise<void>((resolve) => this.#waits.add({ endAt, isFrozen, isSettled, resolve }));
     }
     return this.now - start;
   }
 
   #endWaits(): void {
     for (const wait of this.#waits) {
+      if (wait.isFrozen()) continue;
       const activity = this.#activity;
       const isOver = wait.endAt <= this.now || wait.isSettled();
       // The condition calls its peer, which is no sign that the code under test runs.

@@ -131,7 +131,10 @@ function runnerOf(
       void Promise.resolve().then(callback);
     },
     settle,
-    isolated: (code) => code(),
+    isolated(code) {
+      onActivity();
+      code();
+    },
     nextTurn: async () => onActivity(),
     snapshot: (path, map) => virtualFile(files, path, map),
     unref() {

@@ -218,6 +218,30 @@ describe("a test network", () => {
     await network.until(() => heard!.length === 1, { limitMs: 500 });
   });
 
+  test("lets a draining peer go on only after it is thawed", async () => {
+    await using network = await createTestNetwork({ peers: 2 });
+    const [one, other] = network.peers as [Peer, Peer];
+    other.answer("t", () => new Promise(() => {}));
+    const answer = one.request("t").catch(({ code }) => code);
+    await network.advance(1_000);
+    const drained = other.drain({ timeoutMs: 500 }).catch(({ code }) => code);
+    await network.advance(300);
+    network.freeze(other);
+    await network.advance(800);
+    network.thaw(other);
+    expect(await network.until(Promise.all([drained, answer]))).toEqual(["timeout", "gone"]);
+  });
+
+  test("lets no time pass within a burst of async handlers", async () => {
+    await using network = await createTestNetwork({ peers: 1 });
+    const [peer] = network.peers as [Peer];
+    const times: number[] = [];
+    peer.answer("t", () => new Promise(() => times.push(network.now)));
+    for (let i = 0; i < 200; i++) peer.request("t").catch(() => {});
+    await network.advance(2_000);
+    expect([times.length, new Set(times).size]).toEqual([200, 1]);
+  });
+
   test("lets a peer leave in good order: the others are told, its messages stay", async () => {
     await using network = await createTestNetwork({ peers: 3 });
     const [one, other] = network.peers as [Peer, Peer];
