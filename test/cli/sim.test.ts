@@ -140,6 +140,18 @@ describe("hearsay sim", () => {
     expect(run.events().at(-1)).toMatchObject({ event: "swarm", runs: 1, failed: 0 });
   });
 
+  test("every eighth run of --swarm makes requests and jobs, and its trace can be replayed", async () => {
+    const run = workshop.run(["sim", "--swarm", "1", "--random-seed", "8", "--trace", "calls.ndjson", "--json"]);
+    expect(await run.exit()).toBe(0);
+    expect(run.events()).toMatchObject([
+      { event: "run", name: "calls 8", violations: [], outcomes: { resolved: expect.any(Number) } },
+      { event: "swarm", runs: 1, failed: 0, withCalls: 1 },
+    ]);
+    const replay = workshop.run(["sim", "replay", "calls.ndjson", "--json"]);
+    expect(await replay.exit()).toBe(0);
+    expect(replay.events().map(({ event }) => event)).toContain("settled");
+  });
+
   test("narrow uplinks, clogged ways, slow, suspended and dialing peers make another run, and promises are kept", async () => {
     const plain = workshop.run([...small, "--json"]);
     const faults: readonly (readonly string[])[] = [

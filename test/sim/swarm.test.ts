@@ -14,7 +14,7 @@ const withoutOverload = { without: ["overload"] };
 describe("the swarm", () => {
   seededRuns("breaks no promise", runs, (randomSeed) => {
     const { violations } = runScenario(swarmScenario(randomSeed));
-    const again = `hearsay sim --swarm 1 --random-seed ${randomSeed}`;
+    const again = `hearsay sim --swarm 1 --random-seed ${randomSeed} --without calls`;
     expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);
   });
 

@@ -3,23 +3,19 @@ import { expect } from "vitest";
 import type { Job } from "../../../src/api/calls/question.js";
 import { AnswerError } from "../../../src/api/errors.js";
 import { type Random, seededRandom } from "../../../src/core/random.js";
+import { modelOf, type Script } from "../../../src/sim/calls/script.js";
 import { seededRuns } from "../../seeded.js";
 import { codeOf, pause, peersOf } from "./scene.js";
 
 const dispatchers = [0, 1, 2];
 const workers = [3, 4, 5];
 
-interface Script {
+interface TimedScript extends Script {
   readonly atMs: number;
   readonly by: number;
-  readonly takesMs: number;
-  readonly attempts: number;
-  /** How often it throws before it succeeds. */
-  readonly throws: number;
-  readonly isRefused: boolean;
 }
 
-function scriptsOf(random: Random, hasErrors: boolean): Script[] {
+function scriptsOf(random: Random, hasErrors: boolean): TimedScript[] {
   let atMs = 0;
   return Array.from({ length: 80 }, () => {
     // Bursts, with pauses in which the workers may run dry.
@@ -33,12 +29,6 @@ function scriptsOf(random: Random, hasErrors: boolean): Script[] {
       isRefused: hasErrors && random.below(10) === 0,
     };
   });
-}
-
-/** What one queue without a network would make of a job. */
-function modelOf({ attempts, throws, isRefused }: Script): { outcome: string; runs: number } {
-  if (throws >= attempts) return { outcome: "failed", runs: attempts };
-  return { outcome: isRefused ? "failed" : "resolved", runs: throws + 1 };
 }
 
 async function play(randomSeed: number, hasErrors: boolean, attempts?: number) {

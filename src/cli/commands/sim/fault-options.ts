@@ -153,9 +153,10 @@ function corruptValue(text: string, before: readonly Step[] = []): readonly Step
   return [...before, at(atMs, corrupt(who, misdeed))];
 }
 
-/** Parses `--without`: the name of a fault that random scenarios use. */
+/** Parses `--without`: the name of a fault that random scenarios use, or `calls`. */
 export function withoutValue(text: string, others: readonly string[] = []): readonly string[] {
-  if (!swarmNames.includes(text)) throw new InvalidArgumentError(`Expected one of ${swarmNames.join(", ")}.`);
+  const names = [...swarmNames, "calls"];
+  if (!names.includes(text)) throw new InvalidArgumentError(`Expected one of ${names.join(", ")}.`);
   return [...others, text];
 }
 

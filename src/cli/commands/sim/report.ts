@@ -1,4 +1,5 @@
 /** Prints the result of a simulated run. */
+import type { CallReport } from "../../../sim/calls/run.js";
 import { scenarioFragment } from "../../../sim/scenario/fragment.js";
 import type { ScenarioReport } from "../../../sim/scenario/run.js";
 import type { Output } from "../../terminal/output.js";
@@ -84,7 +85,7 @@ export function printReport(report: ScenarioReport, output: Output, command: str
 }
 
 /** Prints each broken promise with the two lines that contradict it, and the command that repeats the run. */
-export function printViolations({ violations }: ScenarioReport, output: Output, command: string): void {
+export function printViolations({ violations }: ScenarioReport | CallReport, output: Output, command: string): void {
   for (const { promise, message, lines } of violations.slice(0, 3)) {
     output.line(`BROKEN  ${promise}: ${message}`);
     for (const line of lines) output.line(`        ${JSON.stringify(line)}`);

@@ -3,6 +3,8 @@
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
 import type { PeerTuning } from "../../../core/config.js";
+import { callPlan, isCallRun } from "../../../sim/calls/plan.js";
+import { type CallReport, runCalls } from "../../../sim/calls/run.js";
 import type { ProcessorModel } from "../../../sim/processors/model.js";
 import { randomSeedMax } from "../../../sim/scenario/checks.js";
 import { type ScenarioReport, ScenarioRun } from "../../../sim/scenario/run.js";
@@ -101,6 +103,7 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
   let failed = 0;
   let runs = 0;
   let overloaded = 0;
+  let withCalls = 0;
   const { without = [], swarmTime = Number.POSITIVE_INFINITY, randomSeed = 1 } = options;
   const end = randomSeed + options.swarm!;
   if (end - 1 > randomSeedMax)
@@ -109,29 +112,54 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
   const left = without.map((name) => ` --without ${name}`).join("");
   for (let number = randomSeed; number < end; number++) {
     if (performance.now() >= endAt) break;
-    const report = await runOne(
-      swarmScenario(number, { without }),
-      options,
-      output,
-      isStopped,
-      `run ${runs + 1}/${options.swarm}`,
-    );
+    const report = isCallRun(number, without)
+      ? await runOneOfCalls(number, options, isStopped)
+      : await runOne(
+          swarmScenario(number, { without }),
+          options,
+          output,
+          isStopped,
+          `run ${runs + 1}/${options.swarm}`,
+        );
     if (report === undefined) break;
     runs++;
-    if (report.work !== undefined) overloaded++;
+    const isScenario = "scenario" in report;
+    if (!isScenario) withCalls++;
+    else if (report.work !== undefined) overloaded++;
     const { violations, hash } = report;
-    output.event("run", { number, ...reportFields(report) });
+    const fields = isScenario ? reportFields(report) : { name: `calls ${number}`, randomSeed: number, ...report };
+    output.event("run", { number, ...fields });
     if (violations.length === 0) continue;
     failed++;
     output.line(`number ${number} (hash ${hash}):`);
     printViolations(report, output, `hearsay sim --swarm 1 --random-seed ${number}${left}`);
-    if (options.shrink === true && !(await shrink(report, output, isStopped))) break;
+    if (options.shrink !== true) continue;
+    if (!isScenario) output.note("a run of calls can't be shrunk: try --without crash, leave or freeze, and --trace");
+    else if (!(await shrink(report, output, isStopped))) break;
   }
   if (overloaded > 0) output.line(`in ${overloaded} of ${runs} runs, work took processor time`);
+  if (withCalls > 0) output.line(`in ${withCalls} of ${runs} runs, peers made requests and jobs`);
   output.line(`${runs - failed} runs kept all promises, ${failed} did not`);
-  output.event("swarm", { runs, failed, overloaded });
+  output.event("swarm", { runs, failed, overloaded, withCalls });
   if (isStopped()) return exitInterrupted;
   return failed > 0 ? exitFailed : exitFine;
+}
+
+/** Runs the requests and jobs of a number. Returns undefined if the user has stopped the swarm. */
+async function runOneOfCalls(
+  number: number,
+  options: SimCommandOptions,
+  isStopped: () => boolean,
+): Promise<CallReport | undefined> {
+  const trace = options.trace === undefined ? undefined : new TraceFile(options.trace);
+  try {
+    const report = await runCalls(callPlan(number, options.without), (line) => trace?.write(line));
+    // The run is short, and has only microtasks. Signals are handled here.
+    await new Promise((resolve) => setImmediate(resolve));
+    return isStopped() ? undefined : report;
+  } finally {
+    trace?.close();
+  }
 }
 
 /** Runs one scenario to its end, and shows its progress. Returns undefined if the user has stopped it. */
