@@ -4,6 +4,7 @@ import { Publisher, type PublisherEvent } from "../../src/core/broadcast/publish
 import { type PublishConfig, publishDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import type { PeerId } from "../../src/core/identity.js";
+import { Uplink } from "../../src/core/straight/uplink.js";
 import { neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
@@ -52,7 +53,12 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
         keep() {},
         resend: (_now, { slot }, batch) => log.push(`resend #${batch.seq} to ${slot}`),
       },
-      straight: { hasRoom: () => true, publish: () => undefined, publishUnretained: () => 0 },
+      straight: {
+        uplink: new Uplink(5),
+        hasRoom: () => true,
+        publish: () => undefined,
+        publishUnretained: () => 0,
+      },
       keepalive: { request: (_now, { slot }, mark) => log.push(`request ${slot} ${mark}`) },
       isAlone: () => world.isAlone,
     },

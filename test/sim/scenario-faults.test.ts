@@ -21,6 +21,7 @@ import { swarmNames, swarmScenario } from "../../src/sim/scenario/swarm.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { encodeNative } from "../../src/wire/native.js";
+import { seededRuns } from "../seeded.js";
 
 const quiet: ScenarioParts = {
   peers: 6,
@@ -74,25 +75,28 @@ describe("a scenario's bandwidth", () => {
     expect(lastMs({ ...quiet, steps: [narrow(500), burst] })).toBeLessThan(100);
   });
 
-  test("may be too narrow to send a stream to all neighbors: it goes through others, and nobody is lost over it", () => {
-    // 400 kB a second from one peer, whose uplink has room for two copies.
-    const network = { latency: { kind: "constant", ms: 20 }, bandwidth: { peerBytesPerS: 800_000 } } as const;
-    const workload = { everyMs: 50, bytes: 20_000, from: "one" } as const;
-    let [copies, delivered] = [0, 0];
-    for (const [run, randomSeed] of [36, 37, 38, 37, 43].entries()) {
-      const config = run < 3 ? onTrees.config! : {};
-      const report = runScenario(
-        scenario({ randomSeed, config, peers: 10, forMs: 20_000, calmMs: 10_000, network, workload }),
-      );
-      expect(report.violations).toEqual([]);
-      expect(report.coverage.length).toBeGreaterThan(380);
-      for (const one of report.coverage) expect(one.reachedMs).toHaveLength(one.peers);
-      for (const one of report.coverage) expect(Math.max(...one.reachedMs)).toBeLessThan(20_000);
-      copies += report.duplicates;
-      delivered += report.delivered;
-    }
-    expect(copies).toBeLessThan(delivered / 3);
-  });
+  for (const [way, config] of [
+    ["trees", onTrees.config!],
+    ["the defaults", {}],
+  ] as const) {
+    seededRuns(
+      `may be too narrow to send a stream to all neighbors: others spread it, with ${way}`,
+      9,
+      (randomSeed) => {
+        // 400 kB a second from one peer, whose uplink has room for two copies.
+        const network = { latency: { kind: "constant", ms: 20 }, bandwidth: { peerBytesPerS: 800_000 } } as const;
+        const workload = { everyMs: 50, bytes: 20_000, from: "one" } as const;
+        const report = runScenario(
+          scenario({ randomSeed, config, peers: 10, forMs: 20_000, calmMs: 10_000, network, workload }),
+        );
+        expect(report.violations).toEqual([]);
+        expect(report.coverage.length).toBeGreaterThan(380);
+        for (const one of report.coverage) expect(one.reachedMs).toHaveLength(one.peers);
+        for (const one of report.coverage) expect(Math.max(...one.reachedMs)).toBeLessThan(20_000);
+        expect(report.duplicates).toBeLessThan(report.delivered / 3);
+      },
+    );
+  }
 
   test("gives old messages the time that they need to get through, as long as they come", () => {
     const network = { latency: { kind: "constant", ms: 20 }, bandwidth: { peerBytesPerS: 1_000_000 } } as const;

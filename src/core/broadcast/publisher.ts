@@ -59,7 +59,7 @@ export type PublisherEvent =
 export interface PublisherParts {
   readonly own: Pick<OwnEpoch, "next" | "has">;
   readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "keep" | "resend">;
-  readonly straight: Pick<StraightWay, "hasRoom" | "publish" | "publishUnretained">;
+  readonly straight: Pick<StraightWay, "hasRoom" | "publish" | "publishUnretained" | "uplink">;
   readonly keepalive: Pick<Keepalive, "queueingDelayMs" | "request">;
   readonly links: Pick<StandingLinks, "progressAt">;
   /** Whether there is no other peer. */
@@ -80,6 +80,7 @@ interface Sent {
   readonly token: number | undefined;
   readonly allowAlone: boolean;
   readonly batch: Batch;
+  readonly sentAt: number;
   readonly deadline: number;
   /** Neighbors that were sent the batch, and are still connected. None if it went straight. */
   holders: readonly Neighbor[];
@@ -177,8 +178,10 @@ export class Publisher {
     for (const sent of this.#sent.values()) {
       if (sent.mark > mark) break;
       if (!sent.holders.includes(neighbor)) continue;
-      const { token, batch, neighbors } = sent;
+      const { token, batch, neighbors, sentAt } = sent;
       this.#settle(sent);
+      const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
+      this.#parts.straight.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes);
       if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
     }
     // While other batches are open, the timer may be too early, which does no harm.
@@ -363,7 +366,7 @@ export class Publisher {
       2 * (this.#sent.size + 1) > windowMax || 2 * (this.#sentBytes + batch.payloadBytes) > windowMaxBytes;
     const readers = straight.publish(now, batch, ack || isHalfFull);
     if (readers !== undefined) broadcast.keep(now, batch);
-    const holders = readers === undefined ? broadcast.publish(now, batch) : [];
+    const holders = readers === undefined ? this.#gossip(now, batch) : [];
     const isAlone = broadcast.neighbors.length === 0;
     if (isAlone || !ack) {
       const neighbors = isAlone ? 0 : Math.max(1, readers ?? holders.length);
@@ -375,13 +378,35 @@ export class Publisher {
     const resendAt = readers === undefined ? now : ack ? askAllAt : now + lazyReceiptMs;
     const mark = ++this.#lastMark;
     const neighbors = readers ?? holders.length;
-    const sent: Sent = { token, allowAlone, batch, deadline, holders, asked: [], askAllAt, resendAt, neighbors, mark };
+    const sent: Sent = {
+      token,
+      allowAlone,
+      batch,
+      sentAt: now,
+      deadline,
+      holders,
+      asked: [],
+      askAllAt,
+      resendAt,
+      neighbors,
+      mark,
+    };
     batch.hold?.();
     this.#sent.set(batch.seq, sent);
     this.#sentBytes += batch.payloadBytes;
     this.#deadlineTimer.setBy(deadline);
     if (holders.length > 0) this.#askOne(now, sent);
     else if (readers === undefined) this.#resend(now, sent);
+  }
+
+  /** Sends a batch on a tree. Over a narrow uplink only one neighbor gets it, and announces it. @returns its holders */
+  #gossip(now: number, batch: Batch): readonly Neighbor[] {
+    const { broadcast, straight } = this.#parts;
+    const neighbor = this.#lastTaker ?? broadcast.neighbors[0];
+    if (neighbor === undefined || !straight.uplink.isNarrow(now)) return broadcast.publish(now, batch);
+    broadcast.keep(now, batch);
+    broadcast.resend(now, neighbor, batch);
+    return [neighbor];
   }
 
   #goUnretained(now: number, { token, allowAlone, ack = true }: PublishRequest, batch: Batch, deadline: number): void {

@@ -11,7 +11,7 @@ import type { Detours } from "./detours.js";
 import type { Partner } from "./partner.js";
 import type { Partners } from "./partners.js";
 import { type Parcel, parcelBytesOf } from "./send-queue.js";
-import { Uplink } from "./uplink.js";
+import type { Uplink } from "./uplink.js";
 
 /** How long a batch is held for a peer that does not read it. */
 export const holdMs = 250;
@@ -32,6 +32,7 @@ const copiesMaxBytes = 4_194_304;
 export interface DispatchSources {
   readonly timers: Timers;
   readonly detours: Detours;
+  readonly uplink: Uplink;
   /** The most copies that a publisher sends on a tree. */
   readonly neighborsMax: number;
   isSuspect(partner: Partner): boolean;
@@ -65,7 +66,7 @@ export class Dispatch {
   constructor(partners: Partners, sources: DispatchSources) {
     this.#partners = partners;
     this.#sources = sources;
-    this.#uplink = new Uplink(sources.neighborsMax);
+    this.#uplink = sources.uplink;
     this.#holdTimer = sources.timers.add("write-held", (now) => this.writeHeld(now));
     this.#askTimer = sources.timers.add("ask-all-readers", (now) => this.askAll(now));
     this.#checkTimer = sources.timers.get("check-partners");
@@ -80,8 +81,13 @@ export class Dispatch {
     return askAllAfterMs * this.#sources.timers.slowdown;
   }
 
-  /** False while a healthy reader is far behind. One that stops reading is not waited for again. */
+  /** False while the uplink is full, or a healthy reader is far behind. One that stops reading is not waited for again. */
   hasRoom(now: number): boolean {
+    const { fullUntil } = this.#uplink;
+    if (now < fullUntil) {
+      this.#checkTimer.setBy(fullUntil);
+      return false;
+    }
     if (this.#behind.size === 0) return true;
     for (const [partner, since] of this.#behind) {
       const deadline = Math.max(since, partner.waitingSince) + readingMs;

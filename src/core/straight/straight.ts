@@ -26,6 +26,7 @@ import { LinkBuilder } from "./link-builder.js";
 import { markOf, type Partner } from "./partner.js";
 import { Partners, type PartnersSources } from "./partners.js";
 import { type Parcel, parcelBytesOf } from "./send-queue.js";
+import { Uplink } from "./uplink.js";
 
 /** Events of the straight way. */
 export type StraightEvent =
@@ -86,6 +87,7 @@ const earlyMaxBytes = 16_777_216;
 /** One peer's part in the straight way. */
 export class StraightWay {
   readonly partners: Partners;
+  readonly uplink: Uplink;
   readonly #self: PeerSelf;
   readonly #config: PeerConfig;
   readonly #sources: StraightSources;
@@ -109,6 +111,7 @@ export class StraightWay {
     this.#config = config;
     this.#sources = sources;
     this.#io = io;
+    this.uplink = new Uplink(config.overlay.activeViewMax);
     this.partners = new Partners(
       self,
       {
@@ -133,6 +136,7 @@ export class StraightWay {
       timers: io.timers,
       neighborsMax: config.overlay.activeViewMax,
       detours: this.#detours,
+      uplink: this.uplink,
       isSuspect: (partner) => sources.isSuspect(partner.process.id),
       isObserver: (partner) => isObserver(sources.members.get(partner.process.id) ?? { tags: {} }),
     });

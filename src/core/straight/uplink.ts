@@ -1,4 +1,4 @@
-/** Tells from the delay of receipts whether a copy for each reader is more than the publisher's uplink carries. */
+/** Tells from the delay of receipts how many copies of a batch the publisher's uplink carries. */
 import type { Parcel } from "./send-queue.js";
 
 /** The uplink is full if a receipt takes this long while this many bytes wait. */
@@ -17,20 +17,46 @@ const trustedMinBytes = 4_194_304;
 /** After a prompt receipt, the uplink is trusted with this many times the bytes that were under way. */
 const trustFactor = 4;
 
+/**
+ * Slow start: the publisher waits while this many bytes of copies have no receipt, or twice as many as ever got a prompt
+ * one. What it has written can't be taken back if the uplink turns out to be narrow.
+ */
+const windowMinBytes = 1_048_576;
+/** By then receipts have shown that. If none has come, the readers are the cause. */
+const windowWaitMs = 2 * tardyMs;
+
+/** A batch whose copies have left, or wait to. */
+export type Upload = Pick<Parcel, "bytes" | "readers" | "isAwaited" | "publishedAt" | "uplinkPlace" | "underWayBytes">;
+
+/** A time in which no batch goes straight. */
+interface Relief {
+  readonly since: number;
+  /** The measured speed of the uplink. */
+  readonly bytesPerMs: number;
+  until: number;
+  /** What the uplink could still carry until the end of the relief, if all went straight. */
+  spareBytes: number;
+  /** Whether even the copies of a tree are too many, and the bytes that prompt receipts have confirmed since. */
+  isNarrow: boolean;
+  promptBytes: number;
+}
+
 /** The uplink of one publisher. */
 export class Uplink {
   readonly #neighborsMax: number;
   /** Since when receipts are tardy, and the bytes of all copies that they have confirmed. */
   #tardy: { readonly since: number; bytes: number } | undefined;
-  /** `spareBytes`: what the uplink could still carry until the end of the relief, if all went straight. */
-  #relief: { readonly since: number; readonly bytesPerMs: number; until: number; spareBytes: number } | undefined;
+  #relief: Relief | undefined;
   /** The bytes of all copies since the last prompt receipt was asked for. */
   #untimedBytes = 0;
   /** The bytes of all retained copies so far, and up to the last one with a receipt. */
   #sentBytes = 0;
   #carriedBytes = 0;
   #sentAt = Number.NEGATIVE_INFINITY;
-  #trustedBytes = trustedMinBytes;
+  /** The most bytes under way that have got a prompt receipt. */
+  #provenBytes = 0;
+  /** When the window filled, or a receipt last came. */
+  #movedAt = Number.NEGATIVE_INFINITY;
 
   constructor(neighborsMax: number) {
     this.#neighborsMax = neighborsMax;
@@ -41,7 +67,8 @@ export class Uplink {
     const bytes = payloadBytes * readers;
     // Receipts never come from readers that have died.
     if (now - this.#sentAt > reliefMs) this.#carriedBytes = this.#sentBytes;
-    if (readers > this.#neighborsMax && this.#sentBytes - this.#carriedBytes > this.#trustedBytes) return false;
+    const trustedBytes = Math.max(trustedMinBytes, trustFactor * this.#provenBytes);
+    if (readers > this.#neighborsMax && this.#sentBytes - this.#carriedBytes > trustedBytes) return false;
     const relief = this.#relief;
     if (relief === undefined) return true;
     if (now >= Math.min(relief.until, relief.since + reliefMaxMs)) {
@@ -56,6 +83,20 @@ export class Uplink {
     return false;
   }
 
+  /** Until when the next batch should wait for a receipt. In the past if it may go. */
+  get fullUntil(): number {
+    return this.#relief === undefined && this.#isFull ? this.#movedAt + windowWaitMs : Number.NEGATIVE_INFINITY;
+  }
+
+  get #isFull(): boolean {
+    return this.#sentBytes - this.#carriedBytes > Math.max(windowMinBytes, 2 * this.#provenBytes);
+  }
+
+  /** Whether a batch should leave only once, for a neighbor to spread it. */
+  isNarrow(now: number): boolean {
+    return this.#relief?.isNarrow === true && now < this.#relief.until;
+  }
+
   /** Copies of this size go out. @returns whether they need a prompt receipt, as a lazy one tells nothing */
   needsReceipt(bytes: number): boolean {
     this.#untimedBytes += bytes;
@@ -65,17 +106,21 @@ export class Uplink {
   }
 
   sent(now: number, parcel: Parcel): void {
+    // With one or two readers, no other way needs fewer copies.
+    if (!this.#isFull) this.#movedAt = parcel.readers > 2 ? now : Number.NEGATIVE_INFINITY;
     this.#sentAt = now;
     this.#sentBytes += parcel.bytes * parcel.readers;
     parcel.uplinkPlace = this.#sentBytes;
     parcel.underWayBytes = this.#sentBytes - this.#carriedBytes;
   }
 
-  /** A parcel has its first receipt, from a reader with `queuedBytes` behind it. */
-  carried(now: number, parcel: Parcel, queuedBytes: number): void {
-    const { bytes, readers, isAwaited, publishedAt, uplinkPlace, underWayBytes } = parcel;
+  /** A batch has its first receipt, from a reader with `queuedBytes` behind it. */
+  carried(now: number, upload: Upload, queuedBytes: number): void {
+    const { bytes, readers, isAwaited, publishedAt, uplinkPlace, underWayBytes } = upload;
+    if (this.#relief?.isNarrow && now - publishedAt <= tardyMs) this.#checkNarrow(now, this.#relief, bytes * readers);
     this.#carriedBytes = Math.max(this.#carriedBytes, uplinkPlace);
-    if (now - publishedAt <= tardyMs) this.#trustedBytes = Math.max(this.#trustedBytes, trustFactor * underWayBytes);
+    if (readers > 2) this.#movedAt = now;
+    if (now - publishedAt <= tardyMs) this.#provenBytes = Math.max(this.#provenBytes, underWayBytes);
     if (this.#tardy !== undefined) this.#tardy.bytes += bytes * readers;
     if (!isAwaited) return;
     if (now - publishedAt <= tardyMs || (queuedBytes + bytes) * readers <= tardyMinBytes || readers <= 2) {
@@ -88,6 +133,19 @@ export class Uplink {
     const isNarrow = forMs >= measureMs && this.#tardy.bytes < forMs * narrowBytesPerMs;
     if (!isNarrow && readers <= 2 * this.#neighborsMax) return;
     const bytesPerMs = isNarrow ? this.#tardy.bytes / forMs : (this.#relief?.bytesPerMs ?? Number.POSITIVE_INFINITY);
-    this.#relief = { since: now, bytesPerMs, until: now + reliefMs, spareBytes: bytesPerMs * reliefMs };
+    this.#relief = {
+      since: now,
+      bytesPerMs,
+      until: now + reliefMs,
+      spareBytes: bytesPerMs * reliefMs,
+      isNarrow,
+      promptBytes: 0,
+    };
+  }
+
+  /** A stall of the readers looks like a narrow uplink. Prompt receipts at twice the measured speed show the mistake. */
+  #checkNarrow(now: number, relief: Relief, bytes: number): void {
+    relief.promptBytes += bytes;
+    relief.isNarrow = relief.promptBytes < 2 * relief.bytesPerMs * (now - relief.since + tardyMs);
   }
 }
