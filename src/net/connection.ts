@@ -136,6 +136,14 @@ export abstract class Connection {
     this.#tell();
   }
 
+  pauseReading(): void {
+    this.socket.pause();
+  }
+
+  resumeReading(): void {
+    if (!this.#isBlocked) this.socket.resume();
+  }
+
   unref(): void {
     this.isUnref = true;
     this.socket.unref();

@@ -30,6 +30,7 @@ import { NativeConnection, type NativeLimits, type NativeOwner } from "./native-
 import { OwnIp } from "./own-ip.js";
 import { type DetectionOwner, ProtocolDetection } from "./protocol-detection.js";
 import { systemRandom } from "./random.js";
+import { ReadSlices } from "./read-slices.js";
 import type { Turned } from "./refusals.js";
 import { renewLinks } from "./security/renewals.js";
 import type { Proof, Security } from "./security/security.js";
@@ -54,6 +55,7 @@ const keepAliveMs = 20_000;
 export class Driver<C extends Core<AnyMessage>, Event>
   implements ClassicOwner, NativeOwner, DetectionOwner, TlsAcceptorOwner
 {
+  readonly reads = new ReadSlices();
   readonly #options: DialectOptions;
   readonly #limits: NativeLimits;
   readonly #owner: DriverOwner<Event>;

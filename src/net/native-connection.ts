@@ -11,9 +11,13 @@ import { type LinkId, progressBytes } from "../core/effects.js";
 import type { Message } from "../core/message.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
+import type { ReadSlices } from "./read-slices.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
+
+/** A read of this size may have dozens of signatures to check. */
+const bulkReadBytes = 4_096;
 
 /** A link carries a stream after this many writes in a row, each within this time, and no batch in the other direction. */
 const streamWritesMin = 8;
@@ -31,6 +35,7 @@ export interface NativeLimits {
 
 /** Receives the events of a native connection. */
 export interface NativeOwner extends ConnectionOwner {
+  readonly reads: ReadSlices;
   /** Something waits to be written. The owner calls {@link NativeConnection.flush} after the input. */
   flushLater(connection: NativeConnection): void;
   /** Another {@link progressBytes} have arrived. */
@@ -101,6 +106,15 @@ export class NativeConnection extends Connection {
 
   take(bytes: Uint8Array): void {
     if (!this.isOpen) return;
+    if (bytes.length < bulkReadBytes) this.#read(bytes);
+    else {
+      this.#owner.reads.begin();
+      this.#read(bytes);
+      this.#owner.reads.end(this);
+    }
+  }
+
+  #read(bytes: Uint8Array): void {
     const reading = this.#reader.push(bytes);
     if (reading.messages.length > 0 && !this.#isIntroduced) {
       this.#isIntroduced = true;

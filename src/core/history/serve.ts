@@ -56,6 +56,11 @@ const tardyMs = 1_000;
 const farthestMs = 500;
 /** Size of a repair beside its payload. */
 const overheadBytes = 100;
+/**
+ * In the window, a signature counts as this many bytes. Its receiver checks all that one read brings, and answers nothing
+ * meanwhile: 512 KiB of small batches would block a newcomer on a busy machine for seconds.
+ */
+const signatureBytes = 8_192;
 
 /** Serves the neighbors of one peer. */
 export class Serve {
@@ -185,13 +190,14 @@ export class Serve {
     const { batch } = retained;
     this.#io.send(neighbor.link, repairOf(now, retained));
     const bytes = batch.payloadBytes + overheadBytes;
+    const weight = this.#signatures.isSigning ? Math.max(bytes, signatureBytes) : bytes;
     this.#sentBytes += bytes;
-    asker.openBytes += bytes;
+    asker.openBytes += weight;
     const last = asker.open.at(-1);
-    if (last?.at === now) last.bytes += bytes;
-    else asker.open.push({ at: now, bytes });
+    if (last?.at === now) last.bytes += weight;
+    else asker.open.push({ at: now, bytes: weight });
     this.#io.emit(now, { type: "served", neighbor, batch });
-    return bytes;
+    return weight;
   }
 
   #follow(now: number, neighbor: Neighbor, { openBytes, windowBytes }: Asker): void {

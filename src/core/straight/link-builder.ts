@@ -14,6 +14,11 @@ import type { Partners } from "./partners.js";
  * network that builds its links at once needs about half of a core for that, whatever its size.
  */
 const pausePerReaderMs = 6;
+/**
+ * All publishers hear of a newcomer at once. They spread their dials, so that it gets about one in this time. A busy
+ * process accepts one connection in each turn of its event loop, and a dial that somebody waits for queues behind them.
+ */
+const acceptPauseMs = 150;
 /** No link is built while a neighbor's ack takes longer than this. A message then needs seconds to cross a tree. */
 const queueingMaxMs = 500;
 /** A publisher builds links for this long after a batch that some reader did not get straight. */
@@ -51,9 +56,11 @@ export class LinkBuilder {
   #dialNext(now: number): void {
     this.#timer.clear();
     if (now > this.#until) return;
-    const unlinked = this.#partners.present(now).filter((one) => !this.#partners.isLinked(now, one));
+    const all = this.#partners.present(now);
+    const unlinked = all.filter((one) => !this.#partners.isLinked(now, one));
     if (unlinked.length === 0) return;
-    const next = unlinked.find(({ dialAt, reach }) => now >= dialAt && reach !== "legacy");
+    for (const one of unlinked) one.buildAt ??= now + this.#io.random.below(acceptPauseMs * all.length);
+    const next = unlinked.find(({ dialAt, buildAt, reach }) => now >= Math.max(dialAt, buildAt!) && reach !== "legacy");
     // A slow handshake is waited for. More of them would only make it slower.
     const isQueueing = this.#io.timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs;
     const hasRoom = !this.#partners.isDialing && !isQueueing;

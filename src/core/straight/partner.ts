@@ -92,6 +92,8 @@ export class Partner {
   detoured = 0;
   dials = 0;
   dialAt = 0;
+  /** When a link may be built that nothing waits for. Undefined until the builder has seen it. */
+  buildAt: number | undefined = undefined;
   readonly #sources: PartnerSources;
   #isAsking = false;
   /** Whether only retained parcels are awaited, and the last parcel that was not one. */

@@ -1,0 +1,43 @@
+import { setImmediate as turn } from "node:timers/promises";
+import { afterEach, expect, test, vi } from "vitest";
+import { ReadSlices } from "../../src/net/read-slices.js";
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Sockets with reads waiting, of which each takes so many milliseconds. */
+function flooded(names, reads, readMs) {
+  let nowMs = 0;
+  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  const slices = new ReadSlices();
+  const handled = [];
+  for (const name of names) {
+    let [left, isPaused] = [reads, false];
+    const connection = {
+      pauseReading: () => (isPaused = true),
+      resumeReading() {
+        for (isPaused = false; left > 0 && !isPaused; left--) {
+          slices.begin();
+          nowMs += readMs;
+          handled.push(name);
+          slices.end(connection);
+        }
+      },
+    };
+    connection.resumeReading();
+  }
+  return handled;
+}
+
+test("bulk reads give way after a slice, and their sockets take turns", async () => {
+  const handled = flooded("abc", 4, 6);
+  const turns = [];
+  for (let count = 0; count < 7; count++) {
+    turns.push(handled.splice(0).join(""));
+    await turn();
+  }
+  expect(turns).toEqual(["aabc", "aa", "bb", "cc", "", "b", "c"]);
+});
+
+test("quick reads are never paused", () => {
+  expect(flooded("ab", 4, 1).join("")).toBe("aaaabbbb");
+});
