@@ -17,13 +17,15 @@ async function connect(createPeer, job, { heard, suspected, died }) {
   });
   peer.on("suspect", suspected);
   peer.on("dead", (event) => died(event.peer.id));
-  peer.listen([topics.all, topics.own[index]], ({ payload }) => heard(payload));
+  const listener = peer.listen([topics.all, topics.own[index]], ({ payload }) => heard(payload));
   if (job.responders.includes(index)) {
     peer.answer(topics.service, ({ payload }) => payload);
   }
   return {
     async ready(atLeast) {
       await peer.ready({ atLeast });
+      // Others already publish when a process restarts. `retain: false` is promised only to a confirmed subscription.
+      if (job.serial >= ports.length) await listener.ready();
       const present = peer.peers().filter(({ status }) => status === "alive" || status === "suspect");
       return { id: peer.id, present: present.map(({ id }) => id) };
     },

@@ -253,7 +253,7 @@ export class PeerParts {
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
     this.suspicion = new Suspicion(
-      { id: contact.id, signatures },
+      { id: contact.id, epoch, signatures },
       config.directory,
       members,
       health,

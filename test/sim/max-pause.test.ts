@@ -108,3 +108,19 @@ test("a process is warned once, of a pause that is longer than others wait", () 
   for (const forMs of [700, 5_000, 6_000, 9_000]) paused(forMs);
   expect(warnings).toEqual([expect.stringMatching(/6000 ms.*after 5000 ms.*maxPauseMs/)]);
 });
+
+seededRuns("a newcomer to a large network may pause in its first half minute, and not later", 3, async (randomSeed) => {
+  const { network, statuses } = await started(randomSeed, 14);
+  await network.advance(2_000);
+  const newcomer = network.addPeer();
+  for (const [afterMs, status] of [
+    [2_000, "suspect"],
+    [25_000, "dead"],
+  ]) {
+    await network.advance(afterMs);
+    network.freeze(newcomer);
+    await network.advance(8_000);
+    expect(statuses(newcomer)).toEqual([status]);
+    network.thaw(newcomer);
+  }
+});

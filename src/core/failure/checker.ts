@@ -20,7 +20,6 @@ import { type Conversation, Conversations } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
 import { isChannel, type StandingLinks } from "../links/standing-links.js";
 import type { LocalHealth } from "../local-health.js";
-import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
 import type { Hello, Message, Summary } from "../message.js";
 import type { Stillness } from "../pace.js";
@@ -403,7 +402,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     else if (!health.isDoubtful(now) && !isExcused) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
-      const isUndialed = maxPauseMsOf(current) > 0 ? isUnreachable : hasSpoken && state === "dialing";
+      const isUndialed =
+        this.#sources.suspicion.maxPauseMsOf(now, current) > 0 ? isUnreachable : hasSpoken && state === "dialing";
       const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
       this.#accuse(now, current, isUnresponsive ? "unresponsive" : "silent", isUrgent);
     }

@@ -13,7 +13,7 @@ import type { Neighbor, PeerId } from "../identity.js";
 import type { LocalHealth } from "../local-health.js";
 import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
-import type { Pace } from "../pace.js";
+import { type Pace, smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import type { Signatures } from "../signatures.js";
@@ -72,6 +72,12 @@ const doubtMaxMs = 6_000;
 const unheardFactor = 4;
 /** How often a peer that receives nothing from anybody looks whether that has changed. */
 const recheckMs = 5_000;
+/**
+ * A process that joins a large, running network compiles its code, checks every signature of the past, and shakes hands
+ * with all. On a busy machine it alone is slow for a while, and no other peer sees a sign of overload.
+ */
+const newcomerMs = 30_000;
+const newcomerPauseMs = 10_000;
 /** Accusers remembered per case. A decision needs no more. */
 export const accusersMax = 8;
 /** Limit for open cases. Above it, accusations of further peers are ignored. */
@@ -90,6 +96,7 @@ export function accusersNeeded(most: number, others: number): number {
 /** Decides for one peer which others are dead. */
 export class Suspicion {
   readonly #ownId: PeerId;
+  readonly #ownEpoch: number;
   readonly #signatures: Signatures;
   readonly #config: DirectoryConfig;
   readonly #members: Members;
@@ -101,7 +108,7 @@ export class Suspicion {
   readonly #cases = new Map<PeerId, Case>();
 
   constructor(
-    { id, signatures }: { readonly id: PeerId; readonly signatures: Signatures },
+    { id, epoch, signatures }: { readonly id: PeerId; readonly epoch: number; readonly signatures: Signatures },
     config: DirectoryConfig,
     members: Members,
     health: LocalHealth,
@@ -109,6 +116,7 @@ export class Suspicion {
     io: PartIo<SuspicionEvent>,
   ) {
     this.#ownId = id;
+    this.#ownEpoch = epoch;
     this.#signatures = signatures;
     this.#config = config;
     this.#members = members;
@@ -122,6 +130,13 @@ export class Suspicion {
   hasEnoughAccusers(id: PeerId): boolean {
     const one = this.#cases.get(id);
     return one !== undefined && this.#graceMs(decisive(one)) !== undefined;
+  }
+
+  /** How long a peer may stand still: what it has announced, or the allowance of a newcomer to a large network. */
+  maxPauseMsOf(now: number, record: PeerRecord): number {
+    const isLater = record.epoch > this.#ownEpoch + newcomerPauseMs && this.#members.present > smallNetworkMax;
+    const isNewcomer = isLater && Math.abs(now - record.epoch) < newcomerMs;
+    return Math.max(maxPauseMsOf(record), isNewcomer ? newcomerPauseMs : 0);
   }
 
   accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
@@ -206,7 +221,7 @@ export class Suspicion {
     let one = this.#cases.get(subject);
     if (one === undefined || one.incarnation !== incarnation) {
       if (one === undefined && this.#cases.size >= casesMax) return undefined;
-      const maxPauseMs = maxPauseMsOf(this.#members.get(subject));
+      const maxPauseMs = this.maxPauseMsOf(now, this.#members.get(subject)!);
       const decideAt = now + Math.max(suspicionMaxMs, maxPauseMs);
       const checkAt = this.#nextCheckAt(now);
       one = { incarnation, since: now, maxPauseMs, accusations: [], agreedAt: undefined, checkAt, decideAt };

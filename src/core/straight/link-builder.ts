@@ -19,6 +19,8 @@ const pausePerReaderMs = 6;
  * process accepts one connection in each turn of its event loop, and a dial that somebody waits for queues behind them.
  */
 const acceptPauseMs = 150;
+/** A peer that joins later gets this time to catch up. One that publishes builds its links meanwhile, at its own pace. */
+const newcomerMs = 15_000;
 /** No link is built while a neighbor's ack takes longer than this. A message then needs seconds to cross a tree. */
 const queueingMaxMs = 500;
 /** A publisher builds links for this long after a batch that some reader did not get straight. */
@@ -31,6 +33,7 @@ export class LinkBuilder {
   readonly #timer: Timer;
   readonly #keepalive: Pick<Keepalive, "queueingDelayMs">;
   #until = -never;
+  #firstLookAt = never;
 
   constructor(
     partners: Partners,
@@ -56,10 +59,12 @@ export class LinkBuilder {
   #dialNext(now: number): void {
     this.#timer.clear();
     if (now > this.#until) return;
+    this.#firstLookAt = Math.min(this.#firstLookAt, now);
     const all = this.#partners.present(now);
     const unlinked = all.filter((one) => !this.#partners.isLinked(now, one));
     if (unlinked.length === 0) return;
-    for (const one of unlinked) one.buildAt ??= now + this.#io.random.below(acceptPauseMs * all.length);
+    const firstAt = now + (now < this.#firstLookAt + newcomerMs ? 0 : newcomerMs);
+    for (const one of unlinked) one.buildAt ??= firstAt + this.#io.random.below(acceptPauseMs * all.length);
     const next = unlinked.find(({ dialAt, buildAt, reach }) => now >= Math.max(dialAt, buildAt!) && reach !== "legacy");
     // A slow handshake is waited for. More of them would only make it slower.
     const isQueueing = this.#io.timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs;

@@ -40,6 +40,7 @@ function scene() {
   const sources = {
     members: table,
     suspicion: {
+      maxPauseMsOf: () => 0,
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
       found: (_now: number, one: PeerRecord) => void found.push(one),
       hasEnoughAccusers: () => false,

@@ -50,7 +50,7 @@ class Scene {
     };
     if (hears) for (let now = -suspicionMaxMs; now <= 0; now += 1_000) this.health.heard(now);
     this.suspicion = new Suspicion(
-      { id: idOf(99), signatures: noSignatures },
+      { id: idOf(99), epoch: 5, signatures: noSignatures },
       directoryDefaults,
       members,
       this.health,
