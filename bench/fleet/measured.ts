@@ -87,7 +87,7 @@ export function measuredOf(peers: number, histories: readonly History[], notes: 
     ...histories.flatMap(({ drainError }) => (drainError === undefined ? [] : `drain ${drainError}`)),
   ];
   const failures: Record<string, number> = {};
-  for (const cause of causes) failures[cause] = (failures[cause] ?? 0) + 1;
+  for (const cause of [...causes, ...outcomes.flatMap(lossesOf)]) failures[cause] = (failures[cause] ?? 0) + 1;
   const deaths = wrongDeaths(histories);
   const figures: Figures = {
     gaveUp: gaveUp === undefined ? 0 : 1,
@@ -110,6 +110,15 @@ export function measuredOf(peers: number, histories: readonly History[], notes: 
     }),
   };
   return { figures, failures, gaveUp };
+}
+
+/** A slow message may find its reader gone. One that a running reader lacks is lost. */
+function lossesOf({ kind, readerLeftAfterMs }: Outcome): string[] {
+  return readerLeftAfterMs.map((afterMs) =>
+    afterMs === Infinity
+      ? `${kind} lost`
+      : `${kind} missing at a reader that left ${Math.ceil(afterMs / 1_000)} s later`,
+  );
 }
 
 function joinFigures(peers: number, histories: readonly History[], notes: TurnNotes): Figures {

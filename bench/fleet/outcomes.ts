@@ -7,6 +7,8 @@ export interface Outcome extends Call {
   readonly latenciesMs: readonly number[];
   /** Deliveries that are due and have not happened. A failed call has none that are due. */
   readonly missing: number;
+  /** For each of those: how long its reader still ran after the call. Infinity if it ran to the end. */
+  readonly readerLeftAfterMs: readonly number[];
 }
 
 /** A calm second has no loss, and this share of its latencies is within `calmLatencyMs`. */
@@ -26,20 +28,25 @@ export function outcomesOf(histories: readonly History[]): Outcome[] {
 function outcomeOf(call: Call, sender: History, histories: readonly History[]): Outcome {
   const { id, kind, at, error } = call;
   if (kind === "request") {
-    return { ...call, latenciesMs: error === undefined ? [call.settledAt - at] : [], missing: 0 };
+    return {
+      ...call,
+      latenciesMs: error === undefined ? [call.settledAt - at] : [],
+      missing: 0,
+      readerLeftAfterMs: [],
+    };
   }
   // The last messages of a killed process may have reached only some.
   const isDue = error === undefined && (sender.ending !== "signal" || at < sender.reading.to);
   const latenciesMs: number[] = [];
-  let missing = 0;
+  const readerLeftAfterMs: number[] = [];
   for (const reader of histories) {
     const isReader = kind === "live" ? reader.index === call.to : reader.index !== sender.index;
     if (!isReader || !isIn(reader.reading, at)) continue;
     const arrivedAt = reader.arrivals.get(id);
     if (arrivedAt !== undefined) latenciesMs.push(arrivedAt - at);
-    else if (isDue) missing++;
+    else if (isDue) readerLeftAfterMs.push(reader.endedAt - at);
   }
-  return { ...call, latenciesMs, missing };
+  return { ...call, latenciesMs, missing: readerLeftAfterMs.length, readerLeftAfterMs };
 }
 
 /** The calls that were made in this time. */

@@ -4,6 +4,7 @@ import type { LinkId } from "../../src/core/effects.js";
 import { History } from "../../src/core/history/history.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
 import type { Want } from "../../src/core/message.js";
+import { noSignatures } from "../../src/core/signatures.js";
 import { batch, idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
@@ -11,10 +12,10 @@ const payloadBytes = 20_000;
 const count = 100;
 
 /** One neighbor, and a hundred large messages of one life. */
-function scene() {
+function scene(bytes = payloadBytes, signatures = noSignatures) {
   const history = new History(historyDefaults);
   for (let seq = 1; seq <= count; seq++) {
-    history.add(0, batch(1, 1, seq, payloadBytes), 1, 0);
+    history.add(0, batch(1, 1, seq, bytes), 1, 0);
   }
   const sent: number[] = [];
   const probes: number[] = [];
@@ -22,7 +23,7 @@ function scene() {
     if (event.type === "served") sent.push(event.batch.seq);
     else probes.push(now);
   });
-  const serve = new Serve(history, io);
+  const serve = new Serve(history, io, signatures);
   const neighbor = neighborOf(0, 1 as LinkId);
   serve.neighborUp(neighbor);
   return {
@@ -39,6 +40,16 @@ function scene() {
 const want = (...seqs: number[]): Want => ({ type: "want", origin: idOf(1), epoch: 1, seqs });
 
 describe("repairs", () => {
+  test.each([
+    [false, 100],
+    [true, 64],
+  ])("of small batches fill the window sooner if they are signed (%s)", (isSigning, window) => {
+    const { sent, wanted, run } = scene(10, { ...noSignatures, isSigning });
+    wanted(1, want(1, count));
+    run(1, 1_000);
+    expect(sent).toHaveLength(window);
+  });
+
   test("are under way for half a megabyte, and go on as it is taken", () => {
     const { sent, probes, wanted, confirmed, run } = scene();
     wanted(1, want(1, count));

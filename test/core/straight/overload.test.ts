@@ -107,3 +107,51 @@ test("a reader that never had a link fetches its messages at first, and trees ta
   expect(got).toEqual(upTo(50));
   expect(world.count(["gossip"])).toBeGreaterThan(0);
 });
+
+test("publishers leave a newcomer time to catch up, and then dial it one after the other", async () => {
+  const { world } = await settled(20);
+  const publishers = world.peers;
+  const publishAll = async () => {
+    for (const peer of publishers) void world.publish(peer, "news");
+    await world.run(1_000);
+  };
+  for (let second = 0; second < 16; second++) await publishAll();
+  const newcomer = world.add();
+  const { got } = world.read(newcomer);
+  const links = [];
+  for (let second = 0; second < 22; second++) {
+    await publishAll();
+    links.push(new Set(world.of(newcomer).process.linked()).size);
+  }
+  expect(links[13]).toBeLessThan(12);
+  expect(links[15]).toBeLessThan(20);
+  expect(links.at(-1)).toBe(20);
+  expect(got.length).toBeGreaterThanOrEqual(21 * 20);
+});
+
+test("a starved caller sends its requests on the links that stand, and opens one more at a time", async () => {
+  const { world, publisher: caller } = await settled(30);
+  for (const peer of world.peers) if (peer !== caller) peer.answer("price", () => "");
+  await world.run(20_000);
+  await starve(world, caller, 1_000, () => void caller.request("price"));
+  const dials = caller.counters().dials;
+  const answers = [];
+  await starve(world, caller, 2_000, () => answers.push(...upTo(16).map(() => caller.request("price"))));
+  expect(await world.until(Promise.all(answers))).toHaveLength(160);
+  // The budget has one dial, and lends a second.
+  expect(caller.counters().dials - dials).toBe(2);
+});
+
+test("an overloaded publisher collects its messages while a neighbor's acks are late", async () => {
+  const { world, publisher } = await settled(16);
+  const { got } = world.read(world.strangerTo(publisher));
+  await starve(world, publisher, 4_000);
+  world.frames = [];
+  const sent = [];
+  await starve(world, publisher, 8_000, () => sent.push(world.publish(publisher, "news")));
+  await world.until(Promise.all(sent));
+  await world.run(3_000);
+  const batches = new Set(world.frames.flatMap(({ message }) => message.batch?.seq ?? []));
+  expect(got).toEqual(upTo(40));
+  expect(batches.size).toBeLessThan(20);
+});
