@@ -12,6 +12,7 @@ import { historyDefaults, publishDefaults } from "../../src/core/config.js";
 import { History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { Neighbor, PeerId } from "../../src/core/identity.js";
+import { Uplink } from "../../src/core/straight/uplink.js";
 import { Timers } from "../../src/core/timers.js";
 import { NativeConnection } from "../../src/net/native-connection.js";
 import { encodeBatch, sealedBatch } from "../../src/wire/native/batch.js";
@@ -84,7 +85,7 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
   const parts = {
     own,
     broadcast,
-    straight: { hasRoom: () => true, publish: () => undefined, publishUnretained: () => 0 },
+    straight: { hasRoom: () => true, publish: () => undefined, publishUnretained: () => 0, uplink: new Uplink(5) },
     keepalive: { request() {} },
     isAlone: () => false,
   };

@@ -228,19 +228,34 @@ describe("the safety net", () => {
     for (const { got } of readers) expect(got).toEqual(upTo(100));
   });
 
-  test("a first large burst takes a tree, and goes straight once the uplink has proved quick", async () => {
+  test("a first large burst starts slowly, and goes straight as receipts prove the uplink quick", async () => {
     const { world, publisher } = await settled(16);
+    await world.run(5_000);
     const { got } = world.read(world.peers[5]!);
-    const gossipOfBurst = async () => {
-      const before = world.count(["gossip"]);
-      const all = upTo(15).map(() => world.publish(publisher, "news", { bytes: 60_000 }));
-      await world.run(3_000);
-      await Promise.all(all);
-      return world.count(["gossip"]) - before;
-    };
-    expect(await gossipOfBurst()).toBeGreaterThan(0);
-    expect(await gossipOfBurst()).toBe(0);
-    expect(got).toEqual(upTo(30));
+    world.frames = [];
+    const all = upTo(15).map(() => world.publish(publisher, "news", { bytes: 60_000 }));
+    await world.run(1);
+    expect(world.frames.filter(({ message }) => message.type === "straight").length).toBeLessThanOrEqual(2 * 15);
+    await world.run(300);
+    await Promise.all(all);
+    expect([got, world.count(["straight"]), world.count(["gossip"])]).toEqual([upTo(15), 15 * 15, 0]);
+  });
+
+  test("a first large burst that gets no receipts takes a tree after 4 MiB of copies", async () => {
+    const { world, publisher } = await settled(16);
+    await world.run(5_000);
+    const { got } = world.read(world.peers[5]!);
+    const readers = world.peers.filter((peer) => peer !== publisher).map((peer) => world.of(peer).process);
+    for (const reader of readers) reader.freeze();
+    world.frames = [];
+    const all = upTo(15).map(() => world.publish(publisher, "news", { bytes: 60_000 }));
+    await world.run(1_100);
+    expect(world.count(["straight"])).toBe(5 * 15);
+    expect(world.count(["gossip"])).toBeGreaterThan(0);
+    for (const reader of readers) reader.thaw();
+    await world.run(3_000);
+    await Promise.all(all);
+    expect(got).toEqual(upTo(15));
   });
 
   test("a burst loses nothing when its large payloads take a tree", async () => {
