@@ -61,12 +61,16 @@ async function read(file: string, folder: string): Promise<[text: string, needed
   return [text, Array.from(names, ([, name]) => posix.join(posix.dirname(file), `${name}.d.ts`))];
 }
 
+/** Those of the exported classes that have any. An alias must name them. */
+const typeParameters: Readonly<Record<string, string>> = { GlobIndex: "<Value>" };
+
 function referringTo(exported: object, name: string): string {
   const source = `from "./${name}.js" with { "resolution-mode": "import" };`;
   const lines = Object.entries(exported).flatMap(([name, value]) => {
     const isClass = typeof value === "function" && /^class\b/.test(Function.prototype.toString.call(value));
     const constant = `export declare const ${name}: typeof all.${name};`;
-    return isClass ? [constant, `export type ${name} = all.${name};`] : [constant];
+    const parameters = typeParameters[name] ?? "";
+    return isClass ? [constant, `export type ${name}${parameters} = all.${name}${parameters};`] : [constant];
   });
   return [`import type * as all ${source}`, `export type * ${source}`, ...lines, ""].join("\n");
 }

@@ -100,11 +100,12 @@ interface Sent {
 const lazyReceiptMs = 2_500;
 
 /**
- * In an overloaded network, a publisher's batches are this many queueing delays apart, and at most that long. A batch
- * then crosses most hops of a tree before the next one begins.
+ * In an overloaded network, the pause between a publisher's batches is this many times the queueing delay above the
+ * target. Measured with 64 peers on two cores: their start stays below the target, and a burst needs such pauses.
  */
-const delaysPerBatch = 4;
-const pauseMaxMs = 5_000;
+const targetDelayMs = 350;
+const pausePerDelay = 16;
+const pauseMaxMs = 8_000;
 
 /** The publishing side of one peer. */
 export class Publisher {
@@ -127,9 +128,8 @@ export class Publisher {
   /** No request times out before this time. */
   #patientUntil = Number.NEGATIVE_INFINITY;
   #lastMark = 0;
-  /** When the last retained batch went out, and the one before. */
+  /** When the last retained batch went out. */
   #sentAt = -never;
-  #sentBeforeAt = -never;
   #hasLeft = false;
 
   constructor(config: PublishConfig, parts: PublisherParts, io: PartIo<PublisherEvent>) {
@@ -167,9 +167,10 @@ export class Publisher {
    */
   pauseMs(now: number): number {
     if (!this.#io.timers.isOverloaded || !this.#parts.isLarge()) return 0;
-    const pauseMs = Math.min(pauseMaxMs, delaysPerBatch * this.#parts.keepalive.queueingDelayMs(now));
-    // After a rest, two batches pass at once: a peer that seldom publishes has nothing to gain.
-    return Math.max(0, Math.min(this.#sentAt + pauseMs, this.#sentBeforeAt + 2 * pauseMs) - now);
+    const excessMs = this.#parts.keepalive.queueingDelayMs(now) - targetDelayMs;
+    const leftMs = this.#sentAt + Math.min(pauseMaxMs, pausePerDelay * excessMs) - now;
+    // The queues may be gone much sooner, so the caller asks again.
+    return Math.max(0, Math.min(leftMs, lateMs));
   }
 
   /** A neighbor has received everything that was sent before this mark was requested. */
@@ -359,7 +360,6 @@ export class Publisher {
       this.#goUnretained(now, request, batch, deadline);
       return;
     }
-    this.#sentBeforeAt = this.#sentAt;
     this.#sentAt = now;
     const { windowMax, windowMaxBytes } = this.#config;
     const isHalfFull =

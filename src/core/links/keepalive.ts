@@ -176,8 +176,10 @@ export class Keepalive {
   /** How long the slowest neighbor has taken lately to answer a probe, if that was late. Otherwise about 0. */
   queueingDelayMs(now: number): number {
     let slowestMs = 0;
-    for (const { delayMs, nonce, askedAt } of this.#all) {
-      slowestMs = Math.max(slowestMs, delayMs, nonce === 0 ? 0 : now - askedAt - jitterMaxMs);
+    for (const { delayMs, lateAt, nonce, askedAt } of this.#all) {
+      // Busy links get few probes. A long queue takes long to drain, so its last measurement counts for longer.
+      const lastMs = now - lateAt < slowFactor * delayMs ? delayMs : 0;
+      slowestMs = Math.max(slowestMs, lastMs, nonce === 0 ? 0 : now - askedAt - jitterMaxMs);
     }
     return slowestMs;
   }
