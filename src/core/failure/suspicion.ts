@@ -250,14 +250,16 @@ export class Suspicion {
    * The time at which a due case is decided: now or later.
    *
    * - Too few accusers: perhaps this peer is cut off. It must first have received messages for `suspicionMaxMs`.
-   * - Enough accusers: the accused gets more time if other accusations turned out to be wrong.
+   * - Enough accusers: the accused gets more time if other accusations turned out to be wrong, or this peer is overloaded.
    */
   #decisionAt(now: number, { since, decideAt, agreedAt, accusations }: Case): number {
     if (agreedAt !== undefined) {
       const isGone = this.#isGone(accusations);
       const factor = this.#credibility.factor(now, isGone, this.#members.observers);
-      if (factor === 1) return decideAt;
-      return Math.max(decideAt, agreedAt + Math.min(doubtMaxMs, this.#refutesInMs(isGone) * factor));
+      // An overload may have shown only after the accusations that it has caused.
+      const lateAt = isGone || !this.#io.timers.isOverloaded ? decideAt : agreedAt + (this.#graceMs(accusations) ?? 0);
+      if (factor === 1) return Math.max(decideAt, lateAt);
+      return Math.max(decideAt, lateAt, agreedAt + Math.min(doubtMaxMs, this.#refutesInMs(isGone) * factor));
     }
     const hearingSince = this.#health.hearingSince(now);
     const heardAt = hearingSince === Number.POSITIVE_INFINITY ? now + recheckMs : hearingSince + suspicionMaxMs;
