@@ -94,7 +94,8 @@ export class Unretained {
     for (const life of honest) {
       for (const [pattern, { knownTo, owed }] of this.#subscriptions.get(life) ?? []) {
         // Any member can hold its ack back, and a forger loses each link before its ack has passed.
-        if (knownTo === undefined && this.#world.lives.some(({ misdeed, process }) => misdeed && process.alive)) continue;
+        if (knownTo === undefined && this.#world.lives.some(({ misdeed, process }) => misdeed && process.alive))
+          continue;
         if (knownTo === undefined) return this.#violation(life, "all of it, or told", `is never ready for ${pattern}`);
         const unaware = honest.find((other) => isAliveTo(other, life) && !knowsOf(other, life, pattern));
         if (unaware !== undefined) {
