@@ -108,7 +108,7 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
       wires: options.wires,
       onArrival: ({ batch, round, from }) => {
         const arrival = { at: now(), round, from: from?.address };
-        for (const message of batch.messages) arrivals.set(keyOf(message), arrival);
+        for (const message of batch.messages) arrivals.set(keyOf(message), { ...arrival, deliveries: [] });
       },
     },
   );
@@ -157,7 +157,15 @@ interface Arrival {
   readonly at: number;
   readonly round: number;
   readonly from: Address | undefined;
+  /** At the publisher: the reports of other peers, which wait for its own. */
+  readonly deliveries: (() => void)[];
 }
+
+/**
+ * The arrivals of each peer of this process, by id. Each peer runs its handlers in slices of its own, so a reader may get
+ * a message before its publisher does. The counts need the publication first.
+ */
+const arrivalsByPeer = new Map<string, ReadonlyMap<string, Arrival>>();
 
 function keyOf({ origin, epoch, seq }: Pick<ReceivedMessage, "origin" | "epoch" | "seq">): string {
   return `${origin} ${epoch} ${seq}`;
@@ -176,16 +184,24 @@ async function readMessages(
   onEvent: (event: LocalPeerEvent) => void,
 ): Promise<void> {
   const limits = { bufferMax: Number.POSITIVE_INFINITY, bufferMaxBytes: Number.POSITIVE_INFINITY };
+  arrivalsByPeer.set(peer.id, arrivals);
   for await (const message of peer.subscribe(undefined, { order: "any", ...limits })) {
     const body = textOf(message) ?? "";
     // The id of a classic message is its whole text.
     const id = message.topic === classicTopic ? body : message.id;
     const name = keyOf(message);
-    const { at, round, from } = arrivals.get(name) ?? { at: now(), round: undefined, from: undefined };
+    const { at = now(), round, from, deliveries = [] }: Partial<Arrival> = arrivals.get(name) ?? {};
     arrivals.delete(name);
     const { address: origin, topic } = message;
-    onEvent({ type: "heard", id, origin, topic, body, own: message.origin === peer.id, at, round, from });
+    const own = message.origin === peer.id;
+    const report = (): void => onEvent({ type: "heard", id, origin, topic, body, own, at, round, from });
+    const publication = arrivalsByPeer.get(message.origin)?.get(name);
+    if (publication === undefined) report();
+    else publication.deliveries.push(report);
+    for (const reportDelivery of deliveries) reportDelivery();
   }
+  arrivalsByPeer.delete(peer.id);
+  for (const { deliveries } of arrivals.values()) for (const reportDelivery of deliveries) reportDelivery();
 }
 
 async function publish(peer: Peer, text: string, onWarning: (line: string) => void): Promise<void> {

@@ -145,6 +145,7 @@ test("a starved caller sends its requests on the links that stand, and opens one
 test("an overloaded publisher collects its messages while a neighbor's acks are late", async () => {
   const { world, publisher } = await settled(16);
   const { got } = world.read(world.strangerTo(publisher));
+  world.network.setLatency([300, 300]);
   await starve(world, publisher, 4_000);
   world.frames = [];
   const sent = [];
