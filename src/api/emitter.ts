@@ -6,8 +6,8 @@
  * listeners still run.
  */
 
+import { Queue } from "../core/queue.js";
 import { closedError } from "./errors.js";
-import { Fifo } from "./fifo.js";
 import { HandlerQueue, type QueuedCall } from "./handler-queue.js";
 import { HandlerSlices } from "./handler-slices.js";
 import { abortable, onAbort } from "./waiting.js";
@@ -48,7 +48,7 @@ export class Emitter<Events extends object> {
   /** Each function rejects a promise of `once`. They are called when no more events will come. */
   readonly #waiting = new Set<() => void>();
   readonly #calls: HandlerQueue;
-  readonly #events = new Fifo<Queued>();
+  readonly #events = new Queue<Queued>();
   /** Calls in the handler queue that have not begun. Each takes the oldest event. */
   #scheduled = 0;
   #isHeld = false;

@@ -2,7 +2,7 @@
  * The calls of message and event listeners, in the order in which their causes came. One queue serves both, so the
  * event `leave` never overtakes the last messages of that peer.
  */
-import { Fifo } from "./fifo.js";
+import { Queue } from "../core/queue.js";
 import type { HandlerSlices } from "./handler-slices.js";
 
 /** A call that waits. */
@@ -25,7 +25,7 @@ const bytesMax = 67_108_864;
 /** The queue of one peer. */
 export class HandlerQueue {
   readonly #slices: HandlerSlices;
-  readonly #calls = new Fifo<QueuedCall>();
+  readonly #calls = new Queue<QueuedCall>();
   #bytes = 0;
   #finished = 0;
   #isScheduled = false;

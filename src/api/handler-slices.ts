@@ -5,7 +5,7 @@
  * Only `setImmediate` can tell that the loop has turned, and a single message should not pay for one. So the time in
  * handlers is summed up first, and the slice begins when that sum is large enough to matter.
  */
-import { Fifo } from "./fifo.js";
+import { Queue } from "../core/queue.js";
 import type { PeerRunner } from "./runner.js";
 
 /** Far below a probe's timeout, and long enough that the turns between slices cost less than 1 % of the time. */
@@ -16,7 +16,7 @@ const untimedMs = 2;
 /** The slices of one peer. Without a clock, as in virtual time, a slice never ends. */
 export class HandlerSlices {
   readonly #host: { readonly runner: PeerRunner | undefined };
-  readonly #tasks = new Fifo<() => void>();
+  readonly #tasks = new Queue<() => void>();
   /** `stepping`: the next step is a pending microtask. `paused`: it follows the next turn of the event loop. */
   #state: "idle" | "stepping" | "paused" = "idle";
   #checkedAt = 0;

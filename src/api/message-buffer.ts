@@ -5,7 +5,7 @@
  */
 
 import type { Batch, Content } from "../core/batch.js";
-import { Fifo } from "./fifo.js";
+import { Queue } from "../core/queue.js";
 import { isExpired, readNote } from "./message-note.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";
 import type { TopicFilter } from "./topic-filter.js";
@@ -38,7 +38,7 @@ export class MessageBuffer {
   /** Wanted messages in `#past` and `#opened`. */
   #pastCount = 0;
   #opened: ReceivedMessage[] = [];
-  readonly #queue = new Fifo<ReceivedMessage>();
+  readonly #queue = new Queue<ReceivedMessage>();
   /** The factor of the limits: see {@link stretch}. */
   #scale = 1;
   #bytes = 0;
@@ -57,7 +57,7 @@ export class MessageBuffer {
 
   /** Number of waiting messages, with those from history. */
   get size(): number {
-    return this.#pastCount + this.#queued;
+    return this.#pastCount + this.#queue.size;
   }
 
   get lost(): number {
@@ -71,7 +71,7 @@ export class MessageBuffer {
 
   /** Whether the queue has reached one of its limits, as they are without {@link stretch}. */
   get isAtLimit(): boolean {
-    return this.#queued >= this.#limits.bufferMax || this.#bytes >= this.#limits.bufferMaxBytes;
+    return this.#queue.size >= this.#limits.bufferMax || this.#bytes >= this.#limits.bufferMaxBytes;
   }
 
   /** Doubles the limits until the queue is empty, for a backlog that the peer has caused, and not the subscriber. */
@@ -105,7 +105,7 @@ export class MessageBuffer {
       this.#pastCount--;
       return this.#opened.pop();
     }
-    if (this.#queued > 0) return this.#shiftQueue();
+    if (this.#queue.size > 0) return this.#shiftQueue();
     this.#scale = 1;
     return undefined;
   }
@@ -113,12 +113,8 @@ export class MessageBuffer {
   clear(): void {
     this.#past = [];
     this.#opened = [];
-    this.#queue.clear();
+    this.#queue.takeAll();
     this.#pastCount = this.#bytes = 0;
-  }
-
-  get #queued(): number {
-    return this.#queue.size;
   }
 
   #open(batch: Batch): ReceivedMessage[] {
@@ -136,7 +132,7 @@ export class MessageBuffer {
   }
 
   #isFull(moreBytes: number): boolean {
-    const queued = this.#queued;
+    const queued = this.#queue.size;
     if (queued === 0) return false;
     const { bufferMax, bufferMaxBytes } = this.#limits;
     return queued >= bufferMax * this.#scale || this.#bytes + moreBytes > bufferMaxBytes * this.#scale;

@@ -2,7 +2,9 @@
  * The queue in front of `publish` and `send`, for one destination. The core holds only some megabytes, and gives up on
  * a message after some seconds. A line gives it no more than it takes at once, so a burst or a large message just waits.
  */
+
 import type { Content } from "../core/batch.js";
+import { Queue } from "../core/queue.js";
 import { HearsayError } from "./errors.js";
 import type { Published } from "./publications.js";
 import type { Schedule } from "./schedule.js";
@@ -24,7 +26,6 @@ export type Transmit = (content: Content, isPart: boolean, wait: Wait<Published 
 export class Outgoing implements Wait<Published | undefined> {
   /** Called when it has room in the line. Undefined if nobody waits for that, or afterwards. */
   onQueued: (() => void) | undefined;
-  next: Outgoing | undefined;
   /** The cost of all that was ever added to its line before it. */
   position = 0;
   readonly cost: number;
@@ -87,11 +88,9 @@ export class Outgoing implements Wait<Published | undefined> {
 export class SendLine {
   readonly #goOnSoon: () => void;
   readonly #onEmpty: () => void;
-  #first: Outgoing | undefined;
-  #last: Outgoing | undefined;
-  /** The first message that has no room yet. */
-  #outside: Outgoing | undefined;
-  #count = 0;
+  readonly #messages = new Queue<Outgoing>();
+  /** Those of them that have no room yet. */
+  readonly #outside = new Queue<Outgoing>();
   /** The costs of all that was ever added, given to the core, and confirmed or failed. */
   #added = 0;
   #opened = 0;
@@ -104,7 +103,7 @@ export class SendLine {
 
   /** Messages that the core does not have yet, or not whole. */
   get waiting(): number {
-    return this.#count;
+    return this.#messages.size;
   }
 
   /** Changes whenever something is confirmed. */
@@ -120,15 +119,15 @@ export class SendLine {
   /** @throws HearsayError `busy` */
   add(message: Outgoing): void {
     if (this.#added - this.#settled >= costMax) {
-      throw new HearsayError("busy", `${this.#count} messages already wait to be sent: await each call of enqueue`);
+      throw new HearsayError(
+        "busy",
+        `${this.#messages.size} messages already wait to be sent: await each call of enqueue`,
+      );
     }
-    if (!this.hasRoom) this.#outside ??= message;
+    if (!this.hasRoom) this.#outside.push(message);
     message.position = this.#added;
     this.#added += message.cost;
-    this.#count++;
-    if (this.#last === undefined) this.#first = message;
-    else this.#last.next = message;
-    this.#last = message;
+    this.#messages.push(message);
     this.#goOn();
   }
 
@@ -138,29 +137,23 @@ export class SendLine {
 
   settled(cost: number): void {
     this.#settled += cost;
-    if (this.#count > 0) this.#goOnSoon();
+    if (this.#messages.size > 0) this.#goOnSoon();
     else if (this.#settled === this.#added) this.#onEmpty();
   }
 
   /** All waiting messages fail. */
   end(error: unknown): void {
-    for (let message = this.#first; message !== undefined; message = message.next) message.fail(error);
-    this.#first = this.#last = this.#outside = undefined;
-    this.#count = 0;
+    this.#outside.takeAll();
+    for (const message of this.#messages.takeAll()) message.fail(error);
   }
 
   #goOn(): void {
     for (;;) {
-      for (; this.#outside && this.#outside.position - this.#settled < roomCost; this.#outside = this.#outside.next) {
-        this.#outside.onQueued?.();
-      }
-      const message = this.#first;
+      const outside = this.#outside;
+      while (outside.first && outside.first.position - this.#settled < roomCost) outside.shift()!.onQueued?.();
+      const message = this.#messages.first;
       if (message === undefined || this.#opened - this.#settled >= openCostMax) break;
-      if (!message.sendPart()) continue;
-      this.#count--;
-      this.#first = message.next;
-      message.next = undefined;
-      if (this.#first === undefined) this.#last = undefined;
+      if (message.sendPart()) this.#messages.shift();
     }
     if (this.#settled === this.#added) this.#onEmpty();
   }

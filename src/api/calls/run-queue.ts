@@ -2,7 +2,7 @@
  * Calls responders and workers in the order of arrival, within the slices of `handler-slices.ts`.
  * It also measures how long handlers block, and so knows how long a new call would wait.
  */
-import { Fifo } from "../fifo.js";
+import { Queue } from "../../core/queue.js";
 import type { Schedule } from "../schedule.js";
 
 /** A wait up to this is no backlog: it is about one slice. */
@@ -74,7 +74,7 @@ export interface QueuedTask {
 /** The calls that wait for the event loop. */
 export class RunQueue {
   readonly #schedule: Schedule;
-  readonly #tasks = new Fifo<QueuedTask>();
+  readonly #tasks = new Queue<QueuedTask>();
   /** Without those that were removed. */
   #size = 0;
   #bytes = 0;

@@ -15,6 +15,7 @@ import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf, PublishFailure } from "../peer-events.js";
+import { Queue } from "../queue.js";
 import type { Signatures } from "../signatures.js";
 import type { StraightWay } from "../straight/straight.js";
 import { lateMs, never, type Timer } from "../timers.js";
@@ -114,7 +115,7 @@ export class Publisher {
   readonly #io: PartIo<PublisherEvent>;
   readonly #askTimer: Timer;
   readonly #deadlineTimer: Timer;
-  #waiting: Waiting[] = [];
+  readonly #waiting = new Queue<Waiting>();
   /** Messages in `#waiting`, and their payload bytes. */
   #waitingCount = 0;
   #waitingBytes = 0;
@@ -295,7 +296,7 @@ export class Publisher {
 
   /** The earliest deadline of all open requests. */
   get #deadline(): number {
-    let first = this.#waiting[0]?.deadline ?? never;
+    let first = this.#waiting.first?.deadline ?? never;
     for (const { deadline } of this.#unconfirmed()) if (deadline < first) first = deadline;
     return first;
   }
@@ -310,7 +311,7 @@ export class Publisher {
 
   #failOverdue(now: number, dueBy: number): void {
     const code = this.#parts.broadcast.neighbors.length === 0 ? "alone" : "timeout";
-    while (this.#waiting[0] !== undefined && this.#waiting[0].deadline <= dueBy) {
+    while (this.#waiting.first !== undefined && this.#waiting.first.deadline <= dueBy) {
       const waiting = this.#takeFirst();
       if (waiting.request.allowAlone) this.#go(now, waiting);
       else this.#fail(now, waiting.request.token, code, code === "timeout" ? texts.slow : undefined);
@@ -335,7 +336,7 @@ export class Publisher {
   }
 
   #drain(now: number): void {
-    while (this.#waiting[0] !== undefined && this.#mayGo(now, this.#waiting[0])) this.#go(now, this.#takeFirst());
+    while (this.#waiting.first !== undefined && this.#mayGo(now, this.#waiting.first)) this.#go(now, this.#takeFirst());
   }
 
   #takeFirst(): Waiting {
@@ -346,10 +347,8 @@ export class Publisher {
   }
 
   #takeWaiting(): Waiting[] {
-    const waiting = this.#waiting;
-    this.#waiting = [];
     this.#waitingCount = this.#waitingBytes = 0;
-    return waiting;
+    return this.#waiting.takeAll();
   }
 
   #go(now: number, { request, deadline }: Waiting): void {

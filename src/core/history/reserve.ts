@@ -5,8 +5,10 @@
  * burst can push a batch out of the history before that. The reserve has its own limit, so a burst takes no room from
  * the messages of other publishers.
  */
+
 import { type Batch, lastOfBatch } from "../batch.js";
 import type { Ranges } from "../message.js";
+import { Queue } from "../queue.js";
 import { intersect, noRanges, SequenceRanges } from "../ranges.js";
 
 /** A batch stays at least this long, if there is room. By default a slower neighbor loses its link. */
@@ -23,7 +25,6 @@ interface Reserved {
   readonly epoch: object;
   readonly retained: WithBatch;
   readonly droppedAt: number;
-  next: Reserved | undefined;
 }
 
 interface OfEpoch<Retained> {
@@ -37,8 +38,7 @@ interface OfEpoch<Retained> {
 export class Reserve<Retained extends WithBatch> {
   readonly #maxBytes: number;
   readonly #epochs = new Map<object, OfEpoch<Retained>>();
-  #oldest: Reserved | undefined;
-  #newest: Reserved | undefined;
+  readonly #queue = new Queue<Reserved>();
   #bytes = 0;
 
   constructor(maxBytes: number) {
@@ -47,7 +47,7 @@ export class Reserve<Retained extends WithBatch> {
 
   /** When to call {@link expire}. Later than necessary, so that many batches go at once. */
   get dueAt(): number {
-    return (this.#oldest?.droppedAt ?? Number.POSITIVE_INFINITY) + 1.5 * reserveMs;
+    return (this.#queue.first?.droppedAt ?? Number.POSITIVE_INFINITY) + 1.5 * reserveMs;
   }
 
   add(now: number, epoch: object, retained: Retained): void {
@@ -58,10 +58,7 @@ export class Reserve<Retained extends WithBatch> {
     its.seqs.add(batch.seq, lastOfBatch(batch));
     its.batches.set(batch.seq, retained);
     its.droppedAt = now;
-    const reserved = { epoch, retained, droppedAt: now, next: undefined };
-    if (this.#newest === undefined) this.#oldest = reserved;
-    else this.#newest.next = reserved;
-    this.#newest = reserved;
+    this.#queue.push({ epoch, retained, droppedAt: now });
     this.#bytes += bytesOf(retained);
     while (this.#bytes > this.#maxBytes) this.#dropOldest();
   }
@@ -80,14 +77,12 @@ export class Reserve<Retained extends WithBatch> {
   }
 
   expire(now: number): void {
-    while (this.#oldest !== undefined && this.#oldest.droppedAt + reserveMs <= now) this.#dropOldest();
+    while (this.#queue.first !== undefined && this.#queue.first.droppedAt + reserveMs <= now) this.#dropOldest();
   }
 
   #dropOldest(): void {
-    const { epoch, retained, next } = this.#oldest!;
+    const { epoch, retained } = this.#queue.shift()!;
     const { batch } = retained;
-    this.#oldest = next;
-    if (next === undefined) this.#newest = undefined;
     this.#bytes -= bytesOf(retained);
     const { seqs, batches } = this.#epochs.get(epoch)!;
     seqs.remove(batch.seq, lastOfBatch(batch));

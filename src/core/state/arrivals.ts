@@ -2,8 +2,10 @@
  * Entries that wait for the check of their signature. Checking takes far longer than receiving. So maps take turns, and
  * those that the application waits for go first: a small map does not wait for a large one.
  */
+
 import type { Neighbor } from "../identity.js";
 import type { Entry } from "../message.js";
+import { Queue } from "../queue.js";
 import { bytesOf } from "./entry.js";
 
 /** An entry from a neighbor. */
@@ -16,11 +18,9 @@ export interface Arrival {
   readonly isEarly: boolean;
 }
 
-interface Queue {
+interface MapQueue {
   readonly name: string;
-  added: Arrival[];
-  /** In reverse. */
-  due: Arrival[];
+  readonly arrivals: Queue<Arrival>;
   early: number;
 }
 
@@ -34,17 +34,17 @@ export class Arrivals {
   size = 0;
   /** Number of those that are {@link Arrival.isEarly}. */
   early = 0;
-  readonly #queues = new Map<string, Queue>();
-  readonly #wanted = new Set<Queue>();
+  readonly #queues = new Map<string, MapQueue>();
+  readonly #wanted = new Set<MapQueue>();
   #turns = this.#queues.values();
   #bytes = 0;
 
   add(arrival: Arrival): void {
     if (this.#bytes > (arrival.isEarly ? allMaxBytes : newsMaxBytes)) return;
     const name = `${arrival.entry.kind} ${arrival.entry.map}`;
-    const queue = this.#queues.get(name) ?? { name, added: [], due: [], early: 0 };
+    const queue = this.#queues.get(name) ?? { name, arrivals: new Queue(), early: 0 };
     this.#queues.set(name, queue);
-    queue.added.push(arrival);
+    queue.arrivals.push(arrival);
     this.#tally(queue, arrival, 1);
   }
 
@@ -59,27 +59,26 @@ export class Arrivals {
   /** Takes the next entry. There must be one. */
   take(): Arrival {
     const queue = this.#nextQueue();
-    if (queue.due.length === 0) [queue.due, queue.added] = [queue.added.reverse(), []];
-    const arrival = queue.due.pop()!;
+    const arrival = queue.arrivals.shift()!;
     this.#tally(queue, arrival, -1);
     if (this.#wanted.delete(queue) && queue.early > 0) this.#wanted.add(queue);
-    if (queue.due.length + queue.added.length === 0) this.#queues.delete(queue.name);
+    if (queue.arrivals.size === 0) this.#queues.delete(queue.name);
     return arrival;
   }
 
   /** The entries that wait now. It may leave out those that are taken during the iteration. */
   *all(): Iterable<Entry> {
-    for (const { due, added } of [...this.#queues.values()]) for (const { entry } of due.concat(added)) yield entry;
+    for (const { arrivals } of [...this.#queues.values()]) for (const { entry } of arrivals.toArray()) yield entry;
   }
 
-  #nextQueue(): Queue {
+  #nextQueue(): MapQueue {
     const queue = this.#wanted.values().next().value ?? this.#turns.next().value;
     if (queue !== undefined) return queue;
     this.#turns = this.#queues.values();
     return this.#turns.next().value!;
   }
 
-  #tally(queue: Queue, { entry, isEarly }: Arrival, sign: 1 | -1): void {
+  #tally(queue: MapQueue, { entry, isEarly }: Arrival, sign: 1 | -1): void {
     this.size += sign;
     this.#bytes += sign * bytesOf(entry);
     if (!isEarly) return;

@@ -4,8 +4,10 @@
  * A probe follows the pages. Links keep their order, so its ack confirms them, and opens the window for more. Peers of
  * release 0.2 answer probes too.
  */
+
 import { isCapable, type Neighbor } from "../identity.js";
 import { copiesCapability, type Entry, type Message } from "../message.js";
+import { Queue } from "../queue.js";
 import { costs, type Job, type Slices } from "../slices.js";
 import { bytesOf, Held, pageMaxBytes, rosterMap } from "./entry.js";
 
@@ -54,9 +56,7 @@ export class Feed {
   receivedCount = 0;
   readonly #sources: FeedSources;
   readonly #slotBit: number;
-  /** Changes wait in `#added`, and then in `#due`, in reverse. */
-  #added: Held[] = [];
-  #due: Held[] = [];
+  readonly #waiting = new Queue<Held>();
   #position = 0;
   /** The position after the writes that waited when the link came up. */
   readonly #backlogPosition: number;
@@ -82,7 +82,7 @@ export class Feed {
 
   /** Whether more waits than one window takes. */
   get isBusy(): boolean {
-    return this.#copy !== undefined || this.#waiting * entryMinBytes > windowMaxBytes || !this.#hasRoom;
+    return this.#copy !== undefined || this.#waiting.size * entryMinBytes > windowMaxBytes || !this.#hasRoom;
   }
 
   /** Whether the neighbor is in the middle of reading many entries. */
@@ -96,19 +96,15 @@ export class Feed {
     return this.#copy !== undefined && this.#position < this.#backlogPosition;
   }
 
-  get #waiting(): number {
-    return this.#added.length + this.#due.length;
-  }
-
   get #hasRoom(): boolean {
     return !this.#isEnded && this.#sentBytes - this.#confirmedBytes < this.#windowBytes;
   }
 
   /** Adds a change. A key that changes again while it waits is sent once. `isWrite`: it must be confirmed. */
   add(held: Held, isWrite = false): void {
-    if ((held.queuedSlots & this.#slotBit) === 0) this.#added.push(held);
+    if ((held.queuedSlots & this.#slotBit) === 0) this.#waiting.push(held);
     held.queuedSlots |= this.#slotBit;
-    if (isWrite) this.writtenPosition = this.#position + this.#waiting;
+    if (isWrite) this.writtenPosition = this.#position + this.#waiting.size;
   }
 
   /** The neighbor needs this entry no longer. */
@@ -125,7 +121,7 @@ export class Feed {
 
   /** Starts to send what waits. */
   send(now: number): void {
-    if (this.#job !== undefined || (this.#waiting === 0 && this.#copy === undefined)) return;
+    if (this.#job !== undefined || (this.#waiting.size === 0 && this.#copy === undefined)) return;
     const job = this.#sendAll();
     this.#job = job;
     this.#sources.slices.start(now, job, () => job);
@@ -157,13 +153,12 @@ export class Feed {
   /** The link is gone. Another neighbor may get its slot. */
   end(): void {
     this.#isEnded = true;
-    for (const held of this.#added.splice(0)) this.skip(held);
-    for (const held of this.#due.splice(0)) this.skip(held);
+    for (const held of this.#waiting.takeAll()) this.skip(held);
   }
 
   /** Changes and the copy take turns, so that neither waits for all of the other. */
   *#sendAll(): Job {
-    while (this.#hasRoom && (this.#waiting > 0 || this.#copy !== undefined)) {
+    while (this.#hasRoom && (this.#waiting.size > 0 || this.#copy !== undefined)) {
       const { entries } = yield* this.#page(this.#changes());
       if (entries.length > 0) this.#say({ type: "entries", isAll: false, entries });
       const copy = this.#copy;
@@ -179,9 +174,8 @@ export class Feed {
   }
 
   *#changes(): CopySource {
-    while (this.#waiting > 0 && !this.#copyTakesBacklog) {
-      if (this.#due.length === 0) [this.#due, this.#added] = [this.#added.reverse(), []];
-      const held = this.#due.pop()!;
+    while (this.#waiting.size > 0 && !this.#copyTakesBacklog) {
+      const held = this.#waiting.shift()!;
       const isWanted = (held.queuedSlots & this.#slotBit) !== 0;
       this.#position++;
       this.skip(held);

@@ -1,0 +1,61 @@
+/** The first-in, first-out queue of all parts: a ring buffer. `Array.shift` copies a long array at each call. */
+
+/** Capacities are powers of two, so that an index wraps with a mask. */
+const capacityMin = 4;
+/** A ring up to this size is kept, so that steady traffic allocates nothing. A larger one shrinks after its burst. */
+const keptCapacity = 1_024;
+
+/** Items in the order in which they were pushed. */
+export class Queue<Item> {
+  /** Number of items. Only the queue writes it: a getter would cost every message several calls. */
+  size = 0;
+  /** The oldest item, which stays in the queue. Only the queue writes it. */
+  first: Item | undefined;
+  /** Free slots hold undefined. */
+  #ring: (Item | undefined)[] = new Array(capacityMin);
+  #head = 0;
+
+  push(item: Item): void {
+    if (this.size === this.#ring.length) this.#resize(2 * this.size);
+    if (this.size === 0) this.first = item;
+    this.#ring[(this.#head + this.size++) & (this.#ring.length - 1)] = item;
+  }
+
+  /** Removes the oldest item. */
+  shift(): Item | undefined {
+    if (this.size === 0) return undefined;
+    const item = this.first;
+    const ring = this.#ring;
+    ring[this.#head] = undefined;
+    this.#head = (this.#head + 1) & (ring.length - 1);
+    this.first = ring[this.#head];
+    if (4 * --this.size < ring.length && ring.length > keptCapacity) this.#resize(ring.length / 2);
+    return item;
+  }
+
+  /** The item with `index` older ones before it; undefined if there is none. */
+  at(index: number): Item | undefined {
+    return index >= 0 && index < this.size ? this.#ring[(this.#head + index) & (this.#ring.length - 1)] : undefined;
+  }
+
+  /** A copy of the items, oldest first. */
+  toArray(): Item[] {
+    return Array.from({ length: this.size }, (_, index) => this.at(index)!);
+  }
+
+  /** Removes all items. @returns them, oldest first */
+  takeAll(): Item[] {
+    const items = this.toArray();
+    this.size = 0;
+    this.first = undefined;
+    this.#resize(capacityMin);
+    return items;
+  }
+
+  #resize(capacity: number): void {
+    const old = this.#ring;
+    this.#ring = new Array(capacity);
+    for (let index = 0; index < this.size; index++) this.#ring[index] = old[(this.#head + index) & (old.length - 1)];
+    this.#head = 0;
+  }
+}
