@@ -6,6 +6,7 @@ import { benchAsk } from "./ask.js";
 import { broadcastTable } from "./broadcast/rows.js";
 import { isRival, missingProgram, type SystemName, systemNames } from "./broadcast/systems.js";
 import { benchBroadcast } from "./broadcast.js";
+import { benchCalls, type CallsOptions, callLoads, callsListing, callsTable } from "./calls.js";
 import { benchDashboard, dashboardTable } from "./dashboard.js";
 import { loadNames } from "./everyday/loads.js";
 import { everydayTable } from "./everyday/rows.js";
@@ -73,6 +74,11 @@ interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir
   readonly burstSeconds: number;
   readonly burstWindow: number;
   readonly batch: number;
+}
+
+interface CallsFlags extends Omit<CallsOptions, "progress"> {
+  readonly json?: boolean;
+  readonly list?: boolean;
 }
 
 interface AskFlags {
@@ -279,6 +285,25 @@ program
       if (!(error instanceof FleetRefusal)) throw error;
       program.error(`error: ${error.message}`);
     }
+  });
+
+program
+  .command("calls")
+  .description("JavaScript calls, writes and wake-ups for one message and one request, beside NATS (Linux)")
+  .option("--loads <list>", "what to count", someOf("Loads", callLoads), ["message", "request"])
+  .option("--count <n>", "messages or requests, at 40 a second", integer(1, 100_000), 200)
+  .option("--list", "also print how often each function is called")
+  .addOption(
+    new Option("--build <dir>", "the built checkout that runs as hearsay")
+      .argParser(buildFolder)
+      .default(ownBuild, "this one"),
+  )
+  .option("--no-rivals", "leave out NATS, whose package would be installed first")
+  .option("--json", "print one JSON object for each role and system, with all its functions")
+  .action(async ({ json, list, ...plan }: CallsFlags) => {
+    const rows = await benchCalls({ ...plan, progress });
+    if (list && !json) for (const row of rows) console.log(`${callsListing(row, row.role === "idle" ? 0.01 : 0.1)}\n`);
+    report(rows, callsTable, json);
   });
 
 program

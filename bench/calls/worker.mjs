@@ -1,0 +1,50 @@
+// One process of the call counts: plays its role on the orders of `calls.ts`, under V8's precise coverage.
+import { readFileSync } from "node:fs";
+import { Session } from "node:inspector/promises";
+import { setTimeout as pause } from "node:timers/promises";
+
+const inspector = new Session();
+inspector.connect();
+await inspector.post("Profiler.enable");
+// Before the client loads: V8 does not count functions that it has compiled earlier.
+await inspector.post("Profiler.startPreciseCoverage", { callCount: true });
+
+let client;
+
+function systemCounts() {
+  const field = (file, name) =>
+    Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(readFileSync(`/proc/self/${file}`, "utf8"))[1]);
+  return { writes: field("io", "syscw"), wakeUps: field("status", "voluntary_ctxt_switches") };
+}
+
+const orders = {
+  async connect(job) {
+    client = await (await import(job.client)).connect(job);
+  },
+  async ready() {
+    await client.ready();
+  },
+  async count({ action, count, gapMs }) {
+    await inspector.post("Profiler.takePreciseCoverage");
+    const before = systemCounts();
+    if (action === undefined) await pause(count * (gapMs + 1));
+    else {
+      for (let i = 0; i < count; i++) {
+        client[action](Buffer.alloc(256));
+        await pause(gapMs);
+      }
+    }
+    const after = systemCounts();
+    const { result } = await inspector.post("Profiler.takePreciseCoverage");
+    const calls = result.flatMap(({ url, functions }) =>
+      functions.map(({ functionName, ranges: [{ startOffset, count }] }) => [
+        `${url.replace(/^.*\/(dist|lib|node_modules|bench)\//, "")} ${functionName || `@${startOffset}`}`,
+        count,
+      ]),
+    );
+    return { writes: after.writes - before.writes, wakeUps: after.wakeUps - before.wakeUps, calls };
+  },
+};
+
+process.on("disconnect", () => process.exit());
+process.on("message", async ({ order, value }) => process.send({ result: await orders[order](value) }));
