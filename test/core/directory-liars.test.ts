@@ -4,6 +4,7 @@ import { worldRegions } from "../../src/sim/scenario/latency.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { at, corrupt, count, type ScenarioParts, scenario, slow, type Who } from "../../src/sim/scenario/scenario.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
+import { seededRuns } from "../seeded.js";
 
 /**
  * Everybody that anybody was told is dead, while these accuse everybody, in their own and in others' names, twice a second.
@@ -47,17 +48,14 @@ function deathsAmong(
 }
 
 describe("accusations that are made up", () => {
-  test.each([1, 2, 3])(
-    "by one peer, in many names: everybody refutes, and nobody is dead (random seed %i)",
-    (randomSeed) => {
-      const { deaths, suspicions } = deathsAmong(10, count(1), randomSeed);
-      expect(suspicions).toBeGreaterThan(50);
-      expect(deaths).toEqual([]);
-    },
-  );
+  seededRuns("by one peer, in many names: everybody refutes, and nobody is dead", 9, (randomSeed) => {
+    const { deaths, suspicions } = deathsAmong(10, count(1), randomSeed);
+    expect(suspicions).toBeGreaterThan(50);
+    expect(deaths).toEqual([]);
+  });
 
   const worldwide: ScenarioParts = { network: { latency: worldRegions, lossRate: 0 } };
-  test.each([5, 8, 10])("by one, and those who refute are an ocean away: the same (random seed %i)", (randomSeed) => {
+  seededRuns("by one, and those who refute are an ocean away: the same", 9, (randomSeed) => {
     expect(deathsAmong(17, count(1), randomSeed, worldwide).deaths).toEqual([]);
   });
 
@@ -65,12 +63,9 @@ describe("accusations that are made up", () => {
     steps: [at(20_000, slow(count(2), 10, 30_000))],
     config: { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
   };
-  test.each([1, 3, 30, 37])(
-    "by one, and those who pass refutations on are slow: the same (random seed %i)",
-    (randomSeed) => {
-      expect(deathsAmong(16, count(1), randomSeed, slowRelays).deaths).toEqual([]);
-    },
-  );
+  seededRuns("by one, and those who pass refutations on are slow: the same", 6, (randomSeed) => {
+    expect(deathsAmong(16, count(1), randomSeed, slowRelays).deaths).toEqual([]);
+  });
 
   test("of silence, by one, and refutations are late or lost: hardly anybody is dead", () => {
     const lossy: ScenarioParts = {
@@ -83,7 +78,16 @@ describe("accusations that are made up", () => {
     expect(runs.flatMap(({ deaths }) => deaths).length).toBeLessThan(4);
   });
 
-  test.each([1, 2, 3])("by a third of all, who observe the others: the same (random seed %i)", (randomSeed) => {
+  seededRuns("by one, while a forger breaks links, so that some never reach the accused: the same", 6, (randomSeed) => {
+    const fragile: ScenarioParts = {
+      steps: [at(3_000, corrupt(count(1), "forger"))],
+      network: { latency: { kind: "uniform", minMs: 8, maxMs: 39 }, lossRate: 0.05 },
+      config: { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
+    };
+    expect(deathsAmong(19, count(1), randomSeed, fragile).deaths).toEqual([]);
+  });
+
+  seededRuns("by a third of all, who observe the others: the same", 9, (randomSeed) => {
     const { deaths, suspicions } = deathsAmong(12, count(4), randomSeed);
     expect(suspicions).toBeGreaterThan(100);
     expect(deaths).toEqual([]);

@@ -32,7 +32,7 @@ export type SuspicionEvent =
     }
   /** A peer is no longer suspect. */
   | { readonly type: "cleared"; readonly record: PeerRecord }
-  /** Too few peers have accused a suspect for some time: this peer must check it. */
+  /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
   | { readonly type: "unclear"; readonly record: PeerRecord }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
@@ -195,10 +195,7 @@ export class Suspicion {
       } else {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
-          // A few accusers decide. If all observers dialed a slow peer, it would get slower.
-          const { observers } = this.#members;
-          const isChosen = observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
-          if (isChosen) this.#io.emit(now, { type: "unclear", record });
+          if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record });
         }
         this.#timer.setBy(Math.min(one.checkAt, one.decideAt));
       }
@@ -264,6 +261,16 @@ export class Suspicion {
     const hearingSince = this.#health.hearingSince(now);
     const heardAt = hearingSince === Number.POSITIVE_INFINITY ? now + recheckMs : hearingSince + suspicionMaxMs;
     return Math.max(decideAt, Math.min(heardAt, since + unheardFactor * suspicionMaxMs));
+  }
+
+  /**
+   * A few accusers decide: if all observers dialed a slow peer, it would get slower. But while a liar says that peers
+   * are gone, each observer checks for itself. The lie may never reach the accused, which then can't refute.
+   */
+  #mustCheck(now: number, { accusations }: Case): boolean {
+    const { observers } = this.#members;
+    if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
+    return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
   }
 
   #nextCheckAt(now: number): number {

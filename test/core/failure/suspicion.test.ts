@@ -179,6 +179,18 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, 10 * refusedGraceMs]]);
   });
 
+  test("is checked by every observer before its death, while accusations that it is gone are in doubt", () => {
+    const scene = new Scene(200);
+    const accuse = (id: PeerId) => [1, 2].map((accuser) => scene.accuse({ ...by(accuser, "refused"), subject: id }));
+    accuse(idOf(9));
+    scene.suspicion.renewed(0, { id: idOf(9), epoch: 5, incarnation: 8, hasLeft: false } as PeerRecord, false);
+    const suspects = [10, 11, 12, 13, 14].map(idOf);
+    for (const id of suspects) accuse(id);
+    scene.run(10 * refusedGraceMs - 1);
+    const checked = scene.told.flatMap((event) => (event.type === "unclear" ? [event.record.id] : []));
+    expect([new Set(checked), scene.died]).toEqual([new Set(suspects), []]);
+  });
+
   test("that answers this peer is suspected no longer", () => {
     const record = { id: subject, epoch: 5, incarnation: 7 } as PeerRecord;
     const scene = new Scene();
