@@ -3,6 +3,7 @@ import { linkDefaults } from "../../src/core/config.js";
 import { Absence } from "../../src/core/history/absence.js";
 import { historyCapability } from "../../src/core/message.js";
 import { idOf } from "../support/numbered.js";
+import { PeerWorld } from "../support/peer-world.js";
 
 /** A peer that has known the network since the time 0. */
 function scene() {
@@ -65,4 +66,24 @@ test("a network that began anew and has caught up is no witness, although other 
   absence.neighborDown(61_000, lost, true);
   expect(absence.confirmed(other, 61_500)).toBeUndefined();
   expect(absence.confirmed(successor, 61_500)?.origin).toBe(lost.contact.id);
+});
+
+test("an overloaded peer, which probes less often, reports no gap when its only neighbor is killed and replaced", () => {
+  // Each moment between two probes.
+  for (let steps = 24; steps < 38; steps++) {
+    const world = new PeerWorld(steps).grow(2);
+    const [witness, publisher] = world.peers;
+    for (let step = 0; step < steps; step++) {
+      world.publish(publisher);
+      witness.process.freeze();
+      world.run(490);
+      witness.process.thaw();
+      world.run(10);
+    }
+    world.kill(publisher);
+    world.run(2_000);
+    world.grow(1);
+    expect(witness.core.neighbors()).toHaveLength(1);
+    expect(witness.events.filter(({ type }) => type === "gap")).toEqual([]);
+  }
 });
