@@ -217,7 +217,7 @@ export class PeerInbox {
 
   /** A batch has arrived for the first time. Earlier ones of its publisher may be missing. */
   arrived(batch: Batch, arrivedAt: number): void {
-    if (!isPart(batch)) this.#inAnyOrder.deliver(batch, arrivedAt);
+    if (this.#inAnyOrder.all.size > 0 && !isPart(batch)) this.#inAnyOrder.deliver(batch, arrivedAt);
   }
 
   /** A batch is next in the order of its publisher. */

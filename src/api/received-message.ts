@@ -34,25 +34,25 @@ export function copiesOf(messages: readonly Envelope[], isDirect = false): Recei
 /** A message as a subscriber gets it. `Value`: the type of its JSON. */
 export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
   /** Id of the publisher. */
-  readonly origin: PeerId;
+  declare readonly origin: PeerId;
   /** Start of the publisher's process, in milliseconds since 1970. A restarted publisher has a higher epoch. */
-  readonly epoch: number;
+  declare readonly epoch: number;
   /** A number from 1 that counts all messages of that process, on all topics. */
-  readonly seq: number;
+  declare readonly seq: number;
   /** Address of the publisher at that time. */
-  readonly address: Address;
+  declare readonly address: Address;
   /** Milliseconds since 1970, by the publisher's clock. */
-  readonly publishedAt: number;
-  readonly topic: string;
+  declare readonly publishedAt: number;
+  declare readonly topic: string;
   /**
    * True if the message was sent to this peer only. `seq` then counts the messages from that publisher to this peer.
    */
-  readonly isDirect: boolean;
+  declare readonly isDirect: boolean;
   /**
    * The payload: a copy for this subscriber. Messages that were published together share one buffer of up to 64 KiB. To
    * keep a few of them for long, use {@link copy}.
    */
-  readonly payload: Bytes;
+  declare readonly payload: Bytes;
   /** Empty if the sender has set none. */
   declare readonly headers: MessageHeaders;
   /** The end of its `expiresInMs`, in milliseconds since 1970, by the sender's clock. */

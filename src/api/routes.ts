@@ -20,6 +20,9 @@ export const onlookers = new WeakSet<object>();
 
 type Table = Map<string, Set<Reader>>;
 
+/** Limit for the topics and readers in the cache of look-ups, together. Beyond it, the cache starts again. */
+const cachedMax = 4_096;
+
 /** Readers with the same `order`, by topic. */
 export class Routes {
   readonly all = new Set<Reader>();
@@ -27,8 +30,12 @@ export class Routes {
   /** Readers of several topics, such as `config/*`, or of all: by the length of their prefix, then by prefix. */
   readonly #broad = new Map<number, Table>();
   readonly #globs = new GlobIndex<Reader>();
+  /** The readers of recent topics. Its lists never change, so a reader may end during a delivery. */
+  readonly #cache = new Map<string, readonly Reader[]>();
+  #cached = 0;
 
   add(reader: Reader): void {
+    this.#clearCache();
     this.all.add(reader);
     for (const glob of reader.filter.globs) this.#globs.add(glob, reader);
     for (const [table, key] of this.#placesOf(reader)) table.set(key, (table.get(key) ?? new Set()).add(reader));
@@ -36,6 +43,7 @@ export class Routes {
 
   remove(reader: Reader): void {
     if (!this.all.delete(reader)) return;
+    this.#clearCache();
     for (const glob of reader.filter.globs) this.#globs.delete(glob, reader);
     for (const [table, key] of this.#placesOf(reader)) {
       table.get(key)!.delete(reader);
@@ -57,17 +65,18 @@ export class Routes {
   /** Delivers the messages of a batch. `arrivedAt`: when the batch came to the network, by this peer's clock. */
   deliver(batch: Batch, arrivedAt: number, isDirect = false): void {
     if (this.all.size === 0) return;
-    const takersByTopic = batch.topics.map((topic) => this.#takersOf(topic));
-    const takers = takersByTopic[0]!;
-    if (takersByTopic.every((others) => areSame(others, takers))) {
-      // Each subscriber gets a copy of its own.
-      const copies = takers.map(() => messagesOf(batch, isDirect));
-      for (let i = 0; i < batch.count; i++) {
-        for (let taker = 0; taker < takers.length; taker++) takers[taker]!.take(copies[taker]![i]!, arrivedAt);
-      }
-    } else {
-      const byTopic = new Map(batch.topics.map((topic, i) => [topic, takersByTopic[i]!]));
+    const { topics } = batch;
+    const takers = this.#takersOf(topics[0]!);
+    if (topics.length > 1 && !topics.every((topic) => areSame(this.#takersOf(topic), takers))) {
+      const byTopic = new Map(topics.map((topic) => [topic, this.#takersOf(topic)]));
       deliverShares(envelopesOf(batch), byTopic, arrivedAt, isDirect);
+      return;
+    }
+    // Each subscriber gets a copy of its own.
+    const copies: ReceivedMessage[][] = [];
+    while (copies.length < takers.length) copies.push(messagesOf(batch, isDirect));
+    for (let i = 0; i < batch.count; i++) {
+      for (let taker = 0; taker < takers.length; taker++) takers[taker]!.take(copies[taker]![i]!, arrivedAt);
     }
   }
 
@@ -79,18 +88,27 @@ export class Routes {
     }
   }
 
-  #takersOf(topic: string): Reader[] {
-    const takers: Reader[] = this.#globs.find(topic);
-    for (const [length, table] of this.#broad) collect(table.get(topic.slice(0, length)), takers);
-    collect(this.#byTopic.get(topic), takers);
-    // A reader with several names may be found under more than one.
-    return takers.length > 1 && takers.some(({ filter }) => filter.names.length > 1) ? [...new Set(takers)] : takers;
+  #takersOf(topic: string): readonly Reader[] {
+    return this.#cache.get(topic) ?? this.#lookUp(topic);
   }
-}
 
-function collect(readers: Set<Reader> | undefined, takers: Reader[]): void {
-  if (readers === undefined) return;
-  for (const reader of readers) takers.push(reader);
+  #lookUp(topic: string): readonly Reader[] {
+    // A reader with several names may be found under more than one.
+    const found = new Set(this.#globs.find(topic));
+    for (const [length, table] of this.#broad)
+      for (const one of table.get(topic.slice(0, length)) ?? []) found.add(one);
+    for (const one of this.#byTopic.get(topic) ?? []) found.add(one);
+    if (this.#cached > cachedMax) this.#clearCache();
+    const takers = [...found];
+    this.#cache.set(topic, takers);
+    this.#cached += 1 + takers.length;
+    return takers;
+  }
+
+  #clearCache(): void {
+    this.#cache.clear();
+    this.#cached = 0;
+  }
 }
 
 function areSame(one: readonly Reader[], other: readonly Reader[]): boolean {

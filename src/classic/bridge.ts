@@ -47,11 +47,27 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
   /** Classic neighbors, as they were when the link began. */
   readonly #linked = new Map<Address, NeighborState>();
   #startedAt = Number.NEGATIVE_INFINITY;
+  /** Whether a classic program was ever named or met. Most peers see none, and their inputs should not pay for this part. */
+  #isUsed = false;
 
   constructor(address: Address, io: ClassicIo, sha256: Sha256) {
     super(splitAddress(address).port, address, config, io.random, io.effects);
     this.#io = io;
     this.#sha256 = sha256;
+  }
+
+  override get nextWake(): number {
+    return this.#isUsed ? super.nextWake : Number.POSITIVE_INFINITY;
+  }
+
+  override linkUp(...input: Parameters<ClassicMember["linkUp"]>): void {
+    this.#isUsed = true;
+    super.linkUp(...input);
+  }
+
+  override reportDeath(now: number, address: Address): void {
+    this.#isUsed ||= this.seeds.size > 0;
+    super.reportDeath(now, address);
   }
 
   get knowsPeers(): boolean {
@@ -75,6 +91,7 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
 
   know(now: number, addresses: readonly Address[]): void {
     if (addresses.length === 0 && this.#isIdle) return;
+    this.#isUsed = true;
     let isNews = false;
     for (const address of addresses) {
       isNews = !this.#known.delete(address) || isNews;
@@ -94,13 +111,14 @@ class ClassicBridge extends ClassicMember implements ClassicSide {
   }
 
   registerWith(now: number, seed: Address): void {
+    this.#isUsed = true;
     this.seeds.add(seed);
     this.registrations.add(now, seed);
   }
 
   spread(now: number, batch: Batch, ageMs: number): void {
     // A new peer fetches the history, but its classic neighbors got those messages long ago.
-    if (this.#isIdle || now - ageMs < this.#startedAt - slackMs) return;
+    if (!this.#isUsed || this.#isIdle || now - ageMs < this.#startedAt - slackMs) return;
     for (const message of batch.messages) {
       const gossip = toClassic(message, this.#sha256);
       if (gossip !== undefined) this.relay(now, gossip, true);

@@ -7,6 +7,7 @@
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import { saysUnresponsive } from "./failure/suspicion.js";
+import { firstHand } from "./history/history.js";
 import type { Neighbor } from "./identity.js";
 import type { DropReason } from "./membership/overlay.js";
 import { failures } from "./membership/registration.js";
@@ -31,7 +32,7 @@ export class EventRouter {
   /** Handles all events in the outbox, and those that follow from them. */
   drain(now: number): void {
     const { outbox } = this.#parts;
-    for (let event = outbox.take(); event !== undefined; event = outbox.take()) this.#route(now, event);
+    while (outbox.size > 0) this.#route(now, outbox.take()!);
   }
 
   /** Like {@link drain}. Then it ends the join if the directory is here: any input may end the last dial. */
@@ -59,7 +60,8 @@ export class EventRouter {
         this.#arrived(now, event.batch, event.round, event.arrivedAt);
         break;
       case "first-hand":
-        parts.broadcast.takeFirstHand(now, event.batch, event.ageMs);
+        if (!parts.history.add(now, event.batch, 1, firstHand, event.ageMs)) parts.counters.duplicates++;
+        else this.#arrived(now, event.batch, 1, now - event.ageMs);
         if (!event.isForAll) parts.broadcast.announce(now, event.batch);
         break;
       case "unretained":

@@ -73,6 +73,8 @@ const earlyMaxBytes = 4_194_304;
 
 /** A peer. It reads no clock and opens no socket: see {@link Core}. */
 export class PeerCore implements Core<Message | ClassicMessage> {
+  /** Views for dashboards and tests. */
+  readonly inspection: Inspection;
   readonly #parts: PeerParts;
   readonly #router: EventRouter;
   readonly #users: readonly LinkUser[];
@@ -85,6 +87,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** @param makeClassic - makes the part that speaks the classic dialect */
   constructor(self: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
     this.#parts = new PeerParts(self, config, makeClassic, random, effects);
+    this.inspection = new Inspection(this.#parts);
     this.#router = new EventRouter(this.#parts);
     const { checker, registration, straight, direct, calls, requestedDials, relays, dialability } = this.#parts;
     this.#users = [checker, registration, straight.partners, direct, calls, requestedDials, relays, dialability];
@@ -250,11 +253,6 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return id === this.#parts.self.contact.id || this.#parts.links.isStandingTo(id);
   }
 
-  /** Views for dashboards and tests. */
-  get inspection(): Inspection {
-    return new Inspection(this.#parts);
-  }
-
   neighbors(): readonly NeighborState[] {
     return [
       ...this.#parts.overlay.neighbors.map((neighbor) => this.#parts.keepalive.stateOf(neighbor)),
@@ -320,8 +318,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
-    const { classic } = this.#parts;
-    const isNative = this.#linksAt(now).receive(now, link, message as Message);
+    const { classic, links } = this.#parts;
+    links.now = now;
+    const isNative = links.receive(now, link, message as Message);
     if (!isNative && classic.owns(link)) classic.receive(now, link, message as ClassicMessage);
     this.#router.endInput(now);
   }

@@ -127,17 +127,14 @@ class Schedule {
 
 /** One timer. Times are milliseconds of the core's own clock. */
 class Timer {
+  /** When it is due; `Infinity` if it is off. Only this class changes it. */
+  at = never;
   readonly #schedule: Schedule;
   readonly #place: number;
 
-  constructor(schedule: Schedule, name: TimerName) {
+  constructor(schedule: Schedule, place: number) {
     this.#schedule = schedule;
-    this.#place = timerNames.indexOf(name);
-  }
-
-  /** When it is due; `Infinity` if it is off. */
-  get at(): number {
-    return this.#schedule.times[this.#place]!;
+    this.#place = place;
   }
 
   get isOn(): boolean {
@@ -150,7 +147,7 @@ class Timer {
       schedule.next = at;
       schedule.isStale = false;
     } else if (this.at === schedule.next) schedule.isStale = true;
-    schedule.times[this.#place] = at;
+    this.at = schedule.times[this.#place] = at;
   }
 
   /** Sets it, unless it is due earlier. */
@@ -168,12 +165,19 @@ export type { Timer };
 /** All timers of one peer. */
 export class Timers {
   readonly #schedule = new Schedule();
+  readonly #timers = timerNames.map((_name, place) => new Timer(this.#schedule, place));
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
   /** When timers last ran. For a part that sets one, but is not told the time. */
   ranAt = 0;
+  /**
+   * Factor for waits that end in more work, such as a check or a repair: 1, or 4 while this process is overloaded.
+   * Others are then mostly overloaded too, and that work would keep them so. Only this class changes it.
+   */
+  slowdown = 1;
+  /** Whether {@link slowdown} is at its limit. */
+  isOverloaded = false;
   #lagMs = 0;
-  #isOverloaded = false;
   #overloadedSince = 0;
   #overloadedUntil = -never;
 
@@ -182,30 +186,18 @@ export class Timers {
     return this.#lagMs;
   }
 
-  /**
-   * Factor for waits that end in more work, such as a check or a repair: 1, or 4 while this process is overloaded.
-   * Others are then mostly overloaded too, and that work would keep them so.
-   */
-  get slowdown(): number {
-    return this.#isOverloaded ? overloadFactor : 1;
-  }
-
-  /** Whether {@link slowdown} is at its limit. */
-  get isOverloaded(): boolean {
-    return this.#isOverloaded;
-  }
-
   /** Other peers answer late, or many start at once. This one may get its turns in time, and still shares their machine or network. */
   noteOverload(now: number): void {
-    if (!this.#isOverloaded) this.#overloadedSince = now;
+    if (!this.isOverloaded) this.#overloadedSince = now;
     const lingerMs = Math.min(lingerMaxMs, Math.max(lingerMinMs, now - this.#overloadedSince));
     this.#overloadedUntil = now + lingerMs;
-    this.#isOverloaded = true;
+    this.isOverloaded = true;
+    this.slowdown = overloadFactor;
   }
 
   /** Whether this process competes for a processor. Work that nothing waits for should wait then. */
   get isBusy(): boolean {
-    return this.#lagMs >= busyMs || this.#isOverloaded;
+    return this.#lagMs >= busyMs || this.isOverloaded;
   }
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
@@ -229,7 +221,7 @@ export class Timers {
 
   /** A timer whose handler is in another part. Keep the result: the look-up is slow. */
   get(name: TimerName): Timer {
-    return new Timer(this.#schedule, name);
+    return this.#timers[timerNames.indexOf(name)]!;
   }
 
   /**
@@ -241,7 +233,8 @@ export class Timers {
     this.ranAt = now;
     if (this.next <= now) this.#lagMs = Math.floor((3 * this.#lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
     if (this.#lagMs >= overloadedMs) this.noteOverload(now);
-    this.#isOverloaded &&= now < this.#overloadedUntil;
+    this.isOverloaded &&= now < this.#overloadedUntil;
+    if (!this.isOverloaded) this.slowdown = 1;
     const { times } = this.#schedule;
     for (let place = 0; place < times.length; place++) {
       if (times[place]! > now) continue;

@@ -16,8 +16,23 @@ for (const symbol of Object.getOwnPropertySymbols(outside)) {
   if (storeSymbols.includes(symbol.description!)) Reflect.set(outside, symbol, undefined);
 }
 
+const options = { triggerAsyncId: outside.asyncId() };
+/** `enterWith` changes the current resource, so each call needs a new one. It is made in the one before, while that is clean. */
+let unused = outside.runInAsyncScope(() => new AsyncResource("hearsay", options));
+
 /** Runs code in a context of its own, which belongs to no request. */
 export function isolated<Result>(code: () => Result): Result {
-  // `enterWith` changes the current resource, so each call needs a new one.
-  return outside.runInAsyncScope(() => new AsyncResource("hearsay").runInAsyncScope(code));
+  return unused.runInAsyncScope(renewAndRun<Result>, undefined, code);
 }
+
+function renewAndRun<Result>(code: () => Result): Result {
+  unused = new AsyncResource("hearsay", options);
+  return code();
+}
+
+/** A timer that belongs to no request, and does not keep the process running. */
+export function isolatedTimeout(callback: () => void, delayMs: number): NodeJS.Timeout {
+  return outside.runInAsyncScope(setTimeout as SetTimeout, undefined, callback, delayMs).unref();
+}
+
+type SetTimeout = (callback: () => void, delayMs: number) => NodeJS.Timeout;

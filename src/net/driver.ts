@@ -15,7 +15,7 @@ import { type Address, isLoopback, joinAddress, splitAddress } from "../core/add
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
 import { lateMs } from "../core/timers.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
-import { isolated } from "./async-context.js";
+import { isolated, isolatedTimeout } from "./async-context.js";
 import { ClassicConnection, type ClassicOwner } from "./classic-connection.js";
 import { now } from "./clock.js";
 import type { AnyMessage, Connection } from "./connection.js";
@@ -56,6 +56,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   implements ClassicOwner, NativeOwner, DetectionOwner, TlsAcceptorOwner
 {
   readonly reads = new ReadSlices();
+  readonly writes = new WriteCoalescing(() => this.#settle());
   readonly #options: DialectOptions;
   readonly #limits: NativeLimits;
   readonly #owner: DriverOwner<Event>;
@@ -73,7 +74,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
   readonly #lingering: Deadlines<Connection>;
   /** Classic connections whose text may be complete. */
   readonly #settling: Deadlines<ClassicConnection>;
-  readonly #writes = new WriteCoalescing(() => this.#settle());
   /** Whether `#settle` will run after the current code. */
   #isFlushing = false;
   /** Native connections whose congestion has changed, which the core does not know yet. */
@@ -91,6 +91,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #timer: NodeJS.Timeout | undefined;
   #timerAt = Number.POSITIVE_INFINITY;
   #timerSetAt = 0;
+  /** The earliest deadline of a connection, or an earlier time. Most of the time there is none, and none is looked for. */
+  #deadlineAt = Number.POSITIVE_INFINITY;
   /** No deadline of a connection counts before this time. Set when this process was late, and has unread bytes. */
   #patientUntil = 0;
   #isClosed = false;
@@ -199,8 +201,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const result = input(this.#core, this.#inputTime());
     if (this.#changed.length > 0) this.#tellCongestion();
     // Applications often publish in a loop. All messages of a loop are written together, after it.
-    if (this.#writes.hasNew) this.#settleSoon();
-    else this.#scheduleCore();
+    if (this.writes.hasNew) this.#settleSoon();
+    else this.#setTimer();
     return result;
   }
 
@@ -224,7 +226,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   async close(limitMs = 500): Promise<void> {
     if (this.#isClosed) return;
     this.thaw();
-    this.#writes.flushAll();
+    this.writes.flushAll();
     this.#stop();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const empty = new Promise<void>((resolve) => {
@@ -266,7 +268,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#held = [];
     this.#meetings.setFrozen(true);
     clearTimeout(this.#timer);
-    this.#writes.stop();
+    this.writes.stop();
     for (const connection of this.#connections.values()) connection.block();
   }
 
@@ -279,7 +281,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     // The timer runs first. It is late, which shows the core that all unread bytes may be old.
     if (!this.#isClosed) this.#wake();
     this.#look();
-    this.#writes.flushAll();
+    this.writes.flushAll();
     for (const happen of held) happen();
   }
 
@@ -300,7 +302,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#isClosed = true;
     clearTimeout(this.#timer);
     this.#timerAt = Number.POSITIVE_INFINITY;
-    this.#writes.stop();
+    this.writes.stop();
     this.#settling.clear();
     this.#meetings.destroy();
     this.#ownIp?.stop();
@@ -612,7 +614,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const at = this.#inputTime();
     for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
     // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
-    if (this.#writes.hasNew && messages.at(-1)?.type === "straight") this.#settleSoon();
+    if (this.writes.hasNew && messages.at(-1)?.type === "straight") this.#settleSoon();
     else this.#settle();
   }
 
@@ -661,10 +663,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#schedule();
   }
 
-  flushLater(connection: NativeConnection): void {
-    this.#writes.add(connection);
-  }
-
   congestionChanged(connection: NativeConnection): void {
     this.#changed.push(connection);
     // This may happen outside of an input. Then nothing else would tell the core.
@@ -679,20 +677,22 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #settleSoon(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
-    void Promise.resolve().then(() => {
-      this.#isFlushing = false;
-      this.#settle();
-    });
+    void Promise.resolve().then(this.#settleNow);
   }
+
+  readonly #settleNow = (): void => {
+    this.#isFlushing = false;
+    this.#settle();
+  };
 
   /** After an input: writes what the core has sent, and sets the timer. */
   #settle(): void {
     if (this.#isClosed || this.#held !== undefined) return;
-    while (this.#writes.hasNew || this.#changed.length > 0) {
-      this.#writes.flush();
+    while (this.writes.hasNew || this.#changed.length > 0) {
+      this.writes.flush();
       if (this.#changed.length > 0) this.#tellCongestion();
     }
-    this.#scheduleCore();
+    this.#setTimer();
   }
 
   #tellCongestion(): void {
@@ -704,32 +704,26 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
   }
 
-  /** Cheaper than {@link #schedule}, for inputs that have started no deadline of a connection. */
-  #scheduleCore(): void {
-    if (this.#core.nextWake < this.#timerAt) this.#schedule();
-  }
-
-  #schedule(): void {
-    if (this.#isClosed || this.#core === undefined || this.#held !== undefined) return;
-    const next = this.#nextWake();
-    if (next >= this.#timerAt) return;
+  #setTimer(): void {
+    const next = Math.min(this.#core.nextWake, this.#deadlineAt);
+    if (next >= this.#timerAt || this.#isClosed || this.#held !== undefined) return;
     clearTimeout(this.#timer);
     this.#timerAt = next;
     this.#timerSetAt = now();
     // Timers can't hold longer delays. Waking too early does no harm.
-    const delay = Math.min(Math.max(0, next - now()), 2_000_000_000);
-    this.#timer = isolated(() => setTimeout(() => this.#wake(), delay).unref());
+    this.#timer = isolatedTimeout(this.#wake, Math.min(Math.max(0, next - this.#timerSetAt), 2_000_000_000));
   }
 
-  #nextWake(): number {
+  /** Call it after a deadline of a connection has started. */
+  #schedule(): void {
     const end = Math.min(
       this.#lives.next,
       this.#securing.next,
       this.#detection?.next ?? Number.POSITIVE_INFINITY,
       this.#tlsAcceptor?.next ?? Number.POSITIVE_INFINITY,
     );
-    const next = Math.min(this.#core.nextWake, this.#settling.next, this.#lingering.next);
-    return Math.min(next, Math.max(end, this.#patientUntil));
+    this.#deadlineAt = Math.min(this.#settling.next, this.#lingering.next, Math.max(end, this.#patientUntil));
+    if (this.#core !== undefined) this.#setTimer();
   }
 
   /**
@@ -743,7 +737,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     return now();
   }
 
-  #wake(): void {
+  readonly #wake = (): void => {
     const at = now();
     const byMs = at - Math.max(this.#timerAt, this.#timerSetAt);
     this.#overload.timerFired(at, byMs);
@@ -751,6 +745,11 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (byMs > lateMs) this.#owner.late?.(byMs);
     this.#timerAt = Number.POSITIVE_INFINITY;
     if (this.#core.nextWake <= at) this.#core.wake(at);
+    if (this.#deadlineAt <= at) this.#expire(at);
+    this.#settle();
+  };
+
+  #expire(at: number): void {
     for (const connection of this.#settling.takeDue(at)) connection.quiet();
     if (this.#patientUntil <= at) {
       this.#detection?.expire(at);
@@ -759,7 +758,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
       for (const connection of this.#lives.takeDue(at)) connection.expire();
     }
     for (const connection of this.#lingering.takeDue(at)) connection.expire();
-    this.#settle();
     this.#schedule();
   }
 }

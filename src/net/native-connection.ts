@@ -36,8 +36,8 @@ export interface NativeLimits {
 /** Receives the events of a native connection. */
 export interface NativeOwner extends ConnectionOwner {
   readonly reads: ReadSlices;
-  /** Something waits to be written. The owner calls {@link NativeConnection.flush} after the input. */
-  flushLater(connection: NativeConnection): void;
+  /** Gets the connections that have something to write. The owner has them flushed after the input. */
+  readonly writes: { add(connection: NativeConnection): void };
   /** Another {@link progressBytes} have arrived. */
   receiving(connection: NativeConnection): void;
   /** The link has become congested, or is no longer. May be called during a flush. */
@@ -101,34 +101,16 @@ export class NativeConnection extends Connection {
 
   /** The socket is connected: sends the preamble. */
   open(): void {
-    this.#flushLater();
+    this.#isFlushDue = true;
+    this.#owner.writes.add(this);
   }
 
   take(bytes: Uint8Array): void {
     if (!this.isOpen) return;
-    if (bytes.length < bulkReadBytes) this.#read(bytes);
-    else {
-      this.#owner.reads.begin();
-      this.#read(bytes);
-      this.#owner.reads.end(this);
-    }
-  }
-
-  #read(bytes: Uint8Array): void {
+    const isBulk = bytes.length >= bulkReadBytes;
+    if (isBulk) this.#owner.reads.begin();
     const reading = this.#reader.push(bytes);
-    if (reading.messages.length > 0 && !this.#isIntroduced) {
-      this.#isIntroduced = true;
-      const first = this.#introduced(reading.messages[0]!);
-      if (first !== undefined) reading.messages[0] = first;
-      else {
-        this.#owner.turned({ remote: this.remote, why: "impostor" });
-        this.#owner.down(this, "untrusted");
-        this.#write();
-        this.socket.write(distrustNotice());
-        this.#endSoon();
-        return;
-      }
-    }
+    if (!this.#isIntroduced && !this.#introduce(reading.messages)) return;
     if (reading.messages[0]?.type === "straight") this.#streamWrites = 0;
     if (reading.messages.length > 0) this.#owner.received(this, reading.messages);
     this.#unreportedBytes += bytes.length;
@@ -136,22 +118,38 @@ export class NativeConnection extends Connection {
       this.#unreportedBytes %= progressBytes;
       this.#owner.receiving(this);
     }
+    if (isBulk) this.#owner.reads.end(this);
     if (reading.refusal === undefined || !this.isOpen) return;
     this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
     this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
     this.#endSoon();
   }
 
-  /** The first message, with the names from the certificate. Undefined if it does not prove who the other side is. */
-  #introduced(first: Message): Message | undefined {
+  /**
+   * Adds the names from the certificate to the first message.
+   *
+   * @returns false if that message does not prove who the other side is. The link has then ended
+   */
+  #introduce(messages: Message[]): boolean {
     const { proof } = this;
-    if (proof === undefined) return first;
-    if (first.type !== "hello" || !proof.confirms(first)) return undefined;
-    return proof.names.length === 0 ? first : { ...first, self: { ...first.self, names: proof.names } };
+    const [first] = messages;
+    if (first === undefined) return true;
+    this.#isIntroduced = true;
+    if (proof === undefined) return true;
+    if (first.type === "hello" && proof.confirms(first)) {
+      if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };
+      return true;
+    }
+    this.#owner.turned({ remote: this.remote, why: "impostor" });
+    this.#owner.down(this, "untrusted");
+    this.#write();
+    this.socket.write(distrustNotice());
+    this.#endSoon();
+    return false;
   }
 
   send(message: AnyMessage): void {
-    if (!this.isOpen || this.socket.writableEnded) return;
+    if (!this.isOpen) return;
     const writer = this.#writer;
     const bytesBefore = writer.bytes;
     try {
@@ -162,7 +160,7 @@ export class NativeConnection extends Connection {
       this.#owner.turned({ remote: this.remote, why: "unwritable", error });
       return;
     }
-    if ("batch" in message && writer.bytes - bytesBefore >= referencedBytes) {
+    if (writer.bytes - bytesBefore >= referencedBytes && "batch" in message) {
       message.batch.hold?.();
       this.#held.push(message.batch);
     }
@@ -174,7 +172,8 @@ export class NativeConnection extends Connection {
     const isAwaited = !this.isAwaited && this.#isUrgent(message);
     if (isAwaited) this.isAwaited = true;
     // Such a message does not wait, even if the connection waits for its next write.
-    if (isAwaited || !this.#isFlushDue) this.#flushLater();
+    if (isAwaited || !this.#isFlushDue) this.#owner.writes.add(this);
+    this.#isFlushDue = true;
     if (writer.bytes >= flushAtBytes) this.#write();
   }
 
@@ -230,16 +229,14 @@ export class NativeConnection extends Connection {
     this.#owner.lingers(this);
   }
 
-  #flushLater(): void {
-    this.#isFlushDue = true;
-    this.#owner.flushLater(this);
-  }
-
   #write(): void {
     const { socket } = this;
-    if (this.isDoomed || socket.writableEnded || socket.destroyed) return;
-    const mayCongest = this.#isCongested || this.queuedBytes > this.#limits.queueMaxBytes / 8;
+    const mayCongest = this.#isCongested || this.#writer.bytes + socket.writableLength > this.#limits.queueMaxBytes / 8;
     const pieces = this.#writer.take();
+    if (!socket.writable) {
+      this.#held = [];
+      return;
+    }
     if (this.#preamble !== undefined) {
       pieces.unshift(this.#preamble);
       this.#preamble = undefined;
@@ -260,7 +257,7 @@ export class NativeConnection extends Connection {
       });
     }
     if (last > 0) socket.uncork();
-    if (socket.writableLength > this.#limits.queueMaxBytes) this.#congest();
+    if (mayCongest && socket.writableLength > this.#limits.queueMaxBytes) this.#congest();
   }
 
   #congest(): void {

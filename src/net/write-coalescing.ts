@@ -11,6 +11,8 @@ const worthwhileBytes = 65_536;
 
 /** The connections of one driver that have something to write. */
 export class WriteCoalescing {
+  /** Whether connections were added since the last flush. Only this class changes it. */
+  hasNew = false;
   readonly #onWritten: () => void;
   #unflushed: NativeConnection[] = [];
   /** Connections that have just written, and wait for the timer. */
@@ -22,24 +24,22 @@ export class WriteCoalescing {
     this.#onWritten = onWritten;
   }
 
-  get hasNew(): boolean {
-    return this.#unflushed.length > 0;
-  }
-
   add(connection: NativeConnection): void {
     this.#unflushed.push(connection);
+    this.hasNew = true;
   }
 
   /** Writes on all added connections. Those that have just written follow a millisecond later. */
   flush(): void {
+    if (!this.hasNew) return;
     const unflushed = this.#unflushed;
-    if (unflushed.length === 0) return;
+    this.hasNew = false;
     this.#unflushed = [];
     const at = performance.now();
     for (let i = 0; i < unflushed.length; i++) {
       const connection = unflushed[i]!;
-      const mayWait = connection.isOpen && !connection.isAwaited && connection.collectedBytes < worthwhileBytes;
-      if (mayWait && at - connection.writtenAt < pauseMs) this.#waiting.push(connection);
+      const mayWait = !connection.isAwaited && at - connection.writtenAt < pauseMs && connection.isOpen;
+      if (mayWait && connection.collectedBytes < worthwhileBytes) this.#waiting.push(connection);
       else connection.flush(at);
     }
     if (this.#waiting.length === 0) return;
@@ -50,6 +50,7 @@ export class WriteCoalescing {
   }
 
   flushAll(): void {
+    this.hasNew = false;
     for (const connection of this.#unflushed.splice(0)) connection.flush(performance.now());
     this.#flushWaiting();
   }

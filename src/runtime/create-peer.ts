@@ -158,8 +158,8 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
                 onArrival({ batch, round, from: driver.core.inspection.bringer(batch) });
                 inbox.arrived(batch, arrivedAt);
               },
-        unretained: (batch, arrivedAt) => inbox.unretained(batch, arrivedAt),
-        ordered: (batch, arrivedAt) => inbox.ordered(batch, arrivedAt),
+        unretained: inbox.unretained.bind(inbox),
+        ordered: inbox.ordered.bind(inbox),
       });
     },
   );

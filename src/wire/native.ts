@@ -58,12 +58,9 @@ export function encodeNative(message: Message): Uint8Array {
  * all, and send them together.
  */
 export class FrameWriter {
+  /** Number of bytes that {@link take} will return. Only this class changes it. */
+  bytes = 0;
   readonly #to = new ByteWriter();
-
-  /** Number of bytes that {@link take} will return. */
-  get bytes(): number {
-    return this.#to.bytes;
-  }
 
   /**
    * Appends a message. A large batch is not copied, so the caller must hold it until its bytes are sent.
@@ -75,15 +72,13 @@ export class FrameWriter {
     const to = this.#to;
     const codec = codecs[message.type] as Codec<Message>;
     to.beginFrame(codec.code);
+    let tail: Uint8Array | undefined;
     try {
       codec.write(to, message);
       if ("batch" in message) {
         const bytes = encodeBatch(message.batch);
-        if (bytes.length >= referencedBytes) {
-          to.endFrameWith(bytes);
-          return;
-        }
-        to.raw(bytes);
+        if (bytes.length >= referencedBytes) tail = bytes;
+        else to.raw(bytes);
       } else if (to.bodyBytes > maxPlainBodyBytes) {
         throw new RangeError(`a ${message.type} of ${to.bodyBytes} bytes, of at most ${maxPlainBodyBytes}`);
       }
@@ -91,11 +86,12 @@ export class FrameWriter {
       to.dropFrame();
       throw error;
     }
-    to.endFrame();
+    this.bytes += to.endFrame(tail);
   }
 
   /** Everything added since the last call, to be sent in this order. These bytes will not change. */
   take(): Uint8Array[] {
+    this.bytes = 0;
     return this.#to.take();
   }
 }
@@ -124,7 +120,7 @@ const nothing = new Uint8Array(0);
  * It never throws, and ignores all bytes after a refusal. It holds at most one frame, in memory that grows with it.
  */
 export class NativeReader {
-  readonly #maxPayloadBytes: number;
+  readonly #batchFrameMaxBytes: number;
   readonly #from: ByteReader;
   #part: Part = "preamble";
   /** Size of the current part in bytes. */
@@ -135,8 +131,9 @@ export class NativeReader {
   #dead = false;
 
   constructor(options: NativeReaderOptions = {}) {
-    this.#maxPayloadBytes = options.maxPayloadBytes ?? defaultMaxPayloadBytes;
-    this.#from = new ByteReader(this.#maxPayloadBytes);
+    const { maxPayloadBytes = defaultMaxPayloadBytes } = options;
+    this.#batchFrameMaxBytes = batchFrameMaxBytes(maxPayloadBytes);
+    this.#from = new ByteReader(maxPayloadBytes);
   }
 
   /** Number of bytes that wait for the rest of their frame. */
@@ -155,22 +152,27 @@ export class NativeReader {
       while (true) {
         const missing = this.#wanted - this.#heldBytes;
         if (missing > chunk.length - at) {
-          this.#hold(chunk, at, chunk.length);
+          if (at < chunk.length) this.#hold(chunk, at, chunk.length);
           return { messages };
         }
-        if (this.#heldBytes === 0) this.#read(chunk, at, at + missing, messages, false);
-        else {
-          this.#hold(chunk, at, at + missing);
-          const whole = this.#held;
-          this.#drop();
-          this.#read(whole, 0, whole.length, messages, true);
-        }
+        const isAlone = this.#heldBytes > 0;
+        if (isAlone) this.#hold(chunk, at, at + missing);
+        const part = isAlone ? this.#takeHeld() : chunk;
+        const start = isAlone ? 0 : at;
         at += missing;
+        if (this.#part === "head") {
+          this.#readHead(part, start);
+          continue;
+        }
+        if (this.#part === "body") messages.push(this.#readBody(part, start, isAlone));
+        else if (this.#part === "preamble") checkPreamble(part, start);
+        this.#part = "head";
+        this.#wanted = frameHeadBytes;
       }
     } catch (error) {
       if (!(error instanceof Malformed)) throw error;
       this.#dead = true;
-      this.#drop();
+      this.#takeHeld();
       return { messages, refusal: { reason: error.reason, message: error.message } };
     } finally {
       this.#from.begin(nothing, 0, 0);
@@ -182,29 +184,9 @@ export class NativeReader {
     const begun = this.#heldBytes > 0 || this.#part === "body" || this.#part === "skip";
     const incomplete = begun && !this.#dead;
     this.#dead = true;
-    this.#drop();
+    this.#takeHeld();
     if (!incomplete) return undefined;
     return { reason: "incomplete", message: "the connection ended in the middle of a frame" };
-  }
-
-  /** Reads the current part, which is complete, and prepares the next. `isAlone`: `bytes` has nothing else. */
-  #read(bytes: Uint8Array, start: number, end: number, messages: Message[], isAlone: boolean): void {
-    switch (this.#part) {
-      case "preamble":
-        checkPreamble(bytes, start);
-        break;
-      case "head":
-        this.#readHead(bytes, start);
-        return;
-      case "body":
-        this.#from.begin(bytes, start, end, isAlone);
-        messages.push(this.#readBody());
-        break;
-      case "skip":
-        break;
-    }
-    this.#part = "head";
-    this.#wanted = frameHeadBytes;
   }
 
   #readHead(bytes: Uint8Array, start: number): void {
@@ -214,7 +196,7 @@ export class NativeReader {
     const code = bytes[start + 4]!;
     const codec = codecByCode[code];
     if (codec === undefined && code < firstSkippable) throw new Malformed("unknown-type", `a frame of type ${code}`);
-    const limit = codec?.carriesBatch ? batchFrameMaxBytes(this.#maxPayloadBytes) : maxPlainBodyBytes;
+    const limit = codec?.carriesBatch ? this.#batchFrameMaxBytes : maxPlainBodyBytes;
     if (length > limit) {
       checkDistrust(bytes, start);
       throw new Malformed("too-long", `a frame of type ${code} with ${length} bytes, of at most ${limit}`);
@@ -224,7 +206,9 @@ export class NativeReader {
     this.#wanted = length;
   }
 
-  #readBody(): Message {
+  /** `isAlone`: `bytes` has nothing else. */
+  #readBody(bytes: Uint8Array, start: number, isAlone: boolean): Message {
+    this.#from.begin(bytes, start, start + this.#wanted, isAlone);
     const codec = this.#codec!;
     try {
       const message = codec.read(this.#from);
@@ -256,9 +240,11 @@ export class NativeReader {
     this.#heldBytes = total;
   }
 
-  #drop(): void {
+  #takeHeld(): Uint8Array {
+    const held = this.#held;
     this.#held = nothing;
     this.#heldBytes = 0;
+    return held;
   }
 }
 

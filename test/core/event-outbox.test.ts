@@ -32,7 +32,7 @@ function scene(tuning: PeerTuning = {}) {
   });
   const router = new EventRouter(parts);
   const arrive = (now: number, seq: number): void => {
-    parts.broadcast.takeFirstHand(now, batch(1, 1, seq), 0);
+    parts.outbox.put({ type: "first-hand", batch: batch(1, 1, seq), ageMs: 0, isForAll: true });
     router.drain(now);
   };
   return { parts, router, told, arrive };

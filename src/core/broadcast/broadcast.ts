@@ -8,7 +8,7 @@
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import type { BroadcastConfig } from "../config.js";
 import { type Expected, type Fetch, untreed } from "../history/fetch.js";
-import { firstHand, type History } from "../history/history.js";
+import type { History } from "../history/history.js";
 import { repairOf } from "../history/serve.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair } from "../message.js";
@@ -157,12 +157,6 @@ export class Broadcast {
     const holders = this.#neighbors.filter((neighbor) => !lacking.includes(neighbor));
     this.#spread(now, tree, kept.batch, kept.round, spared, { holders });
     if (spared !== undefined && lacking.includes(spared)) this.#announce(now, [spared], kept.batch, root);
-  }
-
-  /** A batch has come straight from its origin. */
-  takeFirstHand(now: number, batch: Batch, ageMs: number): void {
-    const isNew = this.#history.add(now, batch, 1, firstHand, ageMs);
-    this.#io.emit(now, isNew ? { type: "delivered", batch, round: 1, arrivedAt: now - ageMs } : { type: "duplicate" });
   }
 
   /** Announces messages that went straight, as far as they are kept: some peer may not have got them. */

@@ -421,7 +421,8 @@ export class History {
 
   #keep(now: number, kept: Kept): void {
     const { log, batch, arrivedAt } = kept;
-    if (this.#dueAt(arrivedAt) <= now) {
+    const dueAt = this.#dueAt(arrivedAt);
+    if (dueAt <= now) {
       this.#dropped(now, kept, log.kept.last < batch.seq);
       return;
     }
@@ -435,7 +436,7 @@ export class History {
     this.#bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
     this.#byTopic.add(batch.topics, kept);
-    this.#expiryTimer.setBy(this.#dueAt(arrivedAt));
+    this.#expiryTimer.setBy(dueAt);
     const { retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
     while (log.count > retainedPerOriginMax && batches.length > 1) this.#evict(now, batches[0]!);

@@ -70,7 +70,10 @@ export class Views {
   }
 
   neighborOn(link: LinkId): Neighbor | undefined {
-    return this.neighbors.find((neighbor) => neighbor.link === link);
+    // This runs for each frame, so it calls nothing.
+    const { neighbors } = this;
+    for (let i = 0; i < neighbors.length; i++) if (neighbors[i]!.link === link) return neighbors[i];
+    return undefined;
   }
 
   neighbor(id: PeerId): Neighbor | undefined {

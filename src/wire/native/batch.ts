@@ -146,7 +146,7 @@ export function readBatch(from: ByteReader): ReceivedBatch {
   const isSigned = from.left > 0;
   if (isSigned) from.skip(proofBytes);
   from.finish();
-  if (from.at - start > batchFrameMaxBytes(from.maxPayloadBytes) - frameRoomBytes) {
+  if (from.at - start > Math.max(from.maxPayloadBytes, batchMaxBytes) + batchRoomBytes) {
     from.fail("too-long", `a batch of ${from.at - start} bytes`);
   }
   let notes: string[] | undefined;

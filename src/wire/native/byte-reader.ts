@@ -21,9 +21,10 @@ const recentTexts = new RecentTexts((bytes) => decoder.decode(bytes));
 export class ByteReader {
   /** Largest payload in bytes. It is checked where a payload is read. */
   readonly maxPayloadBytes: number;
+  /** Index of the next byte. Only this class changes it. */
+  at = 0;
   #bytes: Uint8Array = new Uint8Array(0);
   #start = 0;
-  #at = 0;
   #end = 0;
   #isAlone = false;
 
@@ -36,27 +37,18 @@ export class ByteReader {
     this.#isAlone = isAlone;
     this.#bytes = bytes;
     this.#start = start;
-    this.#at = start;
+    this.at = start;
     this.#end = end;
-  }
-
-  /** Index of the next byte. */
-  get at(): number {
-    return this.#at;
   }
 
   /** Number of bytes of the body that are not read yet. */
   get left(): number {
-    return this.#end - this.#at;
-  }
-
-  get offset(): number {
-    return this.#at - this.#start;
+    return this.#end - this.at;
   }
 
   u8(): number {
-    if (this.#at >= this.#end) this.#truncated();
-    return this.#bytes[this.#at++]!;
+    if (this.at >= this.#end) this.#truncated();
+    return this.#bytes[this.at++]!;
   }
 
   /** Two bytes, the higher one first. */
@@ -64,48 +56,40 @@ export class ByteReader {
     return this.u8() * 256 + this.u8();
   }
 
-  /** Reads a number up to `most`: seven bits a byte, the lowest first. Refuses all but the shortest form. */
-  varint(most = Number.MAX_SAFE_INTEGER): number {
-    let byte = this.u8();
-    let value = byte & 0x7f;
-    // Integers only: engines store other numbers in another way, which slows down all objects that hold one.
-    for (let shift = 7; byte >= 0x80; shift += 7) {
-      if (shift === smallBits) return this.#largeVarint(value, most);
-      byte = this.u8();
-      value |= (byte & 0x7f) << shift;
-      if (byte === 0) this.#notShortest();
-    }
-    if (value > most) this.#beyond(most);
-    return value;
+  /** Four bytes, the highest first. */
+  u32(): number {
+    const bytes = this.#bytes;
+    const at = this.skip(4);
+    return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
   }
 
-  /** Reads the rest of a number. `small`: value of its first four bytes. */
-  #largeVarint(small: number, most: number): number {
-    let value = small;
-    let byte: number;
-    let weight = 2 ** smallBits;
-    do {
-      // The next byte would be the ninth: the number has more than 53 bits, or a form that is too long.
-      if (weight > 2 ** 49) this.fail("bad-number", "a number of more than eight bytes");
-      byte = this.u8();
-      value += (byte & 0x7f) * weight;
-      weight *= 0x80;
-    } while (byte >= 0x80);
-    if (byte === 0) this.#notShortest();
-    if (value > most) this.#beyond(most);
-    return value;
+  /** Reads a number up to `most`: seven bits a byte, the lowest first. Refuses all but the shortest form. */
+  varint(most = Number.MAX_SAFE_INTEGER): number {
+    let value = 0;
+    for (let shift = 0; ; shift += 7) {
+      // The ninth byte: the number has more than 53 bits, or a form that is too long.
+      if (shift > 49) this.fail("bad-number", "a number of more than eight bytes");
+      if (this.at >= this.#end) this.#truncated();
+      const byte = this.#bytes[this.at++]!;
+      // Small numbers stay integers: engines store others in another way, which slows down all objects that hold one.
+      if (shift < smallBits) value |= (byte & 0x7f) << shift;
+      else value += ((byte & 0x7f) << (shift - smallBits)) * 2 ** smallBits;
+      if (byte >= 0x80) continue;
+      if (byte === 0 && shift > 0) this.fail("bad-number", "a number that is not in its shortest form");
+      return value <= most ? value : this.fail("bad-number", `a number beyond ${most}`);
+    }
   }
 
   peerId(): PeerId {
-    return this.known(recentIds, peerIdBytes) as PeerId;
+    return recentIds.read(this.#bytes, this.skip(peerIdBytes), this.at) as PeerId;
   }
 
   /** A text with its length in one byte. */
   text(): string {
     const length = this.u8();
-    const start = this.#step(length);
+    const start = this.skip(length);
     try {
-      return recentTexts.read(this.#bytes, start, this.#at);
+      return recentTexts.read(this.#bytes, start, this.at);
     } catch {
       return this.fail("bad-text", "a text that is not UTF-8");
     }
@@ -113,51 +97,40 @@ export class ByteReader {
 
   /** Reads bytes as a text of this table. An error of the table is passed on. */
   known(table: RecentTexts, length: number): string {
-    return table.read(this.#bytes, this.#step(length), this.#at);
+    return table.read(this.#bytes, this.skip(length), this.at);
   }
 
   /** The next bytes, without a copy: read them at once, and don't keep them. */
   view(length: number): Uint8Array {
-    const start = this.#step(length);
-    return this.#bytes.subarray(start, this.#at);
+    const start = this.skip(length);
+    return this.#bytes.subarray(start, this.at);
   }
 
   /** The bytes from `start` up to here, to be kept. They keep no other received bytes in memory. */
   keep(start: number): Uint8Array {
-    const bytes = this.#bytes.subarray(start, this.#at);
+    const bytes = this.#bytes.subarray(start, this.at);
     if (this.#isAlone) return bytes;
     const kept = keptMemory(bytes.length);
     kept.set(bytes);
     return kept;
   }
 
-  skip(length: number): void {
-    this.#step(length);
+  /** @returns the index of the first skipped byte */
+  skip(length: number): number {
+    const start = this.at;
+    if (length > this.#end - start) this.#truncated();
+    this.at = start + length;
+    return start;
   }
 
   /** Refuses the frame. */
   fail(reason: NativeRefusal["reason"], what: string): never {
-    throw new Malformed(reason, `${what}, before byte ${this.offset} of the body`);
+    throw new Malformed(reason, `${what}, before byte ${this.at - this.#start} of the body`);
   }
 
   /** Refuses the frame if bytes follow its last field. */
   finish(): void {
-    if (this.#at < this.#end) this.fail("trailing-bytes", `${this.left} bytes after the last field`);
-  }
-
-  #step(length: number): number {
-    if (length > this.#end - this.#at) this.#truncated();
-    const start = this.#at;
-    this.#at += length;
-    return start;
-  }
-
-  #beyond(most: number): never {
-    return this.fail("bad-number", `a number beyond ${most}`);
-  }
-
-  #notShortest(): never {
-    return this.fail("bad-number", "a number that is not in its shortest form");
+    if (this.at < this.#end) this.fail("trailing-bytes", `${this.left} bytes after the last field`);
   }
 
   #truncated(): never {

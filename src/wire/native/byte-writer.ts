@@ -9,6 +9,11 @@ import { type PeerId, peerIdBytes } from "../../core/identity.js";
 const encoder = new TextEncoder();
 const minBlockBytes = 512;
 const maxBlockBytes = 16_384;
+const shortTextMax = 64;
+
+/** The bytes of recently written ids. At its limit, of some 1 MB, the cache starts again. */
+const idBytes = new Map<PeerId, Uint8Array>();
+const idBytesMax = 4_096;
 
 /** Size of a frame's head: four bytes for the length of the body, and one for its type. */
 export const frameHeadBytes = 5;
@@ -19,18 +24,12 @@ export const maxTextBytes = 255;
 /** Writes numbers, texts and bytes into frames. Throws a RangeError for a value that every reader would refuse. */
 export class ByteWriter {
   #pieces: Uint8Array[] = [];
-  #piecesBytes = 0;
   #block: Uint8Array = new Uint8Array(0);
   /** Index in the current block. The bytes from here on are in no piece yet. */
   #pieceStart = 0;
   #frameStart = 0;
   #at = 0;
   #nextBlockBytes = minBlockBytes;
-
-  /** Number of bytes that {@link take} will return. */
-  get bytes(): number {
-    return this.#piecesBytes + this.#at - this.#pieceStart;
-  }
 
   /** Size of the current frame's body so far. */
   get bodyBytes(): number {
@@ -39,21 +38,30 @@ export class ByteWriter {
 
   beginFrame(typeCode: number): void {
     this.#frameStart = this.#at;
-    this.#reserve(frameHeadBytes);
+    if (this.#at + frameHeadBytes > this.#block.length) this.#nextBlock(frameHeadBytes);
     this.#at += frameHeadBytes;
     this.#block[this.#at - 1] = typeCode;
   }
 
-  /** Ends the frame, and writes its length. */
-  endFrame(): void {
-    this.#setLength(this.bodyBytes);
-  }
-
-  /** Ends the frame with these bytes. They are not copied, so they must not change any more. */
-  endFrameWith(bytes: Uint8Array): void {
-    this.#setLength(this.bodyBytes + bytes.length);
-    this.#cut(this.#at);
-    this.#push(bytes);
+  /**
+   * Ends the frame, and writes its length.
+   *
+   * @param tail - its last bytes. They are not copied, so they must not change any more
+   * @returns the size of the whole frame
+   */
+  endFrame(tail?: Uint8Array): number {
+    const block = this.#block;
+    const start = this.#frameStart;
+    const length = this.#at - start - frameHeadBytes + (tail?.length ?? 0);
+    block[start] = length >>> 24;
+    block[start + 1] = length >>> 16;
+    block[start + 2] = length >>> 8;
+    block[start + 3] = length;
+    if (tail !== undefined) {
+      this.#cut(this.#at);
+      this.#pieces.push(tail);
+    }
+    return frameHeadBytes + length;
   }
 
   /** Removes what was written of the current frame. */
@@ -66,7 +74,6 @@ export class ByteWriter {
     this.#cut(this.#at);
     const pieces = this.#pieces;
     this.#pieces = [];
-    this.#piecesBytes = 0;
     this.#frameStart = this.#at;
     return pieces;
   }
@@ -78,62 +85,67 @@ export class ByteWriter {
     return this.#block.subarray(this.#frameStart, this.#at);
   }
 
+  // Each method checks its room itself: most of the time this code is not optimized, and a call costs more than a field.
+
   u8(value: number): void {
-    this.#check(value, 0xff);
-    this.#reserve(1);
+    if (value !== (value & 0xff)) throw outOfRange(value, 0xff);
+    if (this.#at === this.#block.length) this.#nextBlock(1);
     this.#block[this.#at++] = value;
   }
 
   /** Two bytes, the higher one first. */
   u16(value: number): void {
-    this.#check(value, 0xffff);
-    this.#reserve(2);
-    this.#block[this.#at++] = value >>> 8;
-    this.#block[this.#at++] = value & 0xff;
+    if (value !== (value & 0xffff)) throw outOfRange(value, 0xffff);
+    this.u8(value >>> 8);
+    this.u8(value & 0xff);
+  }
+
+  /** Four bytes, the highest first. */
+  u32(value: number): void {
+    if (value !== value >>> 0) throw outOfRange(value, 0xffff_ffff);
+    if (this.#at + 4 > this.#block.length) this.#nextBlock(4);
+    for (let shift = 24; shift >= 0; shift -= 8) this.#block[this.#at++] = value >>> shift;
   }
 
   /** Seven bits a byte, the lowest first. All bytes but the last have the highest bit set. */
   varint(value: number, most = Number.MAX_SAFE_INTEGER): void {
-    this.#check(value, most);
-    this.#reserve(8);
-    this.#at = putVarint(this.#block, this.#at, value);
+    if (!Number.isInteger(value) || value < 0 || value > most) throw outOfRange(value, most);
+    if (this.#at + 8 > this.#block.length) this.#nextBlock(8);
+    if (value < 0x80) this.#block[this.#at++] = value;
+    else this.#at = putVarint(this.#block, this.#at, value);
   }
 
   peerId(id: PeerId): void {
-    this.#reserve(peerIdBytes);
-    for (let digit = 0; digit < 2 * peerIdBytes; digit += 2) {
-      this.#block[this.#at++] = (hexValue(id.charCodeAt(digit)) << 4) | hexValue(id.charCodeAt(digit + 1));
-    }
+    if (this.#at + peerIdBytes > this.#block.length) this.#nextBlock(peerIdBytes);
+    this.#block.set(idBytes.get(id) ?? parsedId(id), this.#at);
+    this.#at += peerIdBytes;
   }
 
   /** A text with its length in one byte. */
   text(text: string): void {
-    this.#reserve(1 + maxTextBytes);
+    if (this.#at + 1 + maxTextBytes > this.#block.length) this.#nextBlock(1 + maxTextBytes);
+    const block = this.#block;
     const start = this.#at + 1;
-    const { read, written } = encoder.encodeInto(text, this.#block.subarray(start, start + maxTextBytes));
-    if (read < text.length) throw new RangeError(`a text of more than ${maxTextBytes} bytes`);
-    this.#block[this.#at] = written;
-    this.#at = start + written;
+    // Most texts are short and ASCII. For those, the encoder's call into native code costs more than this loop.
+    let length = 0;
+    if (text.length <= shortTextMax) {
+      for (; length < text.length && text.charCodeAt(length) < 0x80; length++)
+        block[start + length] = text.charCodeAt(length);
+    }
+    if (length < text.length) {
+      const { read, written } = encoder.encodeInto(text, block.subarray(start, start + maxTextBytes));
+      if (read < text.length) throw new RangeError(`a text of more than ${maxTextBytes} bytes`);
+      length = written;
+    }
+    block[this.#at] = length;
+    this.#at = start + length;
   }
 
   /** Copies these bytes. */
   raw(bytes: Uint8Array): void {
-    this.#reserve(bytes.length);
+    if (this.#at + bytes.length > this.#block.length) this.#nextBlock(bytes.length);
     this.#block.set(bytes, this.#at);
     this.#at += bytes.length;
-  }
-
-  #setLength(length: number): void {
-    const block = this.#block;
-    const at = this.#frameStart;
-    block[at] = length >>> 24;
-    block[at + 1] = length >>> 16;
-    block[at + 2] = length >>> 8;
-    block[at + 3] = length;
-  }
-
-  #reserve(count: number): void {
-    if (this.#at + count > this.#block.length) this.#nextBlock(count);
   }
 
   /** The frames before the current one become a piece; the current one moves to a larger block. */
@@ -149,19 +161,22 @@ export class ByteWriter {
   }
 
   #cut(end: number): void {
-    if (end > this.#pieceStart) this.#push(this.#block.subarray(this.#pieceStart, end));
+    if (end > this.#pieceStart) this.#pieces.push(this.#block.subarray(this.#pieceStart, end));
     this.#pieceStart = end;
   }
+}
 
-  #push(bytes: Uint8Array): void {
-    if (bytes.length === 0) return;
-    this.#pieces.push(bytes);
-    this.#piecesBytes += bytes.length;
-  }
+function outOfRange(value: number, most: number): RangeError {
+  return new RangeError(`${value} is not within 0–${most}`);
+}
 
-  #check(value: number, most: number): void {
-    if (!Number.isInteger(value) || value < 0 || value > most) throw new RangeError(`${value} is not within 0–${most}`);
-  }
+function parsedId(id: PeerId): Uint8Array {
+  const bytes = new Uint8Array(peerIdBytes);
+  for (let i = 0; i < peerIdBytes; i++)
+    bytes[i] = (hexValue(id.charCodeAt(2 * i)) << 4) | hexValue(id.charCodeAt(2 * i + 1));
+  if (idBytes.size >= idBytesMax) idBytes.clear();
+  idBytes.set(id, bytes);
+  return bytes;
 }
 
 function hexValue(code: number): number {

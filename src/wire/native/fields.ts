@@ -56,13 +56,7 @@ export const bits: Field<number> = {
 };
 
 /** Four bytes, the highest first. */
-export const u32: Field<number> = {
-  write(to, value) {
-    if (value !== value >>> 0) throw new RangeError(`${value} is not a number of 32 bits`);
-    for (let shift = 24; shift >= 0; shift -= 8) to.u8((value >>> shift) & 0xff);
-  },
-  read: (from) => from.u8() * 0x100_0000 + ((from.u8() << 16) | (from.u8() << 8) | from.u8()),
-};
+export const u32: Field<number> = { write: (to, value) => to.u32(value), read: (from) => from.u32() };
 
 /** At most 255 bytes of UTF-8. */
 export const text: Field<string> = { write: (to, value) => to.text(value), read: (from) => from.text() };
@@ -137,9 +131,10 @@ export function exactly<Value>(field: Field<Value>, count: number): Field<readon
   };
 }
 
-/** The fields of an object, in the order in which they are listed here. */
+/** The fields of an object, in the order in which they are listed here. Objects that are read get the given `type`. */
 export function record<Value extends object>(
   fields: { readonly [Key in keyof Value]-?: Field<Value[Key]> },
+  type?: string,
 ): Field<Value> {
   const names = Object.keys(fields) as (keyof Value)[];
   const row = Object.values(fields) as Field<Value[keyof Value]>[];
@@ -149,7 +144,7 @@ export function record<Value extends object>(
       for (let i = 0; i < row.length; i++) row[i]!.write(to, value[names[i]!]);
     },
     read(from) {
-      const value: Partial<Value> = {};
+      const value = (type === undefined ? {} : { type }) as Partial<Value>;
       for (let i = 0; i < row.length; i++) value[names[i]!] = row[i]!.read(from);
       return value as Value;
     },

@@ -33,6 +33,7 @@ import {
   epochInventory,
   type Field,
   growing,
+  growingMax,
   lastProof,
   list,
   maxAnnouncements,
@@ -156,34 +157,45 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   }),
 };
 
-/** The byte of `wantsReceipt` also says whether a `forward` follows, so that the frame of release 0.3 stays valid. */
+/**
+ * The most frequent frame, so its fields are spelled out. The byte of `wantsReceipt` also says whether a `forward`
+ * follows, so that the frame of release 0.3 stays valid.
+ */
 function straightCodec(): Codec<Straight> {
-  const head = record<Omit<Straight, "wantsReceipt" | "forward" | "batch">>({
-    type: { write() {}, read: () => "straight" },
-    number: varint,
-    heard: varint,
-    ageMs: growing,
-    audience: u32,
-    isRetained: choice(false, true),
-  });
   const forward = record<Forward>({ tree: peerId, to: list(u32, listMax) });
   return {
     code: 133,
     carriesBatch: true,
     open: false,
     write(to, message) {
-      head.write(to, message);
+      to.varint(message.number);
+      to.varint(message.heard);
+      to.varint(message.ageMs);
+      to.u32(message.audience);
+      to.u8(Number(message.isRetained));
       to.u8(Number(message.wantsReceipt) + (message.forward === undefined ? 0 : 2));
       if (message.forward !== undefined) forward.write(to, message.forward);
     },
     read(from) {
-      const message = head.read(from) as { -readonly [Name in keyof Straight]: Straight[Name] };
+      const number = from.varint();
+      const heard = from.varint();
+      const ageMs = Math.min(from.varint(), growingMax);
+      const audience = from.u32();
+      const retained = from.u8();
+      if (retained > 1) from.fail("bad-value", `${retained} stands for nothing`);
       const flags = from.u8();
       if (flags > 3) from.fail("bad-value", `${flags} stands for nothing`);
-      message.wantsReceipt = (flags & 1) !== 0;
-      if ((flags & 2) !== 0) message.forward = forward.read(from);
-      message.batch = readBatch(from);
-      return message;
+      return {
+        type: "straight",
+        number,
+        heard,
+        ageMs,
+        audience,
+        isRetained: retained === 1,
+        wantsReceipt: (flags & 1) !== 0,
+        forward: (flags & 2) === 0 ? undefined : forward.read(from),
+        batch: readBatch(from),
+      };
     },
   };
 }
@@ -195,10 +207,9 @@ function plain<Type extends Message["type"]>(
   fields: FieldsOf<MessageOf<Type>>,
   { open = false }: { open?: boolean } = {},
 ): Codec<MessageOf<Type>> {
-  const always: Field<Type> = { write() {}, read: () => type };
-  // The type itself takes no bytes here: it is in the head of the frame.
-  const row = { type: always, ...fields } as unknown as Parameters<typeof record<MessageOf<Type>>>[0];
-  return { code, carriesBatch: false, open, ...record<MessageOf<Type>>(row) };
+  const row = fields as unknown as Parameters<typeof record<MessageOf<Type>>>[0];
+  // The type takes no bytes here: it is in the head of the frame.
+  return { code, carriesBatch: false, open, ...record<MessageOf<Type>>(row, type) };
 }
 
 /** A type that ends with a batch, which fills the rest of the frame. */
