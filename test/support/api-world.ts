@@ -131,6 +131,8 @@ export class ApiWorld {
       this.#isActive = false;
       this.network.run(Math.min(leftMs, stepMs));
       this.#endWaits();
+      // What the core has called back, as at the end of a poll, goes on in a microtask. Only that shows as activity.
+      await undefined;
       if (this.#isActive) await turn();
     }
   }
