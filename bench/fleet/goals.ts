@@ -38,9 +38,7 @@ const disturbedPeersMax = 64;
 export function goalOf(figure: FigureName, { scenario, peers, isDefaultLoad }: Setting): Goal | undefined {
   const goal = (max: number | undefined, of: Goal["of"] = "value") => (max === undefined ? undefined : { max, of });
   if (figure === "gaveUp" || figure === "falselyDead") return goal(0);
-  if (figure === "failed" || figure === "missing") {
-    return scenario === "burst" || hasVictim(scenario) ? undefined : goal(0);
-  }
+  if (figure === "failed" || figure === "missing") return hasVictim(scenario) ? undefined : goal(0);
   if (!isDefaultLoad) return undefined;
   if (scenario !== "steady") {
     if (peers > disturbedPeersMax) return undefined;

@@ -32,7 +32,6 @@ export interface Counts {
   /** `suspect` events. */
   readonly suspicions: number;
   readonly burstCalls: number;
-  readonly burstFailures: number;
 }
 
 /** One process, from its start to its end. After a restart, the next one has the same index. */

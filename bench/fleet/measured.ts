@@ -27,7 +27,6 @@ export const titles = {
   slowestRejoinS: "slowest join after a restart, s",
   knownDeadS: "death known to all, s",
   burstCallsPerS: "burst: calls a second",
-  burstFailures: "burst: failed calls",
   burstCpuPercent: "burst: processor, % of a core",
   calmS: "calm after, s",
   "publish.earlyP99Ms": "first 10 s: publish p99, ms",
@@ -154,7 +153,6 @@ function burstFigures(histories: readonly History[], { burst }: TurnNotes): Figu
   const [from, to] = burst;
   return {
     burstCallsPerS: growthOf(histories, "burstCalls", { from: from.at, to: to.at }) / seconds(to.at - from.at),
-    burstFailures: growthOf(histories, "burstFailures", { from: from.at, to: Infinity }),
     burstCpuPercent: cpuPercent(from, to),
   };
 }

@@ -18,7 +18,7 @@ let nextId;
 /** The functions that end each kind of load. */
 const loadEnds = [];
 /** Counts since the start. */
-const counts = { dials: 0, suspicions: 0, burstCalls: 0, burstFailures: 0 };
+const counts = { dials: 0, suspicions: 0, burstCalls: 0 };
 /** What the next report brings. */
 const calls = [];
 const deliveries = [];
@@ -85,13 +85,28 @@ function callAtRandom(kind, fleetPerS, from, random) {
   };
 }
 
+/** The calls of a burst are only counted, unless they fail. */
+async function callInBurst(kind) {
+  const at = now();
+  try {
+    await client[kind](encode(burstId, job.index));
+    counts.burstCalls++;
+  } catch (error) {
+    calls.push({
+      id: nextId++,
+      kind,
+      to: -1,
+      at,
+      settledAt: now(),
+      error: `${error.code ?? error.name}, in the burst`,
+    });
+  }
+}
+
 /** Only Hearsay acknowledges a message. So a request paces each one, or the others would only fill their queues. */
 async function callAtFullSpeed(until) {
   while (now() < until) {
-    const pair = ["publish", "request"].map(async (kind) => client[kind](encode(burstId, job.index)));
-    for (const { status } of await Promise.allSettled(pair)) {
-      counts[status === "fulfilled" ? "burstCalls" : "burstFailures"]++;
-    }
+    await Promise.all([callInBurst("publish"), callInBurst("request")]);
     // A call that a peer answers itself may never leave the microtasks.
     await turn();
   }

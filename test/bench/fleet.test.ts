@@ -62,7 +62,7 @@ test("a death is false before the signal, and known when the last process that l
 test("work counts across a restart, and a count that a system lacks is not zero", () => {
   const sample = (at: number, dials: number) => ({
     at,
-    counts: { dials, suspicions: 0, burstCalls: 0, burstFailures: 0 },
+    counts: { dials, suspicions: 0, burstCalls: 0 },
   });
   const all = [life(0, { samples: [sample(10, 4), sample(15, 6)] }), life(0, { samples: [sample(20, 3)] })];
   expect(growthOf(all, "dials", { from: 10, to: 20 })).toBe(5);
