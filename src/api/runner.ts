@@ -15,6 +15,7 @@ export type PeerRequests = Pick<
   | "isCaughtUp"
   | "isDirectoryKnown"
   | "isLinkedTo"
+  | "isTransferringWith"
   | "leave"
   | "neighbors"
   | "peer"

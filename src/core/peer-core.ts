@@ -253,6 +253,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return id === this.#parts.self.contact.id || this.#parts.links.isStandingTo(id);
   }
 
+  /** Whether bulk data moves to or from a peer, so that a message may have to wait behind it. */
+  isTransferringWith(id: PeerId): boolean {
+    return this.#parts.links.isTransferringWith(id);
+  }
+
   neighbors(): readonly NeighborState[] {
     return [
       ...this.#parts.overlay.neighbors.map((neighbor) => this.#parts.keepalive.stateOf(neighbor)),

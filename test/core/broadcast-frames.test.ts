@@ -57,6 +57,14 @@ function peerWith(neighbors: number) {
       broadcast.receive(now, links[slot]!, { type: "ihave", entries }),
     beacons: (now: number, slot: number, ...beacons: Beacon[]) =>
       broadcast.receive(now, links[slot]!, { type: "beacons", beacons }),
+    /** Like `runTo`, while the peer is overloaded. */
+    overloadedTo(from: number, to: number) {
+      for (let now = from; now <= to; now += 100) {
+        io.timers.noteOverload(now);
+        run(now);
+      }
+      return take();
+    },
     /** Wakes it as often as it wants, and takes what it has sent. */
     runTo(now: number) {
       run(now);
@@ -75,6 +83,37 @@ function leaf() {
   peer.runTo(20_000);
   return peer;
 }
+
+describe("under overload", () => {
+  const asked = (frames: ReturnType<ReturnType<typeof leaf>["take"]>) =>
+    frames.filter(({ message }) => message.type === "want" || message.type === "graft");
+  const want = (slot: number) => ({ slot, message: { type: "want", origin: idOf(7), epoch: 1, seqs: [1, 1] } });
+
+  test("a batch is not fetched while the tree delivers others as late", () => {
+    const { gossip, ihave, overloadedTo } = leaf();
+    // All of them were published at the time 0, when the first ones took 2 ms.
+    for (let seq = 2; seq <= 40; seq++) gossip(30_000, 0, 9, 2, batch(8, seq));
+    overloadedTo(30_000, 30_000);
+    ihave(30_000, 1, entry(7, 1, { tree: idOf(9) }));
+    expect(asked(overloadedTo(30_000, 49_900))).toEqual([]);
+    expect(asked(overloadedTo(49_900, 50_000))).toContainEqual(want(1));
+  });
+
+  test("a batch that the parent has only announced is fetched at once, and the tree stays", () => {
+    const { ihave, overloadedTo } = leaf();
+    overloadedTo(30_000, 30_000);
+    ihave(30_000, 0, entry(7, 1, { tree: idOf(9) }));
+    expect(asked(overloadedTo(30_000, 30_000))).toEqual([want(0)]);
+  });
+
+  test("a new child is told at once what has passed here before", () => {
+    const { gossip, overloadedTo, receive, take } = leaf();
+    overloadedTo(30_000, 30_000);
+    gossip(30_000, 0, 9, 2, batch(9, 2));
+    receive(30_001, 1, { type: "graft", tree: idOf(9) });
+    expect(take()).toEqual([{ slot: 1, message: { type: "ihave", entries: [entry(9, 2)] } }]);
+  });
+});
 
 describe("announcements", () => {
   test("a busy stream costs one entry a frame, whatever its length", () => {

@@ -159,7 +159,9 @@ function linked(core: PeerRequests, now: number, all: readonly Provider[], rando
     const others = all.filter((provider) => !ready.includes(provider));
     core.prepareLink(now, others[random.below(others.length)]!.peer.id);
   }
-  return preferred(ready, ({ busy }) => busy === 0);
+  // A neighbor's link also carries the trees, whose backlog can take seconds to read.
+  const free = preferred(ready, ({ peer }) => !core.isTransferringWith(peer.id));
+  return preferred(free, ({ busy }) => busy === 0);
 }
 
 /** The good ones, if there are any. */

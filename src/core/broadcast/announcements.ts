@@ -140,7 +140,9 @@ export class Announcements {
   /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
   #restlessMs(now: number): number {
     const sinceMs = now < this.#unrestUntil ? now - (this.#unrestUntil - unrestMs) : 0;
-    const firstMs = this.#timers.isBusy ? restlessMs * this.#timers.slowdown : this.#pace.atMost(restlessMs);
+    // An overloaded neighbor waits for seconds before it asks, so it gains nothing from an early announcement.
+    if (this.#timers.isOverloaded) return calmMs / 4;
+    const firstMs = this.#timers.isBusy ? restlessMs : this.#pace.atMost(restlessMs);
     return Math.max(firstMs, Math.floor(sinceMs / 4));
   }
 

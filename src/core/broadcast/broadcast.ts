@@ -111,6 +111,11 @@ export class Broadcast {
     this.#inquiryTimer.set(this.#inquiriesLeft === 0 ? Number.POSITIVE_INFINITY : now + waits * this.#fetch.waitMs);
   }
 
+  /** See {@link TreeDelay.delayMs}. */
+  treeDelayMs(now: number): number {
+    return this.#fetch.treeDelay.delayMs(now);
+  }
+
   /** How many trees in use would need a repair without this neighbor. */
   usesOf(now: number, neighbor: Neighbor): number {
     return this.#trees.usesOf(now, neighbor);
@@ -220,6 +225,7 @@ export class Broadcast {
 
   #gossip(now: number, neighbor: Neighbor, { tree: id, round, batch }: NativeGossip): void {
     const tree = this.#trees.use(now, id);
+    this.#fetch.treeDelay.arrived(now, batch);
     if (!this.#history.add(now, batch, round, neighbor.slot)) {
       this.#io.emit(now, { type: "duplicate" });
       const slot = this.#history.from(batch);
@@ -283,17 +289,27 @@ export class Broadcast {
       const lacking = subtract([seq, last], this.#history.seen(origin, epoch));
       if (lacking.length > 0) {
         // Messages without a tree are sent only on request, so there is nothing to wait for.
-        this.#fetch.add(now, neighbor, entry, lacking, tree, tree === untreed ? 0 : this.#fetch.waitMs);
+        const isDue = tree === untreed || this.#hasBypassed(tree, neighbor);
+        this.#fetch.add(now, neighbor, entry, lacking, tree, isDue ? 0 : this.#fetch.waitMs);
       }
     }
     this.#announcements.heard(now, neighbor, entries, now - this.#fetch.waitMs);
+  }
+
+  /**
+   * Under overload the wait for a batch is long. But what a neighbor on the tree has only announced will not come by
+   * itself: it has passed there before the link joined the tree.
+   */
+  #hasBypassed(tree: PeerId, announcer: Neighbor): boolean {
+    return this.#io.timers.isOverloaded && this.#trees.isEager(tree, announcer);
   }
 
   /** Asks for batches that have not arrived, and repairs the trees on which they should have come. */
   #ask(now: number): void {
     const grafted = new Set<PeerId>();
     for (const { neighbor, origin, epoch, seqs, tree: id, knownSince } of this.#fetch.takeDue(now)) {
-      const tree = id === untreed || grafted.has(id) ? undefined : this.#trees.use(now, id);
+      const needsNoGraft = id === untreed || grafted.has(id) || this.#hasBypassed(id, neighbor);
+      const tree = needsNoGraft ? undefined : this.#trees.use(now, id);
       if (tree !== undefined && this.#trees.isBroken(now, tree, knownSince)) {
         grafted.add(id);
         this.#trees.graft(now, tree, neighbor);
@@ -306,5 +322,7 @@ export class Broadcast {
   #graft(now: number, neighbor: Neighbor, id: PeerId | undefined): void {
     if (id === undefined) this.#trees.graftedAll(now, neighbor);
     else this.#trees.grafted(now, [this.#trees.use(now, id)], neighbor);
+    // Its former parent may be seconds behind this peer, and will not send what lies between.
+    if (this.#io.timers.isOverloaded) this.#flush(neighbor);
   }
 }

@@ -59,7 +59,7 @@ export type PublisherEvent =
 /** The parts that the publisher uses. */
 export interface PublisherParts {
   readonly own: Pick<OwnEpoch, "next" | "has">;
-  readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "keep" | "resend">;
+  readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "keep" | "resend" | "treeDelayMs">;
   readonly straight: Pick<StraightWay, "hasRoom" | "publish" | "publishUnretained" | "uplink">;
   readonly keepalive: Pick<Keepalive, "queueingDelayMs" | "request">;
   readonly links: Pick<StandingLinks, "progressAt">;
@@ -106,7 +106,9 @@ const lazyReceiptMs = 2_500;
  */
 const targetDelayMs = 350;
 const pausePerDelay = 16;
-const pauseMaxMs = 8_000;
+const pauseMaxMs = 12_000;
+/** The queueing delay of a tree counts as that of this many hops. */
+const hopsMean = 3;
 
 /** The publishing side of one peer. */
 export class Publisher {
@@ -168,8 +170,9 @@ export class Publisher {
    */
   pauseMs(now: number): number {
     if (!this.#io.timers.isOverloaded || !this.#parts.isLarge()) return 0;
-    const excessMs = this.#parts.keepalive.queueingDelayMs(now) - targetDelayMs;
-    const leftMs = this.#sentAt + Math.min(pauseMaxMs, pausePerDelay * excessMs) - now;
+    const { keepalive, broadcast } = this.#parts;
+    const hopMs = Math.max(keepalive.queueingDelayMs(now), broadcast.treeDelayMs(now) / hopsMean);
+    const leftMs = this.#sentAt + Math.min(pauseMaxMs, pausePerDelay * (hopMs - targetDelayMs)) - now;
     // The queues may be gone much sooner, so the caller asks again.
     return Math.max(0, Math.min(leftMs, lateMs));
   }

@@ -331,6 +331,12 @@ export class Trees {
     this.#tell(cutOff.filter((tree) => this.#findParent(now, tree)));
   }
 
+  /** Whether the link to a neighbor is a part of a tree. */
+  isEager(id: PeerId, neighbor: Neighbor): boolean {
+    const tree = this.#trees.get(id);
+    return tree !== undefined && edgeTo(tree, neighbor).isEager;
+  }
+
   /** How many trees in use need the link to a neighbor. */
   usesOf(now: number, neighbor: Neighbor): number {
     let uses = 0;

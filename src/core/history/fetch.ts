@@ -9,6 +9,7 @@ import type { Pace } from "../pace.js";
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../ranges.js";
 import type { Timer, Timers } from "../timers.js";
 import type { History } from "./history.js";
+import { TreeDelay } from "./tree-delay.js";
 
 /**
  * How long to wait for an announced batch before asking for it. Less if neighbors are near (see `Pace`). More if
@@ -19,7 +20,9 @@ const waitMs = 300;
 const waitMaxMs = 2_000;
 /** Limits for the wait of an overloaded peer. The first covers the time until acks show how long the queues are. */
 const overloadWaitMinMs = 2_000;
-const overloadWaitMaxMs = 15_000;
+const overloadWaitMaxMs = 20_000;
+/** The longest way on a tree takes about this many times the mean delay, measured in a burst among 64 processes. */
+const slowestPerMean = 3;
 /** The next neighbor is asked if one sends nothing for this time, or for 1.5 times the longest recent delay. */
 const retryMs = 400;
 /** Upper limit for {@link retryMs} when batches come late. */
@@ -85,6 +88,7 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
 
 /** The batches that one peer lacks, and the neighbors that have them. */
 export class Fetch {
+  readonly treeDelay = new TreeDelay();
   readonly #history: History;
   readonly #pace: Pace;
   readonly #timers: Timers;
@@ -124,9 +128,11 @@ export class Fetch {
     return Math.max(this.overloadWaitMs, Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs));
   }
 
-  /** How long a batch may take to cross a tree while this peer is overloaded: some round trips. Otherwise 0. */
+  /** How long a batch may take to cross a tree while this peer is overloaded. Otherwise 0. */
   get overloadWaitMs(): number {
-    return this.#timers.isOverloaded ? Math.max(overloadWaitMinMs, this.#pace.atMost(overloadWaitMaxMs)) : 0;
+    if (!this.#timers.isOverloaded) return 0;
+    const treeMs = Math.min(overloadWaitMaxMs, slowestPerMean * this.treeDelay.delayMs(this.#timers.ranAt));
+    return Math.max(overloadWaitMinMs, this.#pace.atMost(overloadWaitMaxMs), treeMs);
   }
 
   /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */

@@ -177,8 +177,8 @@ export class Gaps {
   /** Gives up lost messages. @returns the neighbors that must still tell what they have */
   #look(now: number, log: EpochView): readonly Neighbor[] {
     const { holeAfterMs } = this.#config;
-    // Under overload, batches on different trees overtake each other by seconds.
-    if (now < log.holedAt + holeLookMs * this.#io.timers.slowdown) return [];
+    // Under overload, batches on different paths overtake each other by seconds.
+    if (now < log.holedAt + Math.max(holeLookMs * this.#io.timers.slowdown, this.#fetch.overloadWaitMs)) return [];
     const holes = holesOf(log.seen.bounds);
     const hole = this.#holes.get(log) ?? {
       since: now,

@@ -1,0 +1,46 @@
+/**
+ * Measures how long batches queue on their way along a tree, as LEDBAT does (RFC 6817): the one-way delay above the
+ * least one from that origin. An offset between the clocks is in both, and cancels out.
+ *
+ * Round trips to neighbors can't show this. A tree has many hops, and its longest queues are at other peers.
+ */
+import type { Batch } from "../batch.js";
+import type { PeerId } from "../identity.js";
+import { setRecent } from "../recent.js";
+
+/** Weight of a new measurement, as in TCP's smoothed round trip (RFC 6298). */
+const gain = 1 / 8;
+/** No queue is longer: its link would have been given up. The origin's clock was set back, then. */
+const queueMaxMs = 60_000;
+/** A base delay rises at this rate, so that it follows a clock that was set, or a path that has become longer. */
+const baseDrift = 1 / 32;
+/** Limit for the origins whose base delay is remembered. */
+const originsMax = 4_096;
+
+/** The queueing delay on the trees, as one peer sees it. */
+export class TreeDelay {
+  readonly #bases = new Map<PeerId, { baseMs: number; at: number }>();
+  #smoothedMs = 0;
+  #measuredAt = 0;
+
+  /** A copy of a batch has come along a tree. */
+  arrived(now: number, { origin, publishedAt }: Pick<Batch, "origin" | "publishedAt">): void {
+    const oneWayMs = now - publishedAt;
+    const base = this.#bases.get(origin);
+    if (base === undefined) {
+      setRecent(this.#bases, origin, { baseMs: oneWayMs, at: now }, originsMax);
+      return;
+    }
+    const isClockSet = oneWayMs - base.baseMs > queueMaxMs;
+    base.baseMs = isClockSet ? oneWayMs : Math.min(oneWayMs, base.baseMs + baseDrift * (now - base.at));
+    base.at = now;
+    const beforeMs = this.delayMs(now);
+    this.#smoothedMs = beforeMs + gain * (oneWayMs - base.baseMs - beforeMs);
+    this.#measuredAt = now;
+  }
+
+  /** In whole milliseconds. 0 if nothing has arrived for as long as that: the queues have drained then. */
+  delayMs(now: number): number {
+    return now - this.#measuredAt > this.#smoothedMs + 1_000 ? 0 : Math.round(this.#smoothedMs);
+  }
+}
