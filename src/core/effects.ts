@@ -87,7 +87,7 @@ export interface Core<Message> {
   /** A link has ended, or could not be made. */
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message): void;
-  /** Another {@link progressBytes} have arrived on a link, whether or not they complete a message. */
+  /** Another {@link progressBytes} have arrived on a link, whether or not they complete a message. A fast link skips steps. */
   receiving?(now: number, link: LinkId): void;
   /**
    * The bytes that wait on a link have exceeded the driver's limit (true), or have fallen far enough below it (false).

@@ -18,6 +18,8 @@ const flushAtBytes = 131_072;
 
 /** A read of this size may have dozens of signatures to check. */
 const bulkReadBytes = 4_096;
+/** A fast link brings {@link progressBytes} many times in a millisecond, and the core needs no input for each. */
+const progressPauseMs = 10;
 
 /** A link carries a stream after this many writes in a row, each within this time, and no batch in the other direction. */
 const streamWritesMin = 8;
@@ -64,6 +66,7 @@ export class NativeConnection extends Connection {
   #isCongestionTold = false;
   #streamWrites = 0;
   #unreportedBytes = 0;
+  #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
   isAwaited = false;
   /** Time of the last write, by `performance.now()`. */
@@ -107,22 +110,29 @@ export class NativeConnection extends Connection {
 
   take(bytes: Uint8Array): void {
     if (!this.isOpen) return;
-    const isBulk = bytes.length >= bulkReadBytes;
-    if (isBulk) this.#owner.reads.begin();
+    const isBulk = this.#reader.heldBytes + bytes.length >= bulkReadBytes;
+    const begunAt = isBulk ? performance.now() : 0;
     const reading = this.#reader.push(bytes);
-    if (!this.#isIntroduced && !this.#introduce(reading.messages)) return;
-    if (reading.messages[0]?.type === "straight") this.#streamWrites = 0;
-    if (reading.messages.length > 0) this.#owner.received(this, reading.messages);
-    this.#unreportedBytes += bytes.length;
-    if (this.#unreportedBytes >= progressBytes) {
-      this.#unreportedBytes %= progressBytes;
-      this.#owner.receiving(this);
+    const { messages } = reading;
+    if (messages.length > 0) {
+      if (!this.#isIntroduced && !this.#introduce(messages)) return;
+      if (messages[0]!.type === "straight") this.#streamWrites = 0;
+      this.#owner.received(this, messages);
+      if (isBulk) this.#owner.reads.handled(this, begunAt);
     }
-    if (isBulk) this.#owner.reads.end(this);
+    this.#unreportedBytes += bytes.length;
+    if (this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());
     if (reading.refusal === undefined || !this.isOpen) return;
     this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
     this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
     this.#endSoon();
+  }
+
+  #reportProgress(at: number): void {
+    this.#unreportedBytes %= progressBytes;
+    if (at - this.#reportedAt < progressPauseMs) return;
+    this.#reportedAt = at;
+    this.#owner.receiving(this);
   }
 
   /**
@@ -132,8 +142,7 @@ export class NativeConnection extends Connection {
    */
   #introduce(messages: Message[]): boolean {
     const { proof } = this;
-    const [first] = messages;
-    if (first === undefined) return true;
+    const first = messages[0]!;
     this.#isIntroduced = true;
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {

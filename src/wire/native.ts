@@ -120,6 +120,8 @@ const nothing = new Uint8Array(0);
  * It never throws, and ignores all bytes after a refusal. It holds at most one frame, in memory that grows with it.
  */
 export class NativeReader {
+  /** Number of bytes that wait for the rest of their frame. Only this class changes it. */
+  heldBytes = 0;
   readonly #batchFrameMaxBytes: number;
   readonly #from: ByteReader;
   #part: Part = "preamble";
@@ -127,18 +129,12 @@ export class NativeReader {
   #wanted = preamble.length;
   #codec: Codec<Message> | undefined;
   #held: Uint8Array = nothing;
-  #heldBytes = 0;
   #dead = false;
 
   constructor(options: NativeReaderOptions = {}) {
     const { maxPayloadBytes = defaultMaxPayloadBytes } = options;
     this.#batchFrameMaxBytes = batchFrameMaxBytes(maxPayloadBytes);
     this.#from = new ByteReader(maxPayloadBytes);
-  }
-
-  /** Number of bytes that wait for the rest of their frame. */
-  get heldBytes(): number {
-    return this.#heldBytes;
   }
 
   /** Takes the next bytes, and reads all complete frames. The caller may reuse the bytes afterwards. */
@@ -150,12 +146,12 @@ export class NativeReader {
     let at = 0;
     try {
       while (true) {
-        const missing = this.#wanted - this.#heldBytes;
+        const missing = this.#wanted - this.heldBytes;
         if (missing > chunk.length - at) {
           if (at < chunk.length) this.#hold(chunk, at, chunk.length);
           return { messages };
         }
-        const isAlone = this.#heldBytes > 0;
+        const isAlone = this.heldBytes > 0;
         if (isAlone) this.#hold(chunk, at, at + missing);
         const part = isAlone ? this.#takeHeld() : chunk;
         const start = isAlone ? 0 : at;
@@ -181,7 +177,7 @@ export class NativeReader {
 
   /** The other side has ended. Returns a refusal if that was in the middle of a frame. Holds nothing afterwards. */
   end(): NativeRefusal | undefined {
-    const begun = this.#heldBytes > 0 || this.#part === "body" || this.#part === "skip";
+    const begun = this.heldBytes > 0 || this.#part === "body" || this.#part === "skip";
     const incomplete = begun && !this.#dead;
     this.#dead = true;
     this.#takeHeld();
@@ -229,21 +225,21 @@ export class NativeReader {
       this.#wanted -= end - start;
       return;
     }
-    const total = this.#heldBytes + end - start;
+    const total = this.heldBytes + end - start;
     if (total > this.#held.length) {
       const larger = rawMemory(Math.min(this.#wanted, Math.max(5 * total, 1024)));
-      larger.set(this.#held.subarray(0, this.#heldBytes));
+      larger.set(this.#held.subarray(0, this.heldBytes));
       recycle(this.#held);
       this.#held = larger;
     }
-    this.#held.set(bytes.subarray(start, end), this.#heldBytes);
-    this.#heldBytes = total;
+    this.#held.set(bytes.subarray(start, end), this.heldBytes);
+    this.heldBytes = total;
   }
 
   #takeHeld(): Uint8Array {
     const held = this.#held;
     this.#held = nothing;
-    this.#heldBytes = 0;
+    this.heldBytes = 0;
     return held;
   }
 }

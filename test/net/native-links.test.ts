@@ -1,7 +1,9 @@
 import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
+import { progressBytes } from "../../src/core/effects.js";
 import type { Straight } from "../../src/core/message.js";
+import { NativeReader } from "../../src/wire/native.js";
 import { until } from "../patience.js";
 import { atEnd } from "../support/cleanup.js";
 import { bytesInUse } from "../support/memory.js";
@@ -334,4 +336,24 @@ test.each([
   }
   expect(writes.count).toBe(expected);
   await until(() => to.core.messages.length === 20, "all have arrived");
+});
+
+test.each([
+  [0, 1],
+  [100, 8],
+])("of eight steps of progress %i ms apart, the core is told of %i", async (apartMs, expected) => {
+  const toy = await startToy();
+  let told = 0;
+  Object.assign(toy.core, { receiving: () => told++ });
+  let at = performance.now();
+  vi.spyOn(performance, "now").mockImplementation(() => at);
+  const wire = await openWire(toy.port);
+  const reads = vi.spyOn(NativeReader.prototype, "push");
+  const readBytes = () => reads.mock.calls.reduce((sum, [bytes]) => sum + bytes.length, 0);
+  const bytes = spoken(gossip(1, 9 * progressBytes));
+  for (let step = 1; step <= 8; step++, at += apartMs) {
+    wire.say(bytes.subarray((step - 1) * progressBytes, step * progressBytes));
+    await until(() => readBytes() === step * progressBytes, "the step is read");
+  }
+  expect(told).toBe(expected);
 });

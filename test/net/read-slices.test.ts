@@ -16,10 +16,9 @@ function flooded(names, reads, readMs) {
       pauseReading: () => (isPaused = true),
       resumeReading() {
         for (isPaused = false; left > 0 && !isPaused; left--) {
-          slices.begin();
           nowMs += readMs;
           handled.push(name);
-          slices.end(connection);
+          slices.handled(connection, nowMs - readMs);
         }
       },
     };
@@ -36,6 +35,12 @@ test("bulk reads give way after a slice, and their sockets take turns", async ()
     await turn();
   }
   expect(turns).toEqual(["aabc", "aa", "bb", "cc", "", "b", "c"]);
+});
+
+test("a single bulk read costs no turn of the event loop", () => {
+  const immediates = vi.spyOn(globalThis, "setImmediate");
+  expect(flooded("a", 1, 0.5)).toEqual(["a"]);
+  expect(immediates).not.toHaveBeenCalled();
 });
 
 test("quick reads are never paused", () => {
