@@ -1,4 +1,8 @@
-/** The messages of clients, from `PUBLISH` until the peer hands them back to its own listeners. */
+/**
+ * The messages of clients, from `PUBLISH` until the peer hands them back to its own listeners. They wait in the peer's
+ * own queue, `Peer.enqueue`. Only the rest of a command that would overfill that queue waits here.
+ */
+import { Queue } from "../../core/queue.js";
 import type { Peer, ReceivedMessage } from "../../index.js";
 import { reservedPrefix } from "./wrapping.js";
 
@@ -13,7 +17,6 @@ interface Entry {
   readonly topic: string;
   readonly payload: Buffer;
   isRefused: boolean;
-  next: Entry | undefined;
 }
 
 /** Limit for what waits for room in the peer's queue. The peer refuses at 256 MiB, which one transaction can exceed. */
@@ -31,16 +34,15 @@ const barrierLimitMs = 2_000;
 /** The outbox of one peer. */
 export class Outbox {
   readonly #peer: Peer;
-  #first: Entry | undefined;
-  #last: Entry | undefined;
-  /** The first message that the peer was not offered yet. */
-  #unoffered: Entry | undefined;
+  readonly #unoffered = new Queue<Entry>();
+  /** Those that the peer was offered, and has not handed back. */
+  readonly #echoes = new Queue<Entry>();
   /** All that was ever added, offered to the peer, and taken or refused by it. */
   #addedBytes = 0;
   #offeredBytes = 0;
   #takenBytes = 0;
   #confirmedBytes = 0;
-  readonly #waiters: { readonly addedBytes: number; resolve(): void }[] = [];
+  readonly #waiters = new Queue<{ readonly addedBytes: number; resolve(): void }>();
 
   constructor(peer: Peer) {
     this.#peer = peer;
@@ -81,11 +83,7 @@ export class Outbox {
   }
 
   add(publisher: Publisher, topic: string, payload: Buffer): void {
-    const entry: Entry = { publisher, topic, payload, isRefused: false, next: undefined };
-    if (this.#last === undefined) this.#first = entry;
-    else this.#last.next = entry;
-    this.#last = entry;
-    this.#unoffered ??= entry;
+    this.#unoffered.push({ publisher, topic, payload, isRefused: false });
     this.#addedBytes += payload.length + overheadBytes;
     this.#offer();
   }
@@ -95,23 +93,23 @@ export class Outbox {
    * If the program has published the very same bytes, it does not matter which is which.
    */
   takeEcho({ topic, payload }: ReceivedMessage): boolean {
-    const entry = this.#first;
+    const entry = this.#echoes.first;
     if (entry?.topic !== topic || !entry.payload.equals(payload)) return false;
-    do this.#dropFirst();
-    while (this.#first?.isRefused);
+    do this.#echoes.shift();
+    while (this.#echoes.first?.isRefused);
     return true;
   }
 
   #offer(): void {
-    while (this.#unoffered !== undefined && this.#offeredBytes - this.#takenBytes <= waitingMaxBytes) {
-      const entry = this.#unoffered;
-      this.#unoffered = entry.next;
+    while (this.#unoffered.size > 0 && this.#offeredBytes - this.#takenBytes <= waitingMaxBytes) {
+      const entry = this.#unoffered.shift()!;
+      this.#echoes.push(entry);
       this.#offeredBytes += entry.payload.length + overheadBytes;
       this.#peer.enqueue(entry.topic, entry.payload, howToPublish).then(
         () => this.#taken(entry),
         (error: Error) => {
           entry.isRefused = true;
-          while (this.#first?.isRefused) this.#dropFirst();
+          while (this.#echoes.first?.isRefused) this.#echoes.shift();
           entry.publisher.refused(error);
           this.#taken(entry);
         },
@@ -122,13 +120,8 @@ export class Outbox {
   #taken({ payload }: Entry): void {
     this.#takenBytes += payload.length + overheadBytes;
     this.#offer();
-    while (this.#waiters[0] !== undefined && this.#waiters[0].addedBytes <= this.#takenBytes) {
+    while (this.#waiters.first !== undefined && this.#waiters.first.addedBytes <= this.#takenBytes) {
       this.#waiters.shift()!.resolve();
     }
-  }
-
-  #dropFirst(): void {
-    this.#first = this.#first!.next;
-    if (this.#first === undefined) this.#last = undefined;
   }
 }
