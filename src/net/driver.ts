@@ -55,6 +55,7 @@ const keepAliveMs = 20_000;
 export class Driver<C extends Core<AnyMessage>, Event>
   implements ClassicOwner, NativeOwner, DetectionOwner, TlsAcceptorOwner
 {
+  inputAt = 0;
   readonly reads = new ReadSlices();
   readonly writes = new WriteCoalescing(() => this.#settle());
   readonly #options: DialectOptions;
@@ -731,14 +732,17 @@ export class Driver<C extends Core<AnyMessage>, Event>
    * Node.js reads sockets before it runs timers. But the core must know of the pause before it judges old messages.
    */
   #inputTime(): number {
-    const at = now();
-    if (at <= this.#timerAt) return at;
-    this.#wake();
-    return now();
+    this.inputAt = now();
+    if (this.inputAt > this.#timerAt) {
+      this.#wake();
+      this.inputAt = now();
+    }
+    return this.inputAt;
   }
 
   readonly #wake = (): void => {
     const at = now();
+    this.inputAt = at;
     const byMs = at - Math.max(this.#timerAt, this.#timerSetAt);
     this.#overload.timerFired(at, byMs);
     if (byMs > lateMs) this.#patientUntil = at + lateMs;

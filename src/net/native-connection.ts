@@ -37,6 +37,8 @@ export interface NativeLimits {
 
 /** Receives the events of a native connection. */
 export interface NativeOwner extends ConnectionOwner {
+  /** The time of the latest input to the core. */
+  readonly inputAt: number;
   readonly reads: ReadSlices;
   /** Gets the connections that have something to write. The owner has them flushed after the input. */
   readonly writes: { add(connection: NativeConnection): void };
@@ -65,6 +67,8 @@ export class NativeConnection extends Connection {
   #isCongested = false;
   #isCongestionTold = false;
   #streamWrites = 0;
+  /** When the last new batch was sent, by the clock of the core. */
+  #batchAt = Number.NEGATIVE_INFINITY;
   #unreportedBytes = 0;
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
@@ -173,10 +177,14 @@ export class NativeConnection extends Connection {
       message.batch.hold?.();
       this.#held.push(message.batch);
     }
-    // The publisher waits for this reader. So it goes before the other copies, and before the publisher's own work.
-    if (message.type === "straight" && message.wantsReceipt) {
-      this.#write();
-      return;
+    if (message.type === "straight") {
+      // A single new batch goes before the publisher's own work. So does any whose receipt the publisher waits for.
+      const isSingle = message.ageMs === 0 && this.#owner.inputAt - this.#batchAt >= streamPauseMaxMs;
+      if (message.ageMs === 0) this.#batchAt = this.#owner.inputAt;
+      if (isSingle || message.wantsReceipt) {
+        this.#write();
+        return;
+      }
     }
     const isAwaited = !this.isAwaited && this.#isUrgent(message);
     if (isAwaited) this.isAwaited = true;

@@ -309,20 +309,22 @@ function straight(number: number, wantsReceipt = false): Straight {
   return { type: "straight", number, heard: 0, ageMs: 0, audience: 0, isRetained: true, wantsReceipt, batch };
 }
 
-test("a batch whose receipt is awaited is written within the input, before the other copies", async () => {
+test("a single batch is written within the input, and so is one whose receipt is awaited", async () => {
   const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
   const writes = countWrites();
-  from.send(link, straight(1));
+  from.send(link, { ...straight(1), ageMs: 250 });
   expect(writes.count).toBe(0);
-  from.send(link, straight(2, true));
+  from.send(link, straight(2), straight(3));
   expect(writes.count).toBe(1);
+  from.send(link, straight(4, true));
+  expect(writes.count).toBe(2);
 });
 
 test.each([
   [10, false, 20],
-  [0.1, false, 9],
-  [0.1, true, 20],
+  [0.05, false, 10],
+  [0.05, true, 20],
 ])("of twenty batches %f ms apart (unref: %s), %i have a write of their own", async (apartMs, isUnref, expected) => {
   const [from, to] = [await startToy(), await startToy()];
   const link = await linked(from, to);
