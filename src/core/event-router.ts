@@ -267,7 +267,7 @@ export class EventRouter {
         if (event.hasRestarted) parts.straight.moved(now);
         parts.state.moved(now, event.record.id);
         this.#findWay(now, event);
-        parts.direct.resume(now, event.record);
+        parts.sessions.resume(now, event.record);
         // A peer that comes back into a distrusted directory causes no `changed`.
         if (event.before === undefined) parts.topics.memberChanged(now, event.record.id);
         parts.topics.checkNeighbors(now);
@@ -280,8 +280,8 @@ export class EventRouter {
         parts.state.moved(now, event.record.id);
         parts.topics.memberChanged(now, event.record.id);
         this.#avoidRelay(event);
-        if (event.change === "dead") parts.direct.ended(now, event.record, "dead");
-        else if (event.change === "leave") parts.direct.ended(now, event.record, "left");
+        if (event.change === "dead") parts.sessions.ended(now, event.record, "dead");
+        else if (event.change === "leave") parts.sessions.ended(now, event.record, "left");
         if (event.record.id !== parts.self.contact.id) {
           parts.effects.notify({ type: event.change, peer: parts.states.stateOf(event.record) });
         }
@@ -326,18 +326,16 @@ export class EventRouter {
       // Direct messages
       case "direct":
         if (event.message.about === 0) parts.effects.notify(event);
-        else parts.straight.takeDetour(now, event.message);
+        else parts.straight.receiveRelayed(now, event.message);
         break;
       case "sent":
       case "send-failed":
-        if (!parts.straight.detourEnded(now, event.token, event.type === "sent")) parts.effects.notify(event);
-        break;
       case "answered":
       case "unanswered":
         parts.effects.notify(event);
         break;
       case "corresponds":
-        parts.direct.accept(now, event.link, event.contact, event.message);
+        parts.sessions.accept(now, event.link, event.contact, event.message);
         break;
       default:
         event satisfies never;

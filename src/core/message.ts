@@ -206,7 +206,7 @@ export type DirectKind = "message" | "question" | "answer" | "failure" | "no-han
 /** All kinds, in the order of their numbers on the wire. */
 export const directKinds = ["message", "question", "answer", "failure", "no-handler"] as const;
 
-/** A message to one peer, on a separate link or through a neighbor. */
+/** A frame of a session's reliable lane: messages to one peer, on their link or through a neighbor. */
 export interface Direct {
   readonly type: "direct";
   readonly to: PeerId;
@@ -669,6 +669,8 @@ export const relayCapability = 64;
 export const undialableBit = 128;
 /** The capability bit of a peer that understands {@link TopicNews} and {@link Forward}, and compares the set `topics`. */
 export const topicsCapability = 256;
+/** The capability bit of a peer that takes {@link Direct} and {@link Receipt} on a standing link without a channel. */
+export const sessionCapability = 512;
 /** The capability bits that a peer names to its neighbors. */
 export const peerCapabilities =
-  copiesCapability | historyCapability | straightCapability | relayCapability | topicsCapability;
+  copiesCapability | historyCapability | straightCapability | relayCapability | topicsCapability | sessionCapability;

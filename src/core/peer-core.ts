@@ -13,7 +13,6 @@ import type { Batch } from "./batch.js";
 import type { Publisher, PublishRequest } from "./broadcast/publisher.js";
 import type { ClassicMessage, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
-import type { DirectMessages, DirectRequest } from "./direct/direct.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
 import { EventRouter } from "./event-router.js";
 import { inReleaseOrder } from "./history/sequencer.js";
@@ -33,6 +32,7 @@ import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-ev
 import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
 import type { PeerRecord, PeerState, Tags } from "./record.js";
+import type { DirectRequest, Sessions } from "./session/sessions.js";
 import { feedNonceMin } from "./state/feed.js";
 import type { EntryRequest } from "./state/replica.js";
 import type { SharedState } from "./state/state.js";
@@ -89,8 +89,17 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts = new PeerParts(self, config, makeClassic, random, effects);
     this.inspection = new Inspection(this.#parts);
     this.#router = new EventRouter(this.#parts);
-    const { checker, registration, straight, direct, calls, requestedDials, relays, dialability } = this.#parts;
-    this.#users = [checker, registration, straight.partners, direct, calls, requestedDials, relays, dialability];
+    const { checker, registration, sessions, calls, requestedDials, relays, dialability } = this.#parts;
+    this.#users = [
+      checker,
+      registration,
+      sessions.dialer,
+      sessions.context.directLinks,
+      calls,
+      requestedDials,
+      relays,
+      dialability,
+    ];
     this.#parts.links.owner = this.#linkOwner();
   }
 
@@ -137,6 +146,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#hasLeft = true;
     this.#parts.publisher.leave(now);
     this.#parts.straight.leave(now);
+    this.#parts.sessions.leave(now);
     this.#router.drain(now);
     this.#linksAt(now).leave();
     this.#parts.state.leave();
@@ -147,7 +157,6 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.relays.stop();
     this.#parts.calls.leave();
     this.#parts.requestedDials.leave();
-    this.#parts.direct.leave(now);
     this.#router.drain(now);
     this.#parts.registration.leave(now);
     this.#parts.classic.leave();
@@ -175,22 +184,22 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.publisher.pauseMs(now);
   }
 
-  /** See {@link DirectMessages.prepareLink}. */
+  /** See {@link Sessions.prepareLink}. */
   prepareLink(now: number, id: PeerId): void {
     this.#linksAt(now);
-    this.#parts.direct.prepareLink(now, id);
+    this.#parts.sessions.prepareLink(now, id);
   }
 
   /** Sends messages to one peer. The outcome is a `sent` or `send-failed` event with the request's token. */
   send(now: number, request: DirectRequest): void {
     this.#linksAt(now);
-    this.#parts.direct.send(now, request);
+    this.#parts.sessions.send(now, request);
     this.#router.drain(now);
   }
 
   /** The caller no longer waits for the answer to this question. */
   forget(token: number): void {
-    this.#parts.direct.forget(token);
+    this.#parts.sessions.forget(token);
   }
 
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
@@ -347,7 +356,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Routes the events of the links to the parts. */
   #linkOwner(): LinkOwner {
-    const { links, overlay, keepalive, straight, calls, relays, directory } = this.#parts;
+    const { links, overlay, keepalive, straight, sessions, calls, relays, directory } = this.#parts;
     return {
       linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote, "native"),
       linkEnded: (now, link) => this.#userOf(link).linkEnded(now, link),
@@ -373,6 +382,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         if (neighbor !== undefined) keepalive.progressed(now, neighbor);
       },
       receiveStraight: (now, standing, message) => straight.receive(now, standing, message),
+      receiveReliable: (now, standing, message) => sessions.receive(now, standing, standing.hello.self.id, message),
       receiveRelayed: (now, standing, message) => this.#receiveRelayed(now, standing, message),
       needsCall: (id) => relaysOf(directory.table.get(id)).length > 0,
       call: (now, id) => calls.want(now, id),
@@ -562,7 +572,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         break;
       case "direct":
       case "receipt":
-        parts.direct.take(now, link, neighbor.contact.id, message);
+        parts.sessions.receive(now, link, neighbor.contact.id, message);
         break;
       case "probe-request":
         parts.checker.secondOpinion(now, message.subject, false);

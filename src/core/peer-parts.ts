@@ -7,7 +7,6 @@ import { Broadcast, type BroadcastEvent } from "./broadcast/broadcast.js";
 import { OwnEpoch, Publisher, type PublisherEvent } from "./broadcast/publisher.js";
 import type { ClassicMessage, ClassicSide, ClassicSideEvent, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
-import { type DirectEvent, DirectMessages } from "./direct/direct.js";
 import { Directory, type DirectoryEvent } from "./directory/directory.js";
 import { FirstCopy } from "./directory/first-copy.js";
 import { isObserver } from "./directory/observer.js";
@@ -42,6 +41,7 @@ import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
 import { type PeerState, profileOf } from "./record.js";
+import { type SessionEvent, Sessions } from "./session/sessions.js";
 import { noSignatures, type Signatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
 import { type StraightEvent, StraightWay } from "./straight/straight.js";
@@ -84,7 +84,7 @@ export type PartEvent =
   | FlapDampingEvent
   | DirectoryEvent
   | ComparisonEvent
-  | DirectEvent
+  | SessionEvent
   | StateEvent
   | TopicsEvent
   | InventoryEvent
@@ -120,7 +120,7 @@ export class PeerParts {
   readonly gaps: Gaps;
   readonly directory: Directory;
   readonly topics: Topics;
-  readonly direct: DirectMessages;
+  readonly sessions: Sessions;
   readonly state: SharedState;
   readonly suspicion: Suspicion;
   readonly checker: Checker;
@@ -246,7 +246,7 @@ export class PeerParts {
         patience: () => health.patience,
         neighbors,
         isDirectoryKnown,
-        isSendingTo: (id) => this.direct.isSendingTo(id),
+        isSendingTo: (id) => this.sessions.isSendingTo(id),
       },
       io,
     );
@@ -274,33 +274,17 @@ export class PeerParts {
     );
     const anyRelay = () => this.relays.first;
     this.dialability = new Dialability(self, self.testsAddress ?? false, { ...dialing, anyRelay, neighbors }, io);
-    this.direct = new DirectMessages(
-      self,
-      {
-        members,
-        signatures,
-        neighbors,
-        isLinkedTo: (id) => links.isStandingTo(id),
-        wasHeardSince: (id, since) => links.wasHeardSince(id, since),
-        isTransferringOn: (link) => links.isTransferringOn(link),
-        maxPayloadBytes: config.maxPayloadBytes,
-      },
-      io,
-    );
+    const { topics } = this;
+    const { maxPayloadBytes } = config;
+    this.sessions = new Sessions(self, { links, members, topics, signatures, neighbors, maxPayloadBytes }, io);
     this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);
     this.straight = new StraightWay(
-      self,
       config,
       {
-        links,
-        members,
-        neighbors,
-        isSuspect: (id) => members.statusOf(id) === "suspect",
-        isDirectoryKnown,
-        topics: this.topics,
+        sessions: this.sessions,
         keepalive: this.keepalive,
+        isDirectoryKnown,
         chooseTree: (now) => this.broadcast.chooseTree(now, epoch),
-        sendDirect: (now, request) => this.direct.send(now, request),
       },
       io,
     );

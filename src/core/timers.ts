@@ -44,8 +44,9 @@ const timerNames = [
   "fetch-topics",
   "send-topics",
 
-  // direct/
-  "retry-direct-messages",
+  // session/, legacy/
+  "close-direct-links",
+  "retransmit",
 
   // state/
   "send-entries",
@@ -72,13 +73,13 @@ const timerNames = [
   "tend-links", // IDLE: 1 s after a shuffle or a check has opened a channel
   "close-idle-links", // IDLE while a standing link has no channel: every 10 s
 
-  // straight/
+  // straight/, session/dialer.ts
   "tell-interest",
   "write-held",
   "ask-all-readers",
-  "dial-partners",
+  "dial-sessions",
   "build-links",
-  "check-partners",
+  "check-readers",
 
   // alarms.ts
   "ring-alarms",

@@ -6,10 +6,10 @@ import type { PeerRequests } from "../../src/api/runner.js";
 import type { Address } from "../../src/core/address.js";
 import { type Batch, type Envelope, NewBatch } from "../../src/core/batch.js";
 import type { PublishRequest } from "../../src/core/broadcast/publisher.js";
-import type { DirectRequest } from "../../src/core/direct/direct.js";
 import type { PeerId } from "../../src/core/identity.js";
 import type { NeighborState, PeerEvent } from "../../src/core/peer-events.js";
 import type { PeerState, Tags } from "../../src/core/record.js";
+import type { DirectRequest } from "../../src/core/session/sessions.js";
 
 export const address = "10.0.0.1:5000" as Address;
 export const id = "0123456789abcdef0123456789abcdef" as PeerId;

@@ -15,10 +15,13 @@ import type { DownReason, Effects, LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
 import {
   type Channel,
+  type Direct,
   type Hello,
   type Message,
+  type Receipt,
   type RelayMessage,
   type StraightMessage,
+  sessionCapability,
   straightCapability,
   undialableBit,
 } from "../message.js";
@@ -59,6 +62,7 @@ export interface LinkOwner {
   /** A standing link has come up, has ended, or is no longer congested. */
   standingChanged(now: number, standing: StandingLink): void;
   receiveStraight(now: number, standing: StandingLink, message: StraightMessage): void;
+  receiveReliable(now: number, standing: StandingLink, message: Direct | Receipt): void;
   receiveRelayed(now: number, standing: StandingLink, message: RelayMessage): void;
   /** Whether a peer must be called, because it can't be dialed. */
   needsCall(id: PeerId): boolean;
@@ -86,6 +90,8 @@ class Connection {
   hello: Hello | undefined = undefined;
   hasGreeted = false;
   isStanding = false;
+  /** Whether the reliable lane of a session needs no channel on it. */
+  hasSession = false;
   isCongested = false;
   /** Something went unanswered, and nothing has arrived since. */
   isDoubted = false;
@@ -308,7 +314,7 @@ export class StandingLinks {
     return this.#connections.has(link);
   }
 
-  sendStraight(standing: StandingLink, message: StraightMessage | RelayMessage): void {
+  sendStraight(standing: StandingLink, message: StraightMessage | RelayMessage | Direct | Receipt): void {
     this.#write(standing, message);
   }
 
@@ -436,6 +442,8 @@ export class StandingLinks {
     this.#heard(now, connection);
     if (connection.isStanding && straightTypes.has(message.type)) {
       this.owner.receiveStraight(now, connection as StandingLink, message as StraightMessage);
+    } else if (connection.hasSession && (message.type === "direct" || message.type === "receipt")) {
+      this.owner.receiveReliable(now, connection as StandingLink, message);
     } else if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
     else if (connection.isStanding && message.type === "progress") this.#progressed(now, connection);
     else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
@@ -535,6 +543,7 @@ export class StandingLinks {
     const isAble = (capabilities & straightCapability) !== 0 && network === this.#self.network;
     if (!isAble || connection.isStanding || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.isStanding = true;
+    connection.hasSession = (capabilities & sessionCapability) !== 0;
     this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);
   }
 

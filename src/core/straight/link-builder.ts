@@ -6,8 +6,8 @@
 import type { Keepalive } from "../links/keepalive.js";
 import type { PartIo } from "../part.js";
 import { jittered } from "../random.js";
+import type { Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timers.js";
-import type { Partners } from "./partners.js";
 
 /**
  * The pause between two dials grows by this for each reader. A handshake takes some 3 ms of processor time, so a whole
@@ -28,7 +28,7 @@ const buildMs = 20_000;
 
 /** The dials of one publisher that nothing waits for. */
 export class LinkBuilder {
-  readonly #partners: Partners;
+  readonly #sessions: Sessions;
   readonly #io: Pick<PartIo<never>, "timers" | "random">;
   readonly #timer: Timer;
   readonly #keepalive: Pick<Keepalive, "queueingDelayMs">;
@@ -36,12 +36,12 @@ export class LinkBuilder {
   #firstLookAt = never;
 
   constructor(
-    partners: Partners,
+    sessions: Sessions,
     keepalive: Pick<Keepalive, "queueingDelayMs">,
     io: Pick<PartIo<never>, "timers" | "random">,
   ) {
     this.#keepalive = keepalive;
-    this.#partners = partners;
+    this.#sessions = sessions;
     this.#io = io;
     this.#timer = io.timers.add("build-links", (now) => this.#dialNext(now));
   }
@@ -60,20 +60,21 @@ export class LinkBuilder {
     this.#timer.clear();
     if (now > this.#until) return;
     this.#firstLookAt = Math.min(this.#firstLookAt, now);
-    const all = this.#partners.present(now);
-    const unlinked = all.filter((one) => !this.#partners.isLinked(now, one));
+    const { table, dialer } = this.#sessions;
+    const all = table.present(now);
+    const unlinked = all.filter((one) => !dialer.isLinked(now, one));
     if (unlinked.length === 0) return;
     const firstAt = now + (now < this.#firstLookAt + newcomerMs ? 0 : newcomerMs);
     for (const one of unlinked) one.buildAt ??= firstAt + this.#io.random.below(acceptPauseMs * all.length);
-    const next = unlinked.find(({ dialAt, buildAt, reach }) => now >= Math.max(dialAt, buildAt!) && reach !== "legacy");
+    const next = unlinked.find((one) => now >= one.buildAt! && dialer.mayBuild(now, one));
     // A slow handshake is waited for. More of them would only make it slower.
     const isQueueing = this.#io.timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs;
-    const hasRoom = !this.#partners.isDialing && !isQueueing;
-    if (next !== undefined && hasRoom) this.#partners.build(now, next);
+    const hasRoom = !dialer.isDialing && !isQueueing;
+    if (next !== undefined && hasRoom) dialer.build(now, next);
     this.#pause(now);
   }
 
   #pause(now: number): void {
-    this.#timer.set(now + jittered(this.#io.random, pausePerReaderMs * this.#partners.present(now).length));
+    this.#timer.set(now + jittered(this.#io.random, pausePerReaderMs * this.#sessions.table.present(now).length));
   }
 }

@@ -1,31 +1,29 @@
 /**
- * Straight to the reader: a publisher sends each batch itself to every peer that it has a link to. Nobody relays,
- * announces or verifies it, because the link proves the origin. A tree reaches the rest, while `link-builder.ts` makes
- * more links. In a small network the publisher dials all at once.
+ * Which way a broadcast takes. A publisher gives each batch to the session of every peer that it has a link to. Nobody
+ * relays, announces or verifies it, because the link proves the origin. A tree reaches the rest, while
+ * `link-builder.ts` makes more links. In a small network the publisher dials all at once.
  *
- * Gossip is the safety net. If a reader stops confirming, the others announce what it lacks, and then trees take over.
- * `dispatch.ts` publishes, `partner.ts` holds what is due to one process, and `partners.ts` finds the links.
+ * Gossip is the safety net. If a reader stops acknowledging, the others announce what it lacks, and then trees take over.
  */
-
-import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
+import { type Batch, lastOfBatch, type MessageId, unretainedSeqMin } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
 import type { PeerId } from "../identity.js";
-import { OwnInterest } from "../legacy/interest.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLink } from "../links/standing-links.js";
-import { type Direct, type Forward, type Hello, listMax, type Straight, type StraightMessage } from "../message.js";
+import { type Direct, type Forward, type Hello, listMax, type StraightMessage } from "../message.js";
 import { smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
-import type { Gap, PeerSelf } from "../peer-events.js";
-import type { Timer } from "../timers.js";
-import type { Topics } from "../topics/topics.js";
-import { type DetourSources, Detours } from "./detours.js";
+import type { Gap } from "../peer-events.js";
+import { ackDelayMs, parcelBytesOf } from "../session/broadcast-lane.js";
+import { fingerprintOf } from "../session/remote-process.js";
+import type { Session, SessionContext } from "../session/session.js";
+import type { SessionTable } from "../session/session-table.js";
+import { gridMs, type Sessions } from "../session/sessions.js";
+import { never, type Timer } from "../timers.js";
 import { Dispatch, holdMs } from "./dispatch.js";
+import { InterestRounds } from "./interest-rounds.js";
 import { LinkBuilder } from "./link-builder.js";
-import { markOf, type Partner } from "./partner.js";
-import { Partners, type PartnersSources } from "./partners.js";
-import { type Parcel, parcelBytesOf } from "./send-queue.js";
 import { Uplink } from "./uplink.js";
 
 /** Events of the straight way. */
@@ -49,141 +47,79 @@ export type StraightEvent =
   | { readonly type: "gap"; readonly gap: Gap };
 
 /** What the straight way needs of the other parts. */
-export interface StraightSources
-  extends Pick<PartnersSources, "links" | "members" | "neighbors">,
-    Pick<DetourSources, "sendDirect"> {
-  readonly topics: Topics;
+export interface StraightSources {
+  readonly sessions: Sessions;
   readonly keepalive: Pick<Keepalive, "queueingDelayMs">;
   /** The tree for a batch of this peer. */
   chooseTree(now: number): PeerId;
-  isSuspect(id: PeerId): boolean;
   isDirectoryKnown(): boolean;
 }
 
-/** A wait until partners have confirmed a version of this peer's interest. */
-interface Round {
-  readonly version: number;
-  partners: readonly Partner[];
-  readonly deadline: number;
-  readonly end: (now: number) => void;
-}
-
-/** A receipt waits this long for a batch in the other direction to ride on. */
-const receiptDelayMs = 1_500;
-/** For retained batches, that wait is as many times as long as the network has this many peers, up to a limit. */
-const peersPerLaziness = 6;
-const lazinessMax = 20;
-/** Deadlines are rounded up to this, so that they share their wake-ups. */
-const gridMs = 250;
-/** A link without batches is closed after this time. It costs nothing meanwhile, and a new one costs a handshake. */
-const idleMs = 300_000;
+/**
+ * Trees take over for a reader that never had a link after this many dials. Until then it fetches what the others
+ * announce: it may only be too busy to accept, and trees would double the work of all peers.
+ */
+const firstDialsMax = 5;
+/** A batch whose copies are larger than this takes a tree, on which the publisher sends fewer. */
+const copiesMaxBytes = 4_194_304;
 /** If a publisher ends within this time after a batch, some reader may lack that. */
 const recentMs = 60_000;
-/** How long a newcomer's list waits for a publisher that does not answer. */
-const collectMaxMs = 1_000;
 /** Limit for the batches that wait for the record of their publisher. */
 const earlyMaxBytes = 16_777_216;
 
 /** One peer's part in the straight way. */
 export class StraightWay {
-  readonly partners: Partners;
   readonly uplink: Uplink;
-  readonly #self: PeerSelf;
   readonly #config: PeerConfig;
   readonly #sources: StraightSources;
+  readonly #context: SessionContext;
+  readonly #table: SessionTable;
   readonly #io: PartIo<StraightEvent>;
-  readonly #interestTimer: Timer;
   readonly #checkTimer: Timer;
   readonly #dispatch: Dispatch;
   readonly #builder: LinkBuilder;
-  readonly #detours: Detours;
-  readonly #interest = new OwnInterest();
-  #rounds: Round[] = [];
-  /** Callers of {@link tellAll} whose round has not begun. */
-  readonly #untold: (() => void)[] = [];
+  readonly #rounds: InterestRounds;
   readonly #early = new Map<StandingLink, StraightMessage[]>();
   #earlyBytes = 0;
   #hasUsedTable = false;
   #hasLeft = false;
 
-  constructor(self: PeerSelf, config: PeerConfig, sources: StraightSources, io: PartIo<StraightEvent>) {
-    this.#self = self;
+  constructor(config: PeerConfig, sources: StraightSources, io: PartIo<StraightEvent>) {
+    const { sessions } = sources;
     this.#config = config;
     this.#sources = sources;
+    this.#context = sessions.context;
+    this.#table = sessions.table;
     this.#io = io;
     this.uplink = new Uplink(config.overlay.activeViewMax);
-    this.partners = new Partners(
-      self,
-      {
-        ...sources,
-        interest: this.#interest,
-        topicsOf: ({ id, epoch }) => sources.topics.of(id, epoch),
-        isLegacy: ({ id }) => sources.topics.isLegacy(id),
-        isTableFresh: () => sources.topics.isFresh,
-        checkBy: (at) => this.#checkBy(at),
-        receiptDelayMs: ({ id }, isRetained) => receiptDelayMs * (isRetained ? this.#lazinessFor(id) : 1),
-        confirmed: (now, parcel, by) => this.#dispatch.received(now, parcel, by),
-        unwanted: (_now, parcel) => this.#dispatch.unwanted(parcel),
-        lost: (now, partner) => this.#giveUp(now, partner),
-      },
-      io,
-    );
-    this.#detours = new Detours({
-      sendDirect: sources.sendDirect,
-      isListed: (partner) => sources.members.get(partner.process.id)?.epoch === partner.process.epoch,
-    });
-    this.#dispatch = new Dispatch(this.partners, {
-      timers: io.timers,
-      neighborsMax: config.overlay.activeViewMax,
-      detours: this.#detours,
-      uplink: this.uplink,
-      isSuspect: (partner) => sources.isSuspect(partner.process.id),
-      isObserver: (partner) => isObserver(sources.members.get(partner.process.id) ?? { tags: {} }),
-    });
-    this.#builder = new LinkBuilder(this.partners, sources.keepalive, io);
-    this.#interestTimer = io.timers.add("tell-interest", (now) => this.#tellInterest(now));
-    this.#checkTimer = io.timers.add("check-partners", (now) => this.#check(now));
+    this.#dispatch = new Dispatch(sessions, this.uplink, config.overlay.activeViewMax);
+    this.#builder = new LinkBuilder(sessions, sources.keepalive, io);
+    this.#rounds = new InterestRounds(sessions);
+    this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
+    sessions.context.observer = {
+      acked: this.#dispatch.acked,
+      unwanted: this.#dispatch.unwanted,
+      linkLost: (now, session) => this.#linkLost(now, session),
+      lost: (now, session) => this.#giveUp(now, session),
+    };
   }
 
   /** Whether the network is small enough for the straight way. */
   get isSmall(): boolean {
     const { directory, broadcast } = this.#config;
-    return directory.directory === "full" && this.#sources.members.present <= broadcast.straightPeersMax;
-  }
-
-  /** Whether the network is so small that all peers keep links to each other. */
-  get #isTiny(): boolean {
-    return this.isSmall && this.#sources.members.present <= smallNetworkMax;
-  }
-
-  /**
-   * In a large network each publisher is seldom heard, so nearly every batch would cost each reader a frame for its
-   * receipt. Comparisons find a lost retained batch within seconds anyway, so these receipts wait longer there.
-   */
-  #lazinessFor(id: PeerId): number {
-    const { members, topics } = this.#sources;
-    if (members.present <= smallNetworkMax || topics.isLegacy(id)) return 1;
-    return Math.min(lazinessMax, members.present / peersPerLaziness);
-  }
-
-  /** A partner that confirms nothing for this long is stalled. After twice the time it is unreachable. */
-  #stalledMsOf({ receiptDelayMs: delayMs }: Partner): number {
-    // The partner may count a few more peers than this one, and so be lazier.
-    const marginMs = gridMs + this.#config.links.probeTimeoutMs + (delayMs > receiptDelayMs ? delayMs / 2 : 0);
-    return (Math.max(delayMs, receiptDelayMs) + marginMs) * this.#io.timers.slowdown;
+    return directory.directory === "full" && this.#context.members.present <= broadcast.straightPeersMax;
   }
 
   /** Whether a known peer can't be reached straight. */
   get needsTree(): boolean {
-    return [...this.partners.known()].some((one) => one.isPresent && this.#dispatch.needsTree(one));
+    return [...this.#table.all].some((one) => one.isPresent && this.#needsTree(one));
   }
 
-  /** Whether a connection to a process should stay while no part uses it. */
-  wants(now: number, { self: { id }, epoch }: Hello): boolean {
-    const { members } = this.#sources;
-    if (this.#isTiny && members.isPresent(id) && members.get(id)!.epoch === epoch) return true;
-    const partner = this.partners.find({ id, epoch });
-    return partner?.isPresent === true && (partner.isAwaited || now - partner.heardAt < idleMs);
+  /** Whether a connection to a process should stay while no part uses it. In a tiny network, all do. */
+  wants(now: number, hello: Hello): boolean {
+    const { members } = this.#context;
+    const isListed = members.isPresent(hello.self.id) && members.get(hello.self.id)?.epoch === hello.epoch;
+    return (isListed && this.isSmall && members.present <= smallNetworkMax) || this.#sources.sessions.wants(now, hello);
   }
 
   // Publishing
@@ -195,90 +131,100 @@ export class StraightWay {
 
   /** Sends a retained batch to all peers. @returns their number; undefined if a tree must carry the batch */
   publish(now: number, batch: Batch, isAwaited: boolean): number | undefined {
-    const { members, neighbors } = this.#sources;
-    // A tool that visits should not dial everybody for its one message.
-    const isVisit = members.present > neighbors().length + 1 && isObserver({ tags: this.#self.tags ?? {} });
-    const suits = this.isSmall && this.#sources.isDirectoryKnown() && !isVisit && this.#dispatch.suits(now, batch);
-    const readers = suits ? this.#publishOnLinks(now, batch, isAwaited) : undefined;
+    const all = this.isSmall && this.#sources.isDirectoryKnown() && !this.#isVisit ? this.#table.present(now) : [];
+    const readers = this.#shouldSendDirectly(now, batch, all)
+      ? this.#publishOnLinks(now, batch, isAwaited, all)
+      : undefined;
     if (readers === undefined && this.#dispatch.isHolding) this.#dispatch.writeHeld(now);
     return readers;
   }
 
+  /** A tool that visits should not dial everybody for its one message. */
+  get #isVisit(): boolean {
+    const { members, neighbors, self } = this.#context;
+    return self.tags !== undefined && isObserver({ tags: self.tags }) && members.present > neighbors().length + 1;
+  }
+
+  #shouldSendDirectly(now: number, { payloadBytes }: Batch, all: readonly Session[]): boolean {
+    if (all.length === 0 || !this.uplink.takes(now, payloadBytes, all.length)) return false;
+    if (all.length > this.#config.overlay.activeViewMax && payloadBytes * all.length > copiesMaxBytes) return false;
+    for (const session of all) if (session.reach !== "fine" && this.#needsTree(session)) return false;
+    return true;
+  }
+
+  /** Whether only a tree reaches a reader. For a suspect it does not: a frozen peer would delay those behind it. */
+  #needsTree(session: Session): boolean {
+    if (session.reach !== "unreachable") return session.reach === "legacy";
+    return (session.isCapable || session.dials > firstDialsMax) && !this.#isSuspect(session);
+  }
+
   /** Sends a batch on the links that work, and has a tree bring it to the rest. @returns undefined if they are too few */
-  #publishOnLinks(now: number, batch: Batch, isAwaited: boolean): number | undefined {
-    const all = this.partners.present(now);
-    const isServed = (one: Partner): boolean => one.reach === "fine" && this.partners.isLinked(now, one);
-    if (this.#isTiny || all.every(isServed)) return this.#dispatch.send(now, batch, true, isAwaited);
+  #publishOnLinks(now: number, batch: Batch, isAwaited: boolean, all: readonly Session[]): number | undefined {
+    const { members, topics } = this.#context;
+    const { dialer } = this.#sources.sessions;
+    const isServed = (one: Session): boolean => one.reach === "fine" && dialer.isLinked(now, one);
+    if (members.present <= smallNetworkMax || all.every(isServed))
+      return this.#dispatch.send(now, batch, true, isAwaited, all);
     this.#builder.published(now);
     const readers = all.filter(isServed);
     // The rest pass it on along the tree, mostly to peers that have it. With fewer links, the tree alone is cheaper.
     if (2 * readers.length < all.length || all.length - readers.length > listMax) return undefined;
     // A peer of release 0.3 forwards nothing.
-    if (this.#sources.topics.isMixed) return undefined;
+    if (topics.isMixed) return undefined;
     const rest = all.filter((one) => !isServed(one));
     const tree = this.#sources.chooseTree(now);
     // If the root lacks the batch, it travels up the tree as well, and each of the rest causes some two spare copies.
     if (4 * rest.length > all.length && rest.some(({ process }) => process.id === tree)) return undefined;
-    const forward: Forward = { tree, to: rest.map(({ mark }) => mark >>> 0) };
-    this.#dispatch.send(now, batch, true, isAwaited, { readers, forward });
+    const forward: Forward = { tree, to: rest.map(({ fingerprint }) => fingerprint >>> 0) };
+    this.#dispatch.send(now, batch, true, isAwaited, readers, forward);
     this.#relay(now, batch, forward);
     return all.length;
   }
 
   #relay(now: number, id: MessageId, { tree, to }: Forward): void {
-    const isFor = (peer: PeerId, epoch: number): boolean => to.includes(markOf(peer, epoch) >>> 0);
+    const isFor = (peer: PeerId, epoch: number): boolean => to.includes(fingerprintOf(peer, epoch) >>> 0);
     this.#io.emit(now, { type: "relay", id, tree, isFor });
   }
 
   /** Sends a batch to the peers that subscribe to it. @returns their number, with those whose interest is unknown */
   publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
-    if (!this.#hasUsedTable) this.#refreshTable(now);
-    const readers = this.#dispatch.send(now, batch, false, isAwaited);
+    if (!this.#hasUsedTable) {
+      this.#hasUsedTable = true;
+      this.#context.topics.refreshOnce(now, (then) => {
+        for (const session of this.#table.all) this.#interestChanged(then, session);
+      });
+    }
+    const readers: Session[] = [];
+    for (const session of this.#table.present(now)) if (session.broadcast.reads(batch.topics)) readers.push(session);
+    this.#dispatch.send(now, batch, false, isAwaited, readers);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
-    if (this.#dispatch.confirmed.length > 0) this.#checkTimer.setBy(now);
-    return readers;
+    if (this.#dispatch.settled.length > 0) this.#checkTimer.setBy(now);
+    return readers.length;
   }
 
-  #refreshTable(now: number): void {
-    this.#hasUsedTable = true;
-    this.#sources.topics.refreshOnce(now, (then) => {
-      for (const partner of this.partners.known()) this.#interestChanged(then, partner);
-    });
+  #interestChanged(now: number, session: Session): void {
+    const { broadcast, interest, process } = session;
+    if (broadcast.queue.next === undefined) return;
+    if (interest.theirs === undefined && this.#context.topics.isLegacy(process.id)) interest.ask(now);
+    broadcast.interestChanged(now);
+    this.#context.connect(now, session);
+    if (this.#dispatch.settled.length > 0) this.#checkTimer.setBy(now);
   }
 
-  #interestChanged(now: number, partner: Partner): void {
-    if (partner.queue.next === undefined) return;
-    if (partner.interest === undefined && this.#sources.topics.isLegacy(partner.process.id))
-      partner.askForInterest(now);
-    partner.interestChanged(now);
-    this.partners.connect(now, partner);
-    if (this.#dispatch.confirmed.length > 0) this.#checkTimer.setBy(now);
-  }
-
-  /** See {@link Detours.ended}. */
-  detourEnded(now: number, token: number, hasArrived: boolean): boolean {
-    const isDetour = this.#detours.ended(now, token, hasArrived);
-    // The direct messages are in the middle of their work.
-    if (isDetour) this.#checkTimer.setBy(now);
-    return isDetour;
-  }
-
-  /** Writes what is held, and asks for receipts, because this peer will leave. @returns the unconfirmed parcels */
+  /** Writes what is held, and asks for acks, because this peer will leave. @returns the unacknowledged parcels */
   drain(now: number): number {
     this.#dispatch.askAll(now, true);
     let count = 0;
-    for (const { queue, reach, detoured } of this.partners.known())
-      count += detoured + (reach === "fine" ? queue.size : 0);
+    for (const { broadcast, reach } of this.#table.all)
+      count += broadcast.relayed + (reach === "fine" ? broadcast.queue.size : 0);
     return count;
   }
 
   leave(now: number): void {
-    for (const partner of this.partners.known()) partner.release(now);
-    for (const partner of this.partners.known()) {
-      if (partner.link === undefined || partner.queue.next !== undefined) this.#spread(now, partner);
-      if (Number.isFinite(partner.receiptAt)) partner.sendReceipt("nothing");
+    for (const { broadcast } of this.#table.all) broadcast.release(now);
+    for (const session of this.#table.all) {
+      if (session.link === undefined || session.broadcast.queue.next !== undefined) this.#spread(now, session);
     }
-    this.partners.leave();
     this.#builder.stop();
     this.#hasLeft = true;
   }
@@ -287,342 +233,281 @@ export class StraightWay {
 
   /** A subscription has begun. `*` stands for all topics. `isExact`: it reads all that `topic` stands for. */
   subscribed(now: number, topic: string, isExact = true): void {
-    const { topics } = this.#sources;
+    const { topics, ownInterest } = this.#context;
     topics.count("subscribes", topic, 1, isExact);
     topics.announce(now);
-    if (this.#interest.count(topic, 1)) this.#interestTimer.setBy(now);
+    if (ownInterest.count(topic, 1)) this.#rounds.timer.setBy(now);
   }
 
-  /** A subscription has ended. This is no input: others are told when the next batch comes. */
+  /** A subscription has ended. Sets no timer: others are told when the next batch comes. */
   unsubscribed(topic: string, isExact = true): void {
-    this.#sources.topics.count("subscribes", topic, -1, isExact);
-    this.#interest.count(topic, -1);
+    this.#context.topics.count("subscribes", topic, -1, isExact);
+    this.#context.ownInterest.count(topic, -1);
   }
 
   /** Calls back when all living peers know this peer's interest, or send it everything. */
   tellAll(now: number, end: () => void): void {
-    this.#sources.topics.poll(now, "write", (then) => {
-      this.#untold.push(end);
-      this.#checkTimer.setBy(then);
-    });
+    this.#context.topics.poll(now, "write", (then) => this.#rounds.tellLegacy(then, end));
   }
 
-  /** Calls back when the batches have come that publishers hold for this peer. */
+  /** See {@link InterestRounds.collectHeld}. */
   collectHeld(now: number, end: (now: number) => void): void {
-    const publishers = [...this.partners.known()].filter(
-      ({ isWatching, retainedSeq, link }) => (isWatching || retainedSeq > 0) && link !== undefined,
-    );
-    this.#beginRound(now, publishers, now + collectMaxMs, end);
+    this.#rounds.collectHeld(now, end);
   }
 
   /** See `IsComing`. The message is still to come on a link that works, so it is held or under way. */
-  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = Number.NEGATIVE_INFINITY): boolean {
-    const partner = this.partners.find({ id: origin, epoch });
-    if (partner?.link === undefined || !partner.isPresent || partner.retainedSeq === 0) return false;
-    const since = seq === partner.retainedSeq + 1 ? Math.max(partner.retainedAt, knownSince) : partner.retainedAt;
-    return seq > partner.retainedSeq && now < since + 3 * holdMs * this.#io.timers.slowdown;
+  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = -never): boolean {
+    const session = this.#table.find(origin, epoch);
+    if (session?.link === undefined || !session.isPresent) return false;
+    const { retainedSeq, retainedAt } = session.broadcast;
+    const since = seq === retainedSeq + 1 ? Math.max(retainedAt, knownSince) : retainedAt;
+    return retainedSeq > 0 && seq > retainedSeq && now < since + 3 * holdMs * this.#io.timers.slowdown;
   }
 
-  receive(now: number, standing: StandingLink, message: StraightMessage): void {
+  receive(now: number, standing: StandingLink, frame: StraightMessage): void {
+    const { self, members, links, topics, ownInterest } = this.#context;
+    const {
+      self: { id: origin },
+      epoch,
+    } = standing.hello;
     // Without a secret, anybody can greet in this peer's name.
-    if (standing.hello.self.id === this.#self.contact.id) return;
-    if (this.#hasLeft || this.#postpones(standing, message)) return;
-    const partner = this.partners.speaker(now, standing);
-    const { id: origin, epoch } = partner.process;
-    const queuedBytes = partner.queue.bytes;
-    switch (message.type) {
-      case "straight":
-        this.#take(now, standing, partner, message);
-        if (this.#interest.hasChanged) {
-          this.#interestTimer.setBy(now + holdMs);
-          this.#sources.topics.announce(now + holdMs);
+    if (this.#hasLeft || origin === self.contact.id) return;
+    const isEarly = frame.type === "straight" && members.get(origin) === undefined;
+    if ((isEarly || this.#early.size > 0) && this.#postpones(standing, frame, isEarly)) return;
+    const session = this.#table.onLink(now, standing);
+    const { broadcast, interest } = session;
+    const queuedBytes = broadcast.queue.bytes;
+    session.broadcastUsedAt = now;
+    if (!session.isPresent) this.#table.outdate();
+    switch (frame.type) {
+      case "straight": {
+        const { batch, ageMs, forward } = frame;
+        // The link proves only who has sent the batch.
+        if (batch.origin !== origin || batch.epoch !== epoch) links.cut(standing.link);
+        else if (broadcast.receive(now, frame)) {
+          if (frame.isRetained) {
+            this.#table.present(now);
+            this.#io.emit(now, {
+              type: "first-hand",
+              batch,
+              ageMs,
+              isForAll: (frame.audience | 0) === this.#table.audience,
+            });
+            if (forward !== undefined) this.#relay(now, batch, forward);
+          } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
         }
-        partner.confirm(now, message.heard);
+        if (ownInterest.hasChanged) {
+          this.#rounds.timer.setBy(now + holdMs);
+          topics.announce(now + holdMs);
+        }
+        if (frame.heard > 0) broadcast.acked(now, frame.heard);
         break;
+      }
       case "straight-receipt":
-        partner.confirm(now, message.heard, message.version);
-        if (standing.isCongested && message.wants === "interest" && partner.isWatching) break;
-        if (message.wants === "interest") partner.tellInterest(now, this.#interest.whole());
-        else if (message.wants === "receipt") partner.sendReceipt("nothing");
+        if (frame.version > 0) interest.acked(now, frame.version);
+        broadcast.acked(now, frame.heard);
+        if (frame.wants === "receipt") broadcast.sendAck("nothing");
+        else if (frame.wants === "interest" && !(standing.isCongested && interest.isWatching)) interest.tell(now);
         break;
       case "interest":
-        partner.heardInterest(now, message);
+        interest.receive(now, frame);
         break;
       case "dropped": {
-        const gap = partner.takeDrop(message);
+        const gap = broadcast.receiveDrop(frame);
         if (gap !== undefined) this.#io.emit(now, { type: "gap", gap });
         break;
       }
       case "spread":
-        this.#io.emit(now, { type: "incomplete", origin, epoch, seq: message.seq, count: message.count });
+        this.#io.emit(now, { type: "incomplete", origin, epoch, seq: frame.seq, count: frame.count });
         break;
     }
-    this.#report(now, partner.queue.bytes < queuedBytes);
+    this.#report(now, broadcast.queue.bytes < queuedBytes);
   }
 
-  /** A direct message has come in place of a frame of the straight way. */
-  takeDetour(now: number, message: Direct): void {
-    const { origin: id, epoch, address } = message.batch;
-    const batch = this.#detours.take(now, this.partners.sender({ id, epoch, address }), message);
+  /** The reliable lane has brought an unretained batch, or a warning: see {@link InterestRounds.warn}. */
+  receiveRelayed(now: number, frame: Direct): void {
+    const { origin: id, epoch, address } = frame.batch;
+    const session = this.#table.open({ id, epoch, address });
+    session.isCapable = true;
+    if (frame.about < unretainedSeqMin) {
+      session.interest.outdate(now, frame.about);
+      this.#checkTimer.setBy(now);
+      return;
+    }
+    const batch = session.broadcast.receiveRelayed(frame);
     if (batch !== undefined) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
-    this.#checkBy(now);
   }
 
   // Other inputs
 
   /** A standing link has come up, has ended, or takes bytes again. */
   linkChanged(now: number, standing: StandingLink): void {
-    const isOpen = this.#sources.links.isOpen(standing);
-    if (!isOpen) this.#takeEarly(standing);
-    const partner = this.partners.find({ id: standing.hello.self.id, epoch: standing.hello.epoch });
-    if (partner === undefined || this.#hasLeft) return;
-    if (partner.link === standing && !isOpen) {
-      // Receipts for the head of a long backlog hide a stall. The next link must not carry that backlog again.
-      const { first, writtenBytes } = partner.queue;
-      const isBehind = writtenBytes > 0 && now - first!.publishedAt > this.#stalledMsOf(partner);
-      if (isBehind && partner.reach === "fine") this.#overdue(now, partner);
-      partner.attach(now, undefined);
-      // Its publisher may have died in the middle of sending.
-      const { id: origin, epoch } = partner.process;
-      if (now - partner.retainedAt < 2 * this.#stalledMsOf(partner)) {
-        this.#io.emit(now, { type: "incomplete", origin, epoch, seq: 1, count: partner.retainedSeq });
-      }
-      if (partner.queue.all().some(({ isAwaited }) => isAwaited)) this.#dispatch.askAll(now, true);
-    }
-    partner.write(now);
-    this.partners.connect(now, partner);
+    if (!this.#context.links.isOpen(standing)) this.#takeEarly(standing);
+    this.#sources.sessions.linkChanged(now, standing);
   }
 
   /** The directory or the neighbors have changed. */
   moved(now: number): void {
-    this.partners.outdate();
-    if (this.partners.size + this.#early.size > 0) this.#checkTimer.setBy(now);
+    this.#table.outdate();
+    if (this.#table.all.size + this.#early.size > 0) this.#checkTimer.setBy(now);
   }
 
   /** The table has new topics of a peer. */
   topicsChanged(now: number, id: PeerId): void {
-    const record = this.#sources.members.get(id);
-    const partner = record === undefined ? undefined : this.partners.find(record);
-    if (partner !== undefined) this.#interestChanged(now, partner);
+    for (const session of this.#table.ofPeer(id)) this.#interestChanged(now, session);
   }
 
   /** A peer of an older release has come, or the last one has gone. */
   mixedChanged(now: number): void {
-    const { topics } = this.#sources;
-    for (const partner of this.partners.known()) {
-      if (!topics.isLegacy(partner.process.id)) partner.forgetInterest();
-      this.#interestChanged(now, partner);
+    for (const session of this.#table.all) {
+      if (!this.#context.topics.isLegacy(session.process.id)) session.interest.end();
+      this.#interestChanged(now, session);
     }
     this.#checkTimer.setBy(now);
   }
 
-  /** This process was stopped or blocked. Receipts may wait unread. */
+  /** This process was stopped or blocked. Acks may wait unread. */
   wasAway(now: number): void {
-    for (const partner of this.partners.known()) if (partner.waitingSince < now) partner.waitingSince = now;
-  }
-
-  #take(now: number, standing: StandingLink, partner: Partner, message: Straight): void {
-    const { batch, ageMs, isRetained, audience } = message;
-    // The link proves only who has sent the batch.
-    if (batch.origin !== partner.process.id || batch.epoch !== partner.process.epoch) {
-      this.#sources.links.cut(standing.link);
-    } else if (!partner.take(now, message)) return;
-    else if (!isRetained) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
-    else {
-      const isForAll = (audience | 0) === this.partners.audience(now);
-      this.#io.emit(now, { type: "first-hand", batch, ageMs, isForAll });
-      if (message.forward !== undefined) this.#relay(now, batch, message.forward);
-    }
+    for (const { broadcast } of this.#table.all) if (broadcast.waitingSince < now) broadcast.waitingSince = now;
   }
 
   /** An application must know a peer before it gets its messages. So they wait for the record, with all behind them. */
-  #postpones(standing: StandingLink, message: StraightMessage): boolean {
-    const early = this.#early.size === 0 ? undefined : this.#early.get(standing);
-    const isDue = message.type !== "straight" || this.#sources.members.get(standing.hello.self.id) !== undefined;
-    if (early === undefined && isDue) return false;
-    if (early === undefined) this.#early.set(standing, [message]);
-    else early.push(message);
-    this.#earlyBytes += earlyBytesOf(message);
-    if (this.#earlyBytes > earlyMaxBytes) this.#sources.links.cut(standing.link);
+  #postpones(standing: StandingLink, frame: StraightMessage, isEarly: boolean): boolean {
+    const early = this.#early.get(standing);
+    if (early === undefined && !isEarly) return false;
+    if (early === undefined) this.#early.set(standing, [frame]);
+    else early.push(frame);
+    this.#earlyBytes += earlyBytesOf(frame);
+    if (this.#earlyBytes > earlyMaxBytes) this.#context.links.cut(standing.link);
     return true;
   }
 
   #takeEarly(standing: StandingLink): StraightMessage[] {
     const early = this.#early.get(standing) ?? [];
     this.#early.delete(standing);
-    for (const message of early) this.#earlyBytes -= earlyBytesOf(message);
+    for (const frame of early) this.#earlyBytes -= earlyBytesOf(frame);
     return early;
-  }
-
-  #tellInterest(now: number): void {
-    this.#interestTimer.clear();
-    const pages = this.#interest.takeChanges();
-    for (const partner of this.partners.known()) {
-      if (!partner.isWatching) continue;
-      partner.tellInterest(now, pages);
-      this.partners.connect(now, partner);
-    }
-    const { version } = this.#interest;
-    const awaited = new Set(this.#rounds.flatMap((round) => (round.version === version ? round.partners : [])));
-    for (const partner of awaited) if (!partner.isWatching) partner.askForHeld(version);
-  }
-
-  /** Tells the peers that a poll does not reach. One round serves all that wait. */
-  #tellUntold(now: number): void {
-    const { topics } = this.#sources;
-    const ends = this.#untold.splice(0);
-    const partners = this.partners.present(now).filter((one) => topics.isLegacy(one.process.id));
-    for (const partner of partners) if (!partner.isWatching) partner.tellInterest(now, this.#interest.whole());
-    this.#beginRound(now, partners, Number.POSITIVE_INFINITY, () => {
-      for (const end of ends) end();
-    });
-  }
-
-  /** All rounds of one turn share the next version. */
-  #beginRound(now: number, partners: readonly Partner[], deadline: number, end: Round["end"]): void {
-    if (partners.every(({ reach }) => reach === "legacy")) {
-      end(now);
-      return;
-    }
-    this.#rounds.push({ version: this.#interest.version + 1, partners, deadline, end });
-    this.#interestTimer.setBy(now);
-    this.#checkTimer.setBy(now);
   }
 
   /** Emits at the end of an input, because the publisher goes on at once. */
   #report(now: number, hasMoreRoom: boolean): void {
-    const { confirmed } = this.#dispatch;
-    if (confirmed.length > 0) {
-      for (const { batch, readers } of confirmed.splice(0))
-        this.#io.emit(now, { type: "reader-confirmed", batch, readers });
+    const { settled } = this.#dispatch;
+    if (settled.length > 0) {
+      for (const { frame, readers } of settled.splice(0))
+        this.#io.emit(now, { type: "reader-confirmed", batch: frame.batch, readers });
     }
     if (hasMoreRoom) this.#io.emit(now, { type: "readers-have-room" });
-    if (this.#rounds.length === 0) return;
-    for (const round of this.#rounds.splice(0)) {
-      // A suspect stays in the round: it may be cleared while others are still awaited.
-      round.partners = round.partners.filter((one) => this.#isAwaited(one, round));
-      if (!round.partners.some((one) => this.#seemsAlive(one)) || now >= round.deadline) round.end(now);
-      else {
-        this.#rounds.push(round);
-        this.#checkBy(round.deadline);
-      }
-    }
+    if (this.#rounds.open.length > 0) this.#rounds.settle(now);
   }
 
-  /** A round without a deadline tells the interest. It is over for a partner that the table serves again. */
-  #isAwaited(partner: Partner, { version, deadline }: Round): boolean {
-    return partner.isPresent && !isTold(partner, version) && (partner.isWatching || Number.isFinite(deadline));
+  // The safety net
+
+  #isSuspect({ process }: Session): boolean {
+    return this.#context.members.statusOf(process.id) === "suspect";
   }
 
-  /** A peer without neighbors buries nobody, so its suspects may stay forever. */
-  #seemsAlive({ reach, process: { id } }: Partner): boolean {
-    return reach === "fine" || this.#sources.neighbors().length > 0 || !this.#sources.isSuspect(id);
+  /** A reader that acknowledges nothing for this long is stalled. After twice the time it is unreachable. */
+  #stalledMsOf({ broadcast: { expectedDelayMs: delayMs } }: Session): number {
+    // The reader may count a few more peers than this one, and so be lazier.
+    const marginMs = gridMs + this.#config.links.probeTimeoutMs + (delayMs > ackDelayMs ? delayMs / 2 : 0);
+    return (Math.max(delayMs, ackDelayMs) + marginMs) * this.#io.timers.slowdown;
   }
 
-  #checkBy(at: number): void {
-    this.#checkTimer.setBy(Math.ceil(at / gridMs) * gridMs);
-  }
-
-  /** Sends the receipts that found no ride, and gives up on partners that confirm nothing. */
+  /** Sends the acks that could not be piggybacked, and gives up on readers that acknowledge nothing. */
   #check(now: number): void {
+    const { dialer } = this.#sources.sessions;
     this.#checkTimer.clear();
     for (const standing of [...this.#early.keys()]) {
-      if (this.#sources.members.get(standing.hello.self.id) === undefined) continue;
-      for (const message of this.#takeEarly(standing)) this.receive(now, standing, message);
+      if (this.#context.members.get(standing.hello.self.id) === undefined) continue;
+      for (const frame of this.#takeEarly(standing)) this.receive(now, standing, frame);
     }
-    this.partners.present(now);
-    if (this.#untold.length > 0) this.#tellUntold(now);
-    for (const partner of this.partners.known()) {
-      if (now >= partner.receiptAt) partner.sendReceipt("nothing");
-      if (!partner.isPresent || !partner.isAwaited) partner.waitingSince = Number.POSITIVE_INFINITY;
-      else if (this.partners.isUndialed(partner)) partner.waitingSince = now;
-      else {
-        partner.wait(now);
-        if (partner.link === undefined) this.partners.connect(now, partner);
+    this.#table.refresh(now);
+    this.#rounds.beginUntold(now);
+    for (const session of this.#table.all) {
+      const lane = session.broadcast;
+      if (now >= lane.ackAt) lane.sendAck("nothing");
+      else if (lane.ackAt !== never) this.#context.checkBy(lane.ackAt);
+      if (!session.isPresent || !lane.isAwaited) {
+        lane.waitingSince = never;
+        continue;
       }
-      const stalledMs = this.#stalledMsOf(partner);
-      // The partner is still reading, so the batch that it must confirm is on its way.
-      const progressAt = partner.link?.progressAt ?? Number.NEGATIVE_INFINITY;
-      const dueAt = Math.max(partner.waitingSince, progressAt) + stalledMs;
-      if (now >= dueAt) this.#overdue(now, partner);
-      this.#checkBy(Math.min(partner.receiptAt, Math.max(dueAt, partner.waitingSince + stalledMs)));
+      if (dialer.isUndialed(session)) lane.waitingSince = now;
+      else {
+        lane.expectAck(now);
+        if (session.link === undefined) dialer.connect(now, session);
+      }
+      // While the reader reports progress, the batch that it must acknowledge is on its way.
+      const dueAt = () => Math.max(lane.waitingSince, session.link?.progressAt ?? -never) + this.#stalledMsOf(session);
+      if (now >= dueAt()) this.#overdue(now, session);
+      this.#context.checkBy(dueAt());
     }
     this.#report(now, true);
   }
 
-  #overdue(now: number, partner: Partner): void {
-    partner.waitingSince = now;
+  #overdue(now: number, session: Session): void {
+    session.broadcast.waitingSince = now;
     // A suspect is soon dead or back. Its queue waits for that, as no other way would reach it either.
-    if (partner.reach === "fine" || this.#sources.isSuspect(partner.process.id)) {
-      if (partner.reach === "fine") partner.reach = "stalled";
-      partner.isLagging = true;
-      this.#spread(now, partner);
+    if (session.reach === "fine" || this.#isSuspect(session)) {
+      if (session.reach === "fine") session.reach = "stalled";
+      session.broadcast.isLagging = true;
+      this.#spread(now, session);
       return;
     }
-    partner.reach = "unreachable";
-    this.#giveUp(now, partner);
-    const { version } = this.#interest;
-    if (partner.isWatching && !isTold(partner, version)) this.#detours.warn(now, partner, version);
+    session.reach = "unreachable";
+    this.#giveUp(now, session);
+    this.#rounds.warn(now, session);
     // The answer shows when a link works again.
-    partner.askForInterest(now);
-    this.partners.connect(now, partner);
+    session.interest.ask(now);
+    this.#context.connect(now, session);
   }
 
-  /** Empties the queue of a partner that has ended, or can't be reached straight. */
-  #giveUp(now: number, partner: Partner): void {
-    const { queue, isPresent, retainedAt, retainedSeq } = partner;
-    if (isPresent) this.#spread(now, partner);
-    else if (now - retainedAt < recentMs) {
-      this.#io.emit(now, {
-        type: "incomplete",
-        origin: partner.process.id,
-        epoch: partner.process.epoch,
-        seq: 1,
-        count: retainedSeq,
-      });
-    }
-    // After a split, TCP may wait as long again before it resends. A new link is quicker.
-    if (partner.link !== undefined) this.#sources.links.doubt(partner.link);
-    partner.attach(now, undefined);
-    while (queue.size > 0) {
-      const parcel = queue.shift();
-      if (parcel.isRetained) continue;
-      if (isPresent) this.#dispatch.detour(now, partner, parcel);
-      else {
-        partner.lose(parcel);
-        this.#dispatch.unwanted(parcel);
-      }
-    }
+  #linkLost(now: number, session: Session): void {
+    const { queue } = session.broadcast;
+    const stalledMs = this.#stalledMsOf(session);
+    // Acks for the head of a long backlog hide a stall. The next link must not carry that backlog again.
+    const isBehind = queue.writtenCount > 0 && now - queue.first!.publishedAt > stalledMs;
+    if (isBehind && session.reach === "fine") this.#overdue(now, session);
+    // The process may have died in the middle of sending.
+    this.#announceFrom(now, session, 2 * stalledMs);
+    if (queue.toArray().some(({ isAwaited }) => isAwaited)) this.#dispatch.askAll(now, true);
+  }
+
+  /** Empties the lane of a process that has ended, or that no link reaches. */
+  #giveUp(now: number, session: Session): void {
+    if (session.isPresent) this.#spread(now, session);
+    else this.#announceFrom(now, session, recentMs);
+    // After a split, TCP may wait as long again before it retransmits. A new link is quicker.
+    session.detach(now);
+    session.broadcast.giveUp(now);
     this.#checkTimer.setBy(now);
   }
 
+  /** Announces the batches of a process, if its last one is so recent that other readers may lack it. */
+  #announceFrom(now: number, { process: { id: origin, epoch }, broadcast }: Session, withinMs: number): void {
+    if (now - broadcast.retainedAt >= withinMs) return;
+    this.#io.emit(now, { type: "incomplete", origin, epoch, seq: 1, count: broadcast.retainedSeq });
+  }
+
   /**
-   * Asks all others to announce the retained batches that a partner has not confirmed. Announcements reach every peer,
-   * so once is enough: under overload all partners stall, and a request for each would add to the load.
+   * Asks all others to announce the retained batches that a reader has not acknowledged. Announcements reach every
+   * peer, so once is enough: under overload all readers stall, and a request for each would add to the load.
    */
-  #spread(now: number, { queue }: Partner): void {
-    const isNew = ({ isRetained, isSpread }: Parcel): boolean => isRetained && !isSpread;
-    const parcels = queue.all().filter(isNew);
+  #spread(now: number, { broadcast: { queue } }: Session): void {
+    const parcels = queue.toArray().filter(({ frame, isSpread }) => frame.isRetained && !isSpread);
     if (parcels.length === 0) return;
     for (const parcel of parcels) parcel.isSpread = true;
-    const { origin, epoch, seq } = parcels[0]!.batch;
-    const count = lastOfBatch(parcels.at(-1)!.batch) - seq + 1;
-    for (const other of this.partners.known()) {
-      if (other.link === undefined || other.reach !== "fine") continue;
-      other.release(now);
-      this.#sources.links.sendStraight(other.link, { type: "spread", seq, count });
+    const { origin, epoch, seq } = parcels[0]!.frame.batch;
+    const count = lastOfBatch(parcels.at(-1)!.frame.batch) - seq + 1;
+    for (const { link, reach, broadcast } of this.#table.all) {
+      if (link === undefined || reach !== "fine") continue;
+      broadcast.release(now);
+      broadcast.send({ type: "spread", seq, count });
     }
     this.#io.emit(now, { type: "incomplete", origin, epoch, seq, count });
   }
 }
 
-/** Whether a partner sends all that a version of this peer's interest names. One that never had a link sends everything. */
-function isTold({ reach, isCapable, confirmedVersion, warnedVersion }: Partner, version: number): boolean {
-  if (reach === "legacy" || (reach === "unreachable" && !isCapable)) return true;
-  return Math.max(confirmedVersion, warnedVersion) >= version;
-}
-
-function earlyBytesOf(message: StraightMessage): number {
-  if (message.type === "straight") return parcelBytesOf(message.batch) + 512 * message.batch.topics.length;
-  return message.type === "interest" ? 512 * (1 + message.added.length + message.removed.length) : 100;
+function earlyBytesOf(frame: StraightMessage): number {
+  if (frame.type === "straight") return parcelBytesOf(frame.batch) + 512 * frame.batch.topics.length;
+  return frame.type === "interest" ? 512 * (1 + frame.added.length + frame.removed.length) : 100;
 }

@@ -1,5 +1,5 @@
 /** Tells from the delay of receipts how many copies of a batch the publisher's uplink carries. */
-import type { Parcel } from "./send-queue.js";
+import type { Parcel } from "../session/broadcast-lane.js";
 
 /** The uplink is full if a receipt takes this long while this many bytes wait. */
 const tardyMs = 500;

@@ -1,7 +1,8 @@
 /** The questions of a run. Each has a payload of its own, and its answer names the question and the asked peer. */
-import type { DirectRequest } from "../../core/direct/direct.js";
+
 import type { Direct } from "../../core/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
+import type { DirectRequest } from "../../core/session/sessions.js";
 import type { TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import type { Life } from "./life.js";

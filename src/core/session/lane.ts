@@ -1,0 +1,97 @@
+/**
+ * The send queue of a lane, and all limits on what a session holds for a process that does not read.
+ *
+ * | lane | carries | when it is full |
+ * |---|---|---|
+ * | control | acks, cancellations, credits | never refused: each belongs to a call or a frame that was admitted |
+ * | reliable | messages and questions to one peer | the call fails with `busy` |
+ * | | replies | an answer is replaced by a short failure |
+ * | drop-oldest | broadcasts | the oldest is dropped. Gossip repairs it, or the reader is told of its loss |
+ *
+ * In front of these, `api/send-line.ts` holds what the application has queued.
+ */
+import { broken } from "../invariant.js";
+import { Queue } from "../queue.js";
+
+/** Limits of the reliable lane. */
+export const reliableLimits = {
+  /** Unacknowledged payload. More would congest a link that others share: the driver allows 1 MiB. */
+  windowBytes: 786_432,
+  /** Unacknowledged frames, because empty payloads take memory too. */
+  windowFrames: 1_024,
+  /** Queued messages and questions. A single one may be larger. */
+  requestBytes: 16_777_216,
+  requests: 10_000,
+  /** Queued answers of all sessions together. Beyond it, each session still has room for one window. */
+  allReplyBytes: 268_435_456,
+  /** A process for which this many replies wait gets no question accepted. It retransmits them. */
+  replies: 100_000,
+  /** Failures that are kept for absent askers, in all sessions together. The longest absent lose theirs first. */
+  allParkedReplies: 100_000,
+  /** Everything queued fails after this time without an ack, even if the process counts as alive. */
+  timeoutMs: 30_000,
+} as const;
+
+/** Limits of the drop-oldest lane. All sessions share the memory of a batch. */
+export const broadcastLimits = {
+  /** Unacknowledged batches: 1 Gbit/s at a round trip of 30 ms. */
+  windowBytes: 4_194_304,
+  /** From here on the publisher waits, as long as the reader keeps acknowledging. */
+  backlogBytes: 8_388_608,
+  /** Beyond this the oldest batch is dropped. */
+  queueBytes: 33_554_432,
+} as const;
+
+/** Limits for the frames of other peers that wait for a session's dial. With all dials, that is 16 MiB. */
+export const transitLimits = { frames: 64, frameBytes: 4_096 } as const;
+
+/** Items stay until a cumulative ack covers them. The written ones come first. Fields are read-only outside. */
+export class Lane<Item extends { readonly bytes: number }> extends Queue<Item> {
+  bytes = 0;
+  writtenCount = 0;
+  writtenBytes = 0;
+  /** The oldest item that is not written. */
+  next: Item | undefined = undefined;
+
+  override push(item: Item): void {
+    super.push(item);
+    this.bytes += item.bytes;
+    this.next ??= item;
+  }
+
+  /** {@link next} was written. */
+  advance(): void {
+    this.writtenBytes += (this.next ?? broken("only a queued item is written")).bytes;
+    this.next = ++this.writtenCount < this.size ? this.at(this.writtenCount) : undefined;
+  }
+
+  /** Go-back-N: all items must be written again, because their route has changed. */
+  rewind(): void {
+    this.writtenCount = this.writtenBytes = 0;
+    this.next = this.first;
+  }
+
+  override shift(): Item {
+    const item = super.shift() ?? broken("only a queued item is removed");
+    this.bytes -= item.bytes;
+    if (this.writtenCount === 0) this.next = this.first;
+    else {
+      this.writtenCount--;
+      this.writtenBytes -= item.bytes;
+    }
+    if (this.size === 0 && (this.bytes !== 0 || this.writtenBytes !== 0)) broken("an empty lane has no bytes");
+    return item;
+  }
+
+  /** Removes the unwritten items that match. @returns them, in order */
+  takeUnwritten(matches: (item: Item) => boolean): Item[] {
+    const taken: Item[] = [];
+    for (const [index, item] of this.takeAll().entries()) {
+      if (index >= this.writtenCount && matches(item)) taken.push(item);
+      else super.push(item);
+    }
+    for (const { bytes } of taken) this.bytes -= bytes;
+    this.next = this.at(this.writtenCount);
+    return taken;
+  }
+}

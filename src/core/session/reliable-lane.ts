@@ -1,0 +1,326 @@
+/**
+ * The reliable lane of a session, in both directions: messages, questions and replies, each once and in order. Control
+ * messages share its numbers, because a cancellation must not overtake its call, but not its limits.
+ *
+ * A reply goes to the process that has asked, whatever the directory says: the asker may be too new to be listed, or
+ * be taken for dead and still wait. An answer that can't be delivered becomes a short failure, which is parked until
+ * the asker is back.
+ */
+import { backoffMs } from "../backoff.js";
+import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
+import { broken } from "../invariant.js";
+import { questionFloorOf } from "../legacy/direct-links.js";
+import type { Direct, DirectKind } from "../message.js";
+import type { DirectFailure } from "../peer-events.js";
+import { lateMs, never } from "../timers.js";
+import { Lane, reliableLimits as limits } from "./lane.js";
+import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
+
+/** Messages that go out as one frame. */
+export interface ReliableMessages {
+  readonly kind: DirectKind;
+  /** The number of the question that this answers. Otherwise 0, but see `BroadcastLane.relay`. */
+  readonly about: number;
+  /** At least one message. The caller must not change them afterwards. */
+  readonly contents: readonly Content[];
+  /** The time of the machine's clock, in milliseconds since 1970. */
+  readonly publishedAt: number;
+  /** Control messages are never refused. Default: false. */
+  readonly isControl?: boolean;
+}
+
+/** Who is told the outcome: the application by its token, or a part of the core. */
+type Outcome = number | ((now: number, isAcked: boolean) => void);
+
+interface Entry {
+  readonly messages: ReliableMessages;
+  readonly bytes: number;
+  /** The total that it counts in. */
+  readonly load: { count: number; bytes: number };
+  /** Undefined once it is told. */
+  outcome: Outcome | undefined;
+  /** Undefined until it is first written, which gives it its numbers. */
+  batch: Batch | undefined;
+}
+
+/** The first retransmission timeout, as in RFC 6298. It doubles up to the limit. */
+const retryMs = 1_000;
+const retryMaxMs = 8_000;
+/** A link without acks is replaced after this many timeouts: three seconds at first. */
+const stuckRetries = 2;
+/** While this process is overloaded, nothing is retransmitted until the receiver has been silent for this long. */
+const overloadWaitMs = 12_000;
+/** A large frame gets the time that it needs at this speed. Older releases report no progress. */
+const slowBytesPerMs = 250;
+/** The ack of a question waits to be piggybacked on the answer. */
+const questionAckDelayMs = 50;
+/** The ack of a reply waits for the next question, but briefly: a closing responder waits for that ack. */
+const replyAckDelayMs = 5;
+
+/** Whether it replies to a question. */
+export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolean {
+  return about !== 0 && kind !== "message";
+}
+
+/** The reliable lane of one session. */
+export class ReliableLane {
+  /** What is queued, by the limit that applies. Replies have their own, because their sender can't slow down. */
+  readonly requests = { count: 0, bytes: 0 };
+  readonly replies = { count: 0, bytes: 0 };
+  readonly control = { count: 0, bytes: 0 };
+  /** The last number in each direction. */
+  sentSeq = 0;
+  receivedSeq = 0;
+  /** Whether it holds only failures for an absent asker. These cause no dials. */
+  isParked = false;
+  readonly #remote: RemoteProcess;
+  readonly #context: LaneContext;
+  readonly #queue = new Lane<Entry>();
+  #writtenOn: Route | undefined;
+  #retries = 0;
+  #retryAt = never;
+  #expiresAt = never;
+  /** The ack that this side owes. It goes back on the route of the last frame. */
+  #ackAt = never;
+  #ackRoute: Route | undefined;
+
+  constructor(remote: RemoteProcess, context: LaneContext) {
+    this.#remote = remote;
+    this.#context = context;
+  }
+
+  get isActive(): boolean {
+    return this.#queue.size > 0 && !this.isParked;
+  }
+
+  /** When {@link timeout} must run. */
+  get dueAt(): number {
+    return Math.min(this.#ackAt, this.isActive ? this.#retryAt : never);
+  }
+
+  send(now: number, messages: ReliableMessages, outcome: Outcome): void {
+    const { requests, replies } = this;
+    const wasActive = this.isActive;
+    let entry = this.#entryOf(messages, outcome);
+    if (entry.load === requests && requests.count > 0) {
+      if (requests.bytes + entry.bytes > limits.requestBytes || requests.count >= limits.requests) {
+        this.#tell(now, entry, "busy");
+        return;
+      }
+    } else if (entry.load === replies) {
+      if (replies.bytes >= limits.windowBytes && this.#context.replyBytes() >= limits.allReplyBytes)
+        entry = this.#entryOf(this.#failureFor(messages, "its answer was dropped: too many answers wait"), outcome);
+      // A peer that closes must not wait for an asker that is most likely dead.
+      if (this.#seemsDead) this.#tell(now, entry, "gone");
+    }
+    this.#push(entry);
+    if (wasActive) this.write(now);
+    else this.#restart(now);
+  }
+
+  /** The process has shown that it runs, so it gets the parked replies. */
+  resume(now: number): void {
+    if (this.isParked) this.#restart(now);
+  }
+
+  /** Writes what has room in the window, from the first unacknowledged frame if the route is new. */
+  write(now: number): void {
+    if (!this.isActive) return;
+    const queue = this.#queue;
+    const { id: to, epoch: toEpoch } = this.#remote.process;
+    const route = this.#remote.route(now);
+    const isRelayed = route !== this.#remote.ownRoute;
+    if (route !== this.#writtenOn) {
+      this.#writtenOn = route;
+      queue.rewind();
+      if (route !== undefined && !isRelayed) this.#retryLater(now);
+    }
+    if (route === undefined) return;
+    while (queue.next && queue.writtenBytes < limits.windowBytes && queue.writtenCount < limits.windowFrames) {
+      const { kind, about } = queue.next.messages;
+      const batch = queue.next.batch ?? this.#number(queue.next);
+      if (batch === undefined) return;
+      queue.advance();
+      this.#ackAt = never;
+      // Earlier numbers were acknowledged or given up, so the receiver must not wait for them.
+      const first = (queue.first?.batch ?? broken("frames are numbered in order")).seq;
+      const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard: this.receivedSeq, batch };
+      // The signature keeps a relay from forging frames in this peer's name.
+      this.#context.send(route, isRelayed ? this.#context.signatures.sign(frame) : frame);
+    }
+  }
+
+  /** The process has everything up to this number. */
+  acked(now: number, seq: number): void {
+    const queue = this.#queue;
+    const before = queue.size;
+    while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) this.#tell(now, this.#shift());
+    if (queue.size === before) return;
+    if (this.#writtenOn !== undefined && this.#writtenOn === this.#remote.ownRoute) this.#remote.prove(now);
+    if (queue.size > 0) this.#restart(now);
+  }
+
+  /** A frame has come. @returns whether it is the next one. Others are duplicates, or will be retransmitted */
+  receive(now: number, route: Route, frame: Direct): boolean {
+    const { batch, first, kind } = frame;
+    this.receivedSeq = Math.max(this.receivedSeq, first - 1);
+    const isNext = batch.seq === this.receivedSeq + 1 && (kind !== "question" || this.replies.count < limits.replies);
+    if (isNext) this.receivedSeq = lastOfBatch(batch);
+    const delayMs = kind === "question" ? questionAckDelayMs : isReply(frame) ? replyAckDelayMs : 0;
+    this.#ackAt = Math.min(this.#ackAt, now + delayMs);
+    this.#ackRoute = route;
+    this.acked(now, frame.heard);
+    this.resume(now);
+    this.sendAckBy(now);
+    if (this.#ackAt !== never) this.#remote.schedule();
+    return isNext;
+  }
+
+  /** Sends an ack that could not be piggybacked, if it is due by then. */
+  sendAckBy(at: number): void {
+    if (this.#ackAt > at || this.#ackRoute === undefined) return;
+    this.#ackAt = never;
+    const { id: to, epoch: toEpoch } = this.#remote.process;
+    const { contact, epoch: byEpoch } = this.#context.self;
+    this.#context.send(this.#ackRoute, {
+      type: "receipt",
+      to,
+      toEpoch,
+      by: contact.id,
+      byEpoch,
+      seq: this.receivedSeq,
+    });
+  }
+
+  /** The own route is gone, so a relay should take over unless a dial is quick. */
+  retrySoon(now: number): void {
+    if (!this.isActive || !this.#remote.isListed) return;
+    this.#retryAt = Math.min(this.#retryAt, now + retryMs / 10);
+    this.#remote.schedule();
+  }
+
+  /** @param latenessMs - how late the timer is. A stop of this process does not count against the receiver */
+  timeout(now: number, latenessMs: number): void {
+    if (latenessMs > lateMs) this.#expiresAt = Math.min(this.#expiresAt + latenessMs, now + limits.timeoutMs);
+    if (this.isActive && this.#retryAt <= now) {
+      if (this.#remote.isTransferring(now)) this.#restart(now);
+      else if (this.#expiresAt <= now) this.#expire(now);
+      else this.#retry(now);
+    }
+    this.sendAckBy(now);
+  }
+
+  /** Fails everything. Replies stay while their asker may run. They get new numbers; the asker ignores a second one. */
+  giveUp(now: number, failure: DirectFailure): void {
+    const keepsReplies = failure !== "left" && !this.#remote.isOver;
+    for (let left = this.#queue.size; left > 0; left--) {
+      const entry = this.#shift();
+      this.#tell(now, entry, failure);
+      if (entry.load !== this.replies || !keepsReplies) continue;
+      const { messages } = entry;
+      const reply = failure === "timeout" ? this.#failureFor(messages, "its answer could not be delivered") : messages;
+      this.#push(this.#entryOf(reply, undefined));
+    }
+    this.isParked &&= this.#queue.size > 0;
+  }
+
+  get #seemsDead(): boolean {
+    const { isListed, isConnected, process } = this.#remote;
+    return !isListed && !isConnected && this.#context.members.get(process.id)?.epoch === process.epoch;
+  }
+
+  #entryOf(messages: ReliableMessages, outcome: Outcome | undefined): Entry {
+    let bytes = 0;
+    for (const { payload } of messages.contents) bytes += payload.length;
+    const load = isReply(messages) ? this.replies : messages.isControl ? this.control : this.requests;
+    return { messages, bytes, load, outcome, batch: undefined };
+  }
+
+  #push(entry: Entry): void {
+    this.#queue.push(entry);
+    entry.load.count++;
+    entry.load.bytes += entry.bytes;
+  }
+
+  #shift(): Entry {
+    const entry = this.#queue.shift();
+    entry.load.count--;
+    entry.load.bytes -= entry.bytes;
+    return entry;
+  }
+
+  /** @returns undefined if the entry must wait for the acks of all before it */
+  #number(entry: Entry): Batch | undefined {
+    const { contact, epoch } = this.#context.self;
+    const { kind, contents, publishedAt } = entry.messages;
+    if (kind === "question" && this.sentSeq < questionFloorOf(epoch)) {
+      // The receiver skips numbers only below the first unacknowledged one.
+      if (entry !== this.#queue.first) return undefined;
+      this.sentSeq = questionFloorOf(epoch);
+    }
+    const seq = this.sentSeq + 1;
+    this.sentSeq += contents.length;
+    if (kind === "question" && typeof entry.outcome === "number")
+      this.#context.questions.numbered(entry.outcome, this.#remote.key, seq);
+    entry.batch = new NewBatch({ origin: contact.id, epoch, seq, publishedAt, address: contact.address }, contents);
+    return entry.batch;
+  }
+
+  #tell(now: number, entry: Entry, failure?: DirectFailure): void {
+    const { outcome } = entry;
+    entry.outcome = undefined;
+    if (typeof outcome === "number") this.#context.settle(now, outcome, failure);
+    else outcome?.(now, failure === undefined);
+  }
+
+  /** A short failure in place of an answer. `text` is ASCII. */
+  #failureFor(reply: ReliableMessages, text: string): ReliableMessages {
+    if (reply.kind !== "answer") return reply;
+    const payload = Uint8Array.from(text.slice(0, this.#context.maxPayloadBytes), (letter) => letter.charCodeAt(0));
+    return { ...reply, kind: "failure", contents: [{ topic: reply.contents[0]!.topic, payload }] };
+  }
+
+  /** Something has moved, so all deadlines begin again. */
+  #restart(now: number): void {
+    this.isParked = false;
+    this.#retries = 0;
+    this.#expiresAt = now + limits.timeoutMs;
+    this.#retryLater(now);
+    this.write(now);
+  }
+
+  #retryLater(now: number): void {
+    const transferMs = Math.floor((this.#queue.first?.bytes ?? 0) / slowBytesPerMs);
+    this.#retryAt = now + Math.min(backoffMs(this.#retries, retryMs, retryMaxMs) + transferMs, retryMaxMs);
+    this.#remote.schedule();
+  }
+
+  #retry(now: number): void {
+    const remote = this.#remote;
+    const { io, links } = this.#context;
+    // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
+    const since = Math.max(this.#expiresAt - limits.timeoutMs, now - overloadWaitMs);
+    const isSlow =
+      io.timers.isOverloaded && (since > now - overloadWaitMs || links.wasHeardSince(remote.process.id, since));
+    if (isSlow && remote.isConnected) {
+      // On a grid, so that all sessions share one wake-up.
+      this.#retryAt = (Math.floor(now / retryMs) + 2) * retryMs;
+      return;
+    }
+    if (remote.reroute(now, ++this.#retries % stuckRetries === 0)) this.#queue.rewind();
+    this.#retryLater(now);
+    this.write(now);
+  }
+
+  #expire(now: number): void {
+    const { isListed } = this.#remote;
+    const all = this.#queue.toArray();
+    const isAwaited = ({ outcome }: Entry) => typeof outcome === "number" && this.#context.questions.get(outcome);
+    // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
+    if (!isListed || !all.some(isAwaited)) this.giveUp(now, "timeout");
+    else for (const entry of all) if (entry.messages.kind !== "question") this.#tell(now, entry, "timeout");
+    if (this.#queue.size === 0) return;
+    if (isListed) this.#restart(now);
+    else this.isParked = true;
+  }
+}

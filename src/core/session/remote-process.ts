@@ -1,0 +1,177 @@
+/**
+ * Another process (an id and an epoch), and the route that frames take to it:
+ * 1. Its standing link, which `dialer.ts` finds or dials.
+ * 2. Without one that works, a neighbor relays the reliable lane. Unretained broadcasts then move to that lane.
+ *
+ * Before that, `straight/straight.ts` decides whether a retained broadcast takes sessions at all, or a tree.
+ */
+import type { Directory } from "../directory/directory.js";
+import type { LinkId } from "../effects.js";
+import type { Contact, Neighbor, PeerId } from "../identity.js";
+import type { DirectLinks } from "../legacy/direct-links.js";
+import type { OwnInterest } from "../legacy/interest.js";
+import { isTransferring, type StandingLink, type StandingLinks } from "../links/standing-links.js";
+import { type Direct, epochKey, type Receipt, sessionCapability } from "../message.js";
+import type { PartIo } from "../part.js";
+import type { DirectFailure, PeerSelf } from "../peer-events.js";
+import { sample } from "../random.js";
+import type { Signatures } from "../signatures.js";
+import { hashOf } from "../sync/versions.js";
+import { never } from "../timers.js";
+import type { Topics } from "../topics/topics.js";
+import type { Questions } from "./questions.js";
+
+/** One process of a peer, and where it listens. */
+export interface PeerProcess extends Contact {
+  readonly epoch: number;
+}
+
+/** Where frames of the reliable lane go: a standing link, or the link of a part, such as a neighbor's. */
+export type Route = StandingLink | LinkId;
+
+/**
+ * - `fine`: it acknowledges broadcasts in time.
+ * - `stalled`: an ack is overdue, so its neighbors announce new batches to it.
+ * - `unreachable`: that has lasted, though nobody suspects it. Trees and relays carry its batches.
+ * - `legacy`: it runs release 0.2, which has no standing links.
+ */
+export type Reach = "fine" | "stalled" | "unreachable" | "legacy";
+
+/** What sessions need of the other parts. */
+export interface SessionSources {
+  readonly links: StandingLinks;
+  readonly members: Directory["table"];
+  readonly topics: Topics;
+  readonly signatures: Signatures;
+  readonly maxPayloadBytes: number;
+  neighbors(): readonly Neighbor[];
+}
+
+/** What all sessions of a peer share. */
+export interface LaneContext extends SessionSources {
+  readonly self: PeerSelf;
+  readonly io: Pick<PartIo<never>, "timers" | "random">;
+  readonly questions: Questions;
+  readonly ownInterest: OwnInterest;
+  readonly directLinks: DirectLinks;
+  send(route: Route, frame: Direct | Receipt): void;
+  /** A drop-oldest lane has something due by this time. */
+  checkBy(at: number): void;
+  /** Reports the outcome of a request. Without a failure, it is acknowledged. */
+  settle(now: number, token: number, failure?: DirectFailure): void;
+  /** The payload of the replies in all sessions. */
+  replyBytes(): number;
+}
+
+/** A link stays this long after its last frame of the reliable lane. An ack proves it for as long. */
+export const reliableIdleMs = 60_000;
+
+/** A 32-bit hash of a process. */
+export function fingerprintOf(id: PeerId, epoch: number): number {
+  return hashOf(id, epoch, []).lower | 0;
+}
+
+/** What both lanes of a session share. */
+export abstract class RemoteProcess {
+  readonly process: PeerProcess;
+  readonly key: string;
+  /** Its hash in the checksum of a broadcast's recipients. */
+  readonly fingerprint: number;
+  link: StandingLink | undefined = undefined;
+  reach: Reach = "fine";
+  /** Whether it has shown that it has standing links. */
+  isCapable = false;
+  /** Whether it gets broadcasts: it is alive or suspect, or a neighbor. */
+  isPresent: boolean;
+  /** Dials since its last ack, and whether one is under way. */
+  dials = 0;
+  isDialing = false;
+  readonly #context: LaneContext;
+  /** When the link last proved to work in both directions. */
+  protected provenAt = -never;
+  /** Links up to this id may be stuck. The reliable lane avoids them until a dial has got through. */
+  protected stuckUpTo = -never;
+  #relay: Neighbor | undefined;
+
+  constructor({ id, address, epoch }: PeerProcess, context: LaneContext) {
+    this.process = { id, address, epoch };
+    this.key = epochKey({ origin: id, epoch });
+    this.fingerprint = fingerprintOf(id, epoch);
+    this.#context = context;
+    this.isPresent = this.isListed;
+  }
+
+  /** Finds or dials a link, if one is needed. */
+  abstract connect(now: number): void;
+
+  /** The reliable lane has a new deadline. */
+  abstract schedule(): void;
+
+  /** Whether the directory has this very process as alive or suspect. */
+  get isListed(): boolean {
+    const { members } = this.#context;
+    return members.isPresent(this.process.id) && members.get(this.process.id)?.epoch === this.process.epoch;
+  }
+
+  /** Whether the process has left, or has a successor. Unlike a death, that is certain. */
+  get isOver(): boolean {
+    const record = this.#context.members.get(this.process.id);
+    if (record === undefined || record.epoch < this.process.epoch) return false;
+    // After a clock was set back, the process with the lower epoch is the one that runs.
+    return record.epoch === this.process.epoch ? record.hasLeft : !this.isConnected;
+  }
+
+  /** The reliable lane's route without a relay, if there is one. */
+  get ownRoute(): Route | undefined {
+    const { link } = this;
+    if (link === undefined || (link.hello.capabilities & sessionCapability) === 0)
+      return this.#context.directLinks.to(this.process);
+    return link.link > this.stuckUpTo ? link : undefined;
+  }
+
+  get isConnected(): boolean {
+    return this.isDialing || this.ownRoute !== undefined;
+  }
+
+  /** Whether bulk data moves on the own route. A frame or its ack is behind that, and a copy would wait there too. */
+  isTransferring(now: number): boolean {
+    const route = this.ownRoute;
+    if (route === undefined) return false;
+    return typeof route === "number" ? this.#context.links.isTransferringOn(route) : isTransferring(now, route);
+  }
+
+  /** The route for the next frames of the reliable lane. Without an own route, this starts a dial. */
+  route(now: number): Route | undefined {
+    let own = this.ownRoute;
+    if (own === undefined) {
+      this.connect(now);
+      own = this.ownRoute;
+    }
+    if (own !== undefined) this.#relay = undefined;
+    return own ?? this.#context.neighbors().find((neighbor) => neighbor === this.#relay)?.link;
+  }
+
+  /** The process has acknowledged frames that took the own route. */
+  prove(now: number): void {
+    this.provenAt = now;
+    this.dials = 0;
+  }
+
+  /**
+   * An ack is overdue, so another neighbor becomes the relay. A link that has worked lately is given up only
+   * `isRepeated`: after a network split, TCP may wait as long again before it retransmits.
+   *
+   * @returns whether the frames must be written again
+   */
+  reroute(now: number, isRepeated: boolean): boolean {
+    const { neighbors, io, directLinks } = this.#context;
+    const route = this.ownRoute;
+    if (route !== undefined && !isRepeated && (typeof route === "number" || now - this.provenAt < reliableIdleMs))
+      return false;
+    if (typeof route === "object") this.stuckUpTo = route.link;
+    directLinks.closeTo(this.process);
+    const others = neighbors().filter(({ contact }) => contact.id !== this.process.id);
+    this.#relay = this.isListed ? sample(io.random, others, 1)[0] : undefined;
+    return true;
+  }
+}

@@ -1,0 +1,173 @@
+/** Finds the session of a process, knows which processes are present, and forgets those that have ended. */
+import { isCapable, type PeerId } from "../identity.js";
+import { isTransferring, type StandingLink } from "../links/standing-links.js";
+import { straightCapability } from "../message.js";
+import { never } from "../timers.js";
+import { fingerprintOf, type PeerProcess } from "./remote-process.js";
+import { Session, type SessionContext } from "./session.js";
+
+/** Limit for the sessions with absent processes. One that returns is told its loss, so the longest absent go first. */
+const absentMax = 256;
+/** Of so many forgotten sessions the last numbers stay, because a process that returns would repeat or drop frames. */
+const forgottenMax = 100_000;
+/** A process that publishes counts as present for this long, even if the directory does not say so yet. */
+const vouchedMs = 10_000;
+/** A process that has ended is remembered this long: second copies of its last batches may be under way. */
+const endedMs = 60_000;
+
+/** All sessions of one peer. */
+export class SessionTable {
+  /** Read-only outside. */
+  readonly all = new Set<Session>();
+  readonly ownFingerprint: number;
+  /** Readers that count as dead, and the checksum of all present processes, as of the last {@link present}. */
+  absent: readonly Session[] = [];
+  audience = 0;
+  readonly #context: SessionContext;
+  readonly #byId = new Map<PeerId, Session[]>();
+  readonly #byLink = new WeakMap<StandingLink, Session>();
+  readonly #forgotten = new Map<string, readonly [sentSeq: number, receivedSeq: number]>();
+  /** The highest number that `#forgotten` had no more room for. */
+  #forgottenSeq = 0;
+  #present: readonly Session[] = [];
+  #validUntil = -never;
+  /** Only a peer that takes part in broadcasts needs a session for each process. */
+  #hasAll = false;
+
+  constructor(context: SessionContext) {
+    this.#context = context;
+    this.ownFingerprint = fingerprintOf(context.self.contact.id, context.self.epoch);
+  }
+
+  /** The sessions with all processes of a peer. */
+  ofPeer(id: PeerId): readonly Session[] {
+    return this.#byId.get(id) ?? [];
+  }
+
+  find(id: PeerId, epoch: number): Session | undefined {
+    const sessions = this.#byId.get(id);
+    if (sessions !== undefined) for (const session of sessions) if (session.process.epoch === epoch) return session;
+    return undefined;
+  }
+
+  /** Finds or begins the session with a process. */
+  open(process: PeerProcess): Session {
+    const known = this.find(process.id, process.epoch);
+    if (known !== undefined) return known;
+    const session = new Session(process, this.#context);
+    const { reliable, key } = session;
+    [reliable.sentSeq, reliable.receivedSeq] = this.#forgotten.get(key) ?? [this.#forgottenSeq, 0];
+    this.#forgotten.delete(key);
+    this.#byId.set(process.id, [...this.ofPeer(process.id), session]);
+    this.all.add(session);
+    this.outdate();
+    if (!session.isPresent) this.#context.checkBy(this.#context.links.now);
+    return session;
+  }
+
+  /** The session to which a frame on this link belongs. A newer link replaces a quiet one, which may be dead. */
+  onLink(now: number, standing: StandingLink): Session {
+    let session = this.#byLink.get(standing);
+    // An absent session may have been forgotten.
+    if (session === undefined || !session.isPresent) {
+      session = this.open({ ...standing.hello.self, epoch: standing.hello.epoch });
+      this.#byLink.set(standing, session);
+    }
+    if (session.reach === "legacy") session.reach = "fine";
+    const { link } = session;
+    if (link === undefined || (link.link < standing.link && !isTransferring(now, link))) session.attach(now, standing);
+    return session;
+  }
+
+  /** All other processes that get this peer's broadcasts. */
+  present(now: number): readonly Session[] {
+    if (now >= this.#validUntil || !this.#hasAll) {
+      this.#hasAll = true;
+      this.outdate();
+      this.refresh(now);
+    }
+    return this.#present;
+  }
+
+  /** The directory or the neighbors have changed. */
+  outdate(): void {
+    this.#validUntil = -never;
+  }
+
+  /** Finds out which processes are present, unless that is known. */
+  refresh(now: number): void {
+    if (now < this.#validUntil) return;
+    const { members, observer } = this.#context;
+    const neighbors = this.#openExpected();
+    this.#validUntil = never;
+    const [present, absent, changed]: [Session[], Session[], Session[]] = [[], [], []];
+    for (const session of this.all) {
+      const { process, link, broadcastUsedAt, reliable } = session;
+      const isKnown = members.get(process.id)?.epoch === process.epoch;
+      const isVouched = !isKnown && link !== undefined && now < broadcastUsedAt + vouchedMs;
+      if (isVouched) this.#validUntil = Math.min(this.#validUntil, broadcastUsedAt + vouchedMs);
+      const isPresent = isVouched || neighbors.has(session) || session.isListed;
+      if (session.isPresent) session.presentAt = now;
+      if (session.isPresent !== isPresent || (session.reach === "legacy" && session.broadcast.queue.size > 0))
+        changed.push(session);
+      session.isPresent = isPresent;
+      session.isReader ||= isPresent && this.#hasAll;
+      const isIdle = reliable.dueAt === never && !reliable.isParked && !session.isDialing;
+      if (isPresent) present.push(session);
+      else if (!isIdle) continue;
+      else if (link === undefined && now - session.presentAt > endedMs && session.isOver) this.#forget(session);
+      else absent.push(session);
+    }
+    if (absent.length > absentMax) absent.sort((a, b) => a.presentAt - b.presentAt);
+    for (const session of absent.splice(0, absent.length - absentMax)) this.#forget(session);
+    this.absent = [...this.all].filter(({ isPresent, isReader }) => isReader && !isPresent);
+    // Each peer has an order of its own. Otherwise all would dial the same peer first, and ask it for their acks.
+    const distanceOf = ({ fingerprint }: Session): number => (fingerprint - this.ownFingerprint) >>> 0;
+    this.#present = present.sort((a, b) => distanceOf(a) - distanceOf(b));
+    this.audience = present.reduce((sum, { fingerprint }) => (sum + fingerprint) | 0, this.ownFingerprint);
+    for (const session of changed) {
+      if (!session.isPresent || session.reach === "legacy") observer.lost(now, session);
+      else this.#returned(now, session);
+    }
+  }
+
+  /** Opens the sessions that broadcasts need. @returns those of the neighbors */
+  #openExpected(): Set<Session> {
+    const { members, topics, self } = this.#context;
+    for (const record of this.#hasAll ? members.records() : []) {
+      // A subscriber that counts as dead may return, and must then be told what it has lost.
+      const isReader = members.isPresent(record.id) || topics.of(record.id, record.epoch) !== undefined;
+      if (isReader && record.id !== self.contact.id) this.open(record).isReader = true;
+    }
+    const neighbors = new Set<Session>();
+    for (const neighbor of this.#context.neighbors()) {
+      const session = this.open({ ...neighbor.contact, epoch: neighbor.epoch });
+      neighbors.add(session);
+      session.isCapable ||= isCapable(neighbor, straightCapability);
+      if (!session.isCapable) session.reach = "legacy";
+      else if (session.reach === "legacy") session.reach = "fine";
+    }
+    return neighbors;
+  }
+
+  #returned(now: number, session: Session): void {
+    // It may have subscribed to more while it took this peer for dead. The table finds that out by itself.
+    if (session.interest.theirs !== undefined) session.interest.ask(now);
+    session.broadcast.progressed(now);
+    this.#context.connect(now, session);
+  }
+
+  #forget(session: Session): void {
+    const { process, key, reliable } = session;
+    const others = this.ofPeer(process.id).filter((other) => other !== session);
+    if (others.length > 0) this.#byId.set(process.id, others);
+    else this.#byId.delete(process.id);
+    this.all.delete(session);
+    if (reliable.sentSeq + reliable.receivedSeq > 0) this.#forgotten.set(key, [reliable.sentSeq, reliable.receivedSeq]);
+    for (const [oldest, [sentSeq]] of this.#forgotten) {
+      if (this.#forgotten.size <= forgottenMax) break;
+      this.#forgotten.delete(oldest);
+      this.#forgottenSeq = Math.max(this.#forgottenSeq, sentSeq);
+    }
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * A session is all that this process and one other process send each other. It outlives its links: each lane keeps what
+ * is unacknowledged, and writes it again when the route changes. `lane.ts` has the limits, `remote-process.ts` the route.
+ */
+import { broken } from "../invariant.js";
+import type { StandingLink } from "../links/standing-links.js";
+import type { Direct, Receipt } from "../message.js";
+import { never } from "../timers.js";
+import { BroadcastLane, type ParcelObserver } from "./broadcast-lane.js";
+import { transitLimits } from "./lane.js";
+import { ReliableLane } from "./reliable-lane.js";
+import { type LaneContext, type PeerProcess, RemoteProcess, type Route } from "./remote-process.js";
+
+/** Is told what becomes of broadcasts. */
+export interface BroadcastObserver extends ParcelObserver {
+  /** The session's link has ended, and is about to be detached. */
+  linkLost(now: number, session: Session): void;
+  /** The process has ended, or runs release 0.2. */
+  lost(now: number, session: Session): void;
+}
+
+/** What all sessions of a peer share. */
+export interface SessionContext extends LaneContext {
+  observer: BroadcastObserver;
+  connect(now: number, session: Session): void;
+  schedule(session: Session): void;
+}
+
+/** The session with one process. */
+export class Session extends RemoteProcess {
+  readonly reliable: ReliableLane;
+  readonly broadcast: BroadcastLane;
+  readonly interest: BroadcastLane["interest"];
+  /** When it was last present, and whether it is told of the unretained broadcasts that it misses while absent. */
+  presentAt: number;
+  isReader = false;
+  /** When a frame of each lane last came, or the reliable lane had work. */
+  broadcastUsedAt = -never;
+  reliableUsedAt = -never;
+  /** The start of the last dial, and the earliest time for one that nothing waits for. */
+  dialedAt = -never;
+  buildAt: number | undefined = undefined;
+  readonly #context: SessionContext;
+  /** Frames of other peers that wait for the dial. Their batches are held. */
+  readonly #transit: (Direct | Receipt)[] = [];
+
+  constructor(process: PeerProcess, context: SessionContext) {
+    super(process, context);
+    this.#context = context;
+    this.presentAt = context.links.now;
+    this.reliable = new ReliableLane(this, context);
+    this.broadcast = new BroadcastLane(this, this.reliable, context);
+    this.interest = this.broadcast.interest;
+  }
+
+  /** Whether frames wait that no gossip would bring. */
+  get hasReliableWork(): boolean {
+    return this.reliable.isActive || this.#transit.length > 0;
+  }
+
+  connect(now: number): void {
+    this.#context.connect(now, this);
+  }
+
+  schedule(): void {
+    this.reliableUsedAt = this.#context.links.now;
+    this.#context.schedule(this);
+  }
+
+  /** Uses this link from now on, and writes on it all that is unacknowledged. */
+  attach(now: number, link: StandingLink): void {
+    const { self, epoch } = link.hello;
+    if (self.id !== this.process.id || epoch !== this.process.epoch) broken("a link leads to its session's process");
+    this.link = link;
+    this.isCapable = true;
+    this.broadcast.linkChanged(now);
+    this.routeChanged(now);
+  }
+
+  /** Gives up the link. If it is still open, it gets no new users until something arrives on it. */
+  detach(now: number): void {
+    if (this.link !== undefined) this.#context.links.doubt(this.link);
+    this.link = undefined;
+    this.broadcast.linkChanged(now);
+    this.routeChanged(now);
+  }
+
+  /** A dial has got through, on this link if that stands. */
+  dialSucceeded(now: number, link: StandingLink | undefined): void {
+    const isStuck = this.link !== undefined && this.link.link <= this.stuckUpTo;
+    this.stuckUpTo = -never;
+    this.provenAt = now;
+    if (isStuck && link !== undefined && link !== this.link) this.attach(now, link);
+  }
+
+  /** Writes what has waited for an own route. Without one or a dial, frames in transit are left to their senders. */
+  routeChanged(now: number): void {
+    const route = this.ownRoute;
+    if (route !== undefined || !this.isDialing) for (const frame of this.#transit.splice(0)) this.#pass(route, frame);
+    if (route !== undefined) this.reliable.write(now);
+    else if (!this.isDialing) this.reliable.retrySoon(now);
+  }
+
+  /** Passes on another peer's frame. Its sender takes another relay at each retry, so a small one waits for a dial. */
+  forward(now: number, frame: Direct | Receipt): void {
+    const { frames, frameBytes } = transitLimits;
+    const isSmall = frame.type === "receipt" || frame.batch.payloadBytes <= frameBytes;
+    this.reliableUsedAt = now;
+    if (frame.type === "direct") frame.batch.hold?.();
+    this.#transit.push(frame);
+    this.connect(now);
+    const route = this.ownRoute;
+    const waits = route === undefined && this.isDialing && isSmall && this.#transit.length <= frames;
+    if (!waits) this.#pass(route, this.#transit.pop());
+  }
+
+  #pass(route: Route | undefined, frame: Direct | Receipt | undefined): void {
+    if (route !== undefined && frame !== undefined) this.#context.send(route, frame);
+    if (frame?.type === "direct") frame.batch.release?.();
+  }
+}

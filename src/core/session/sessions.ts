@@ -1,0 +1,291 @@
+/** The sessions of a peer as one part: takes requests and frames to their session, and reports the outcomes. */
+import { NewBatch } from "../batch.js";
+import type { LinkId } from "../effects.js";
+import type { PeerId } from "../identity.js";
+import { broken } from "../invariant.js";
+import { DirectLinks } from "../legacy/direct-links.js";
+import { OwnInterest } from "../legacy/interest.js";
+import type { StandingLink } from "../links/standing-links.js";
+import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
+import { Budget } from "../pace.js";
+import type { PartIo } from "../part.js";
+import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.js";
+import { never, type Timer } from "../timers.js";
+import { Dialer, type DialerEvent } from "./dialer.js";
+import { reliableLimits } from "./lane.js";
+import { Questions } from "./questions.js";
+import { isReply, type ReliableMessages } from "./reliable-lane.js";
+import { type PeerProcess, type Route, reliableIdleMs, type SessionSources } from "./remote-process.js";
+import type { Session, SessionContext } from "./session.js";
+import { SessionTable } from "./session-table.js";
+
+/** A request to send messages to one peer. */
+export interface DirectRequest extends ReliableMessages {
+  /** Chosen by the caller. Events about this request repeat it. */
+  readonly token: number;
+  readonly to: PeerId;
+  /** For a reply: the process that has asked. Other messages go to the process that the directory names. */
+  readonly asker?: PeerProcess;
+  readonly answerWithinMs?: number;
+}
+
+/** Events of the sessions. */
+export type SessionEvent =
+  | { readonly type: "direct"; readonly message: Direct }
+  /** A question has its answer, or the reason why it was refused. */
+  | { readonly type: "answered"; readonly token: number; readonly message: Direct }
+  | { readonly type: "unanswered"; readonly token: number; readonly reason: UnansweredReason }
+  /** The receiver has acknowledged the messages. */
+  | { readonly type: "sent"; readonly token: number }
+  | { readonly type: "send-failed"; readonly token: number; readonly code: DirectFailure }
+  | DialerEvent;
+
+/** The budget for {@link Sessions.prepareLink}. With it, 64 peers spend a tenth of a core on handshakes. */
+const preparationsPerSecond = 0.2;
+/** A link stays this long after its last broadcast. It costs nothing meanwhile, and a new one costs a handshake. */
+const broadcastIdleMs = 300_000;
+/** The deadlines of drop-oldest lanes are rounded up to this, so that they share their wake-ups. */
+export const gridMs = 250;
+
+/** One peer's sessions. */
+export class Sessions {
+  readonly context: SessionContext;
+  readonly table: SessionTable;
+  readonly dialer: Dialer;
+  readonly #io: PartIo<SessionEvent>;
+  readonly #timer: Timer;
+  readonly #questions = new Questions();
+  /** Sessions whose reliable lane has a deadline. */
+  readonly #scheduled = new Set<Session>();
+  /** Sessions that may have parked replies, the longest absent first. */
+  readonly #parked = new Set<Session>();
+  readonly #preparations = new Budget(preparationsPerSecond, 1);
+  #ownSeq = 0;
+  #hasLeft = false;
+
+  constructor(self: PeerSelf, sources: SessionSources, io: PartIo<SessionEvent>) {
+    this.#io = io;
+    this.#timer = io.timers.add("retransmit", (now) => this.#timeout(now));
+    const checkTimer = io.timers.get("check-readers");
+    const unobserved = () => broken("broadcasts have an observer");
+    this.context = {
+      ...sources,
+      self,
+      io,
+      questions: this.#questions,
+      ownInterest: new OwnInterest(),
+      directLinks: new DirectLinks(self, sources.links, io, {
+        receive: (now, link, from, frame) => this.receive(now, link, from, frame),
+        closed: (now, { id, epoch }) => this.table.find(id, epoch)?.routeChanged(now),
+      }),
+      observer: { acked: unobserved, unwanted: unobserved, linkLost: unobserved, lost: unobserved },
+      connect: (now, session) => this.dialer.connect(now, session),
+      send: (route, frame) =>
+        typeof route === "number" ? io.send(route, frame) : sources.links.sendStraight(route, frame),
+      schedule: (session) => {
+        this.#scheduled.add(session);
+        this.#timer.setBy(session.reliable.dueAt);
+      },
+      checkBy: (at) => checkTimer.setBy(at <= sources.links.now ? at : Math.ceil(at / gridMs) * gridMs),
+      settle: (now, token, failure) => this.#settle(now, token, failure),
+      replyBytes: () => [...this.#scheduled].reduce((sum, { reliable }) => sum + reliable.replies.bytes, 0),
+    };
+    this.table = new SessionTable(this.context);
+    this.dialer = new Dialer(this.context, io);
+  }
+
+  /** Sends messages, or one question, as one frame. The outcome is an event. */
+  send(now: number, request: DirectRequest): void {
+    const { token, to, asker, answerWithinMs } = request;
+    const { members, self } = this.context;
+    const process = asker ?? (members.isPresent(to) ? members.get(to) : undefined);
+    if (answerWithinMs !== undefined) this.#questions.add(token, to, now + answerWithinMs);
+    if (this.#hasLeft || process === undefined) this.#settle(now, token, this.#hasLeft ? "left" : "gone");
+    else if (to === self.contact.id && process.epoch === self.epoch) this.#sendToSelf(now, request);
+    else {
+      const session = this.table.open(process);
+      if (session.isOver) this.#settle(now, token, "gone");
+      else session.reliable.send(now, request, token);
+    }
+    this.#setTimer();
+  }
+
+  /** Opens a link that no message waits for, if the budget allows. Later messages to that peer need no handshake. */
+  prepareLink(now: number, id: PeerId): void {
+    const { members } = this.context;
+    const record = members.isPresent(id) ? members.get(id) : undefined;
+    if (record === undefined || this.dialer.all.length > 0 || !this.#preparations.take(now, 1)) return;
+    this.dialer.build(now, this.table.open(record));
+  }
+
+  /** The caller no longer waits for the answer. */
+  forget(token: number): void {
+    this.#questions.delete(token);
+  }
+
+  /** Whether messages or questions for a peer are unacknowledged. */
+  isSendingTo(id: PeerId): boolean {
+    return this.table.ofPeer(id).some(({ reliable }) => reliable.requests.count + reliable.control.count > 0);
+  }
+
+  /** Whether a session has a use for a connection to this process. */
+  wants(now: number, { self: { id }, epoch }: Hello): boolean {
+    const session = this.table.find(id, epoch);
+    if (session === undefined) return false;
+    if (session.hasReliableWork || now - session.reliableUsedAt < reliableIdleMs) return true;
+    return session.isPresent && (session.broadcast.isAwaited || now - session.broadcastUsedAt < broadcastIdleMs);
+  }
+
+  /** A standing link has come up, has ended, or takes bytes again. */
+  linkChanged(now: number, standing: StandingLink): void {
+    const session = this.table.find(standing.hello.self.id, standing.hello.epoch);
+    if (session === undefined || this.#hasLeft) return;
+    if (session.link === standing && !this.context.links.isOpen(standing)) {
+      this.context.observer.linkLost(now, session);
+      session.detach(now);
+    }
+    session.broadcast.write(now);
+    this.dialer.connect(now, session);
+  }
+
+  /** A peer has died, left or restarted. */
+  ended(now: number, process: PeerProcess, reason: "dead" | "left"): void {
+    for (const { token, to } of this.#questions.all()) if (to === process.id) this.#unanswered(now, token, reason);
+    this.context.directLinks.closeTo(process);
+    for (const session of this.table.ofPeer(process.id)) {
+      if (session.process.epoch === process.epoch) {
+        this.dialer.cancel(session);
+        session.detach(now);
+      }
+      session.reliable.giveUp(now, "gone");
+    }
+    this.#setTimer();
+  }
+
+  /** A process has shown that it runs. It gets the replies that were parked for it. */
+  resume(now: number, { id, epoch }: PeerProcess): void {
+    if (!this.#hasLeft) this.table.find(id, epoch)?.reliable.resume(now);
+  }
+
+  /** Sends the acks that are owed, and fails everything that is open. */
+  leave(now: number): void {
+    this.#hasLeft = true;
+    this.dialer.leave();
+    for (const { token } of this.#questions.all()) this.#unanswered(now, token, "closed");
+    for (const { reliable, broadcast } of this.table.all) {
+      if (broadcast.ackAt !== never) broadcast.sendAck("nothing");
+      reliable.sendAckBy(Number.MAX_VALUE);
+      reliable.giveUp(now, "left");
+    }
+    this.context.directLinks.closeTo();
+  }
+
+  /** A frame of a reliable lane, from the peer on this route or relayed by it. */
+  receive(now: number, route: Route, from: PeerId, frame: Direct | Receipt): void {
+    const { contact, epoch } = this.context.self;
+    // Without a secret, anybody can greet in this peer's name.
+    if (this.#hasLeft || from === contact.id) return;
+    if (typeof route === "object") this.table.onLink(now, route).reliableUsedAt = now;
+    if (frame.to !== contact.id) this.#forward(now, from, frame);
+    else if (frame.toEpoch !== epoch) return;
+    else if (frame.type === "receipt") this.table.find(frame.by, frame.byEpoch)?.reliable.acked(now, frame.seq);
+    else if (frame.batch.origin === from || this.context.signatures.judge(frame) === "believed") {
+      const { origin: id, epoch: itsEpoch, address } = frame.batch;
+      if (id === contact.id) return;
+      const session = this.table.open({ id, epoch: itsEpoch, address });
+      if (session.reliable.receive(now, route, frame)) this.#deliver(now, session.key, frame);
+    }
+    this.#setTimer();
+  }
+
+  /** A peer of an older release has opened a link for its reliable lane. */
+  accept(now: number, link: LinkId, process: PeerProcess, frame: Direct | Receipt): void {
+    this.context.directLinks.adopt(now, link, process);
+    this.receive(now, link, process.id, frame);
+    this.table.find(process.id, process.epoch)?.routeChanged(now);
+  }
+
+  /** Relays a frame to a peer that its sender can't reach, over one hop only. The sender retransmits what is lost. */
+  #forward(now: number, from: PeerId, frame: Direct | Receipt): void {
+    const { members, links, neighbors } = this.context;
+    const record = members.isPresent(frame.to) ? members.get(frame.to) : undefined;
+    if (record === undefined || from !== (frame.type === "receipt" ? frame.by : frame.batch.origin)) return;
+    // Under overload the sender's own dial is slow, and one from here would make it slower.
+    if (this.#io.timers.isOverloaded && !links.isStandingTo(frame.to)) return;
+    const neighbor = neighbors().find(({ contact }) => contact.id === frame.to);
+    if (neighbor !== undefined) this.#io.send(neighbor.link, frame);
+    else this.table.open(record).forward(now, frame);
+  }
+
+  #sendToSelf(now: number, { token, to, kind, about, contents, publishedAt }: DirectRequest): void {
+    const { contact, epoch } = this.context.self;
+    const seq = this.#ownSeq + 1;
+    const batch = new NewBatch({ origin: to, epoch, seq, publishedAt, address: contact.address }, contents);
+    const key = epochKey(batch);
+    this.#ownSeq += contents.length;
+    this.#questions.numbered(token, key, seq);
+    this.#settle(now, token);
+    this.#deliver(now, key, { type: "direct", to, toEpoch: epoch, kind, about, first: seq, heard: 0, batch });
+  }
+
+  #deliver(now: number, sessionKey: string, message: Direct): void {
+    if (!isReply(message)) this.#io.emit(now, { type: "direct", message });
+    else {
+      const question = this.#questions.find(sessionKey, message.about);
+      if (question === undefined) return;
+      this.#questions.delete(question.token);
+      this.#io.emit(now, { type: "answered", token: question.token, message });
+    }
+  }
+
+  #settle(now: number, token: number, code?: DirectFailure): void {
+    const question = code === undefined ? undefined : this.#questions.get(token);
+    if (code === undefined) this.#io.emit(now, { type: "sent", token });
+    else if (question === undefined) this.#io.emit(now, { type: "send-failed", token, code });
+    else {
+      const hasLeft = this.context.members.get(question.to)?.hasLeft === true;
+      const reasons = { gone: hasLeft ? "left" : "dead", left: "closed", busy: "busy", timeout: "timeout" } as const;
+      this.#unanswered(now, token, reasons[code]);
+    }
+  }
+
+  #unanswered(now: number, token: number, reason: UnansweredReason): void {
+    this.#questions.delete(token);
+    this.#io.emit(now, { type: "unanswered", token, reason });
+  }
+
+  #timeout(now: number): void {
+    const latenessMs = now - this.#timer.at;
+    for (const session of [...this.#scheduled]) {
+      session.reliable.timeout(now, latenessMs);
+      if (session.reliable.isParked) this.#park(session);
+    }
+    for (let due = this.#questions.first; due !== undefined && due.deadline <= now; due = this.#questions.first) {
+      this.#unanswered(now, due.token, "timeout");
+    }
+    this.#setTimer();
+  }
+
+  #park(session: Session): void {
+    this.#parked.delete(session);
+    let count = session.reliable.replies.count;
+    for (const other of [...this.#parked].reverse()) {
+      const { reliable } = other;
+      if (reliable.isParked) count += reliable.replies.count;
+      if (reliable.isParked && count > reliableLimits.allParkedReplies) reliable.giveUp(this.context.links.now, "left");
+      if (!reliable.isParked) this.#parked.delete(other);
+    }
+    this.#parked.add(session);
+  }
+
+  /** Sets the timer exactly, because most deadlines are met, and a wake-up in vain costs more than this loop. */
+  #setTimer(): void {
+    let next = this.#questions.first?.deadline ?? never;
+    for (const session of this.#scheduled) {
+      const { dueAt } = session.reliable;
+      if (dueAt === never) this.#scheduled.delete(session);
+      else if (dueAt < next) next = dueAt;
+    }
+    this.#timer.set(next);
+  }
+}

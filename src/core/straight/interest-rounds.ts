@@ -1,0 +1,123 @@
+/** Waits until other processes have acknowledged a version of this peer's interest: see `legacy/interest-exchange.ts`. */
+import type { Content } from "../batch.js";
+import type { Session } from "../session/session.js";
+import type { Sessions } from "../session/sessions.js";
+import { never, type Timer } from "../timers.js";
+
+interface Round {
+  readonly version: number;
+  sessions: readonly Session[];
+  readonly deadline: number;
+  readonly end: (now: number) => void;
+}
+
+/** How long a newcomer's list waits for a publisher that does not answer. */
+const collectMaxMs = 1_000;
+/** A frame of the reliable lane can't be empty. */
+const warning: readonly Content[] = [{ topic: "interest", payload: new Uint8Array(0) }];
+
+/** The rounds of one peer. */
+export class InterestRounds {
+  /** When the changes of the interest are told. */
+  readonly timer: Timer;
+  /** Read-only outside. */
+  readonly open: Round[] = [];
+  readonly #sessions: Sessions;
+  /** Callers of {@link tellLegacy} whose round has not begun. */
+  readonly #untold: (() => void)[] = [];
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+    this.timer = sessions.context.io.timers.add("tell-interest", (now) => this.#tellChanges(now));
+  }
+
+  /** Calls back when the peers that no poll reaches know this peer's interest, or send it everything. */
+  tellLegacy(now: number, end: () => void): void {
+    this.#untold.push(end);
+    this.#sessions.context.checkBy(now);
+  }
+
+  /** Calls back when the batches have come that publishers hold back for this peer. */
+  collectHeld(now: number, end: Round["end"]): void {
+    const publishers = [...this.#sessions.table.all].filter(
+      ({ interest, broadcast, link }) => (interest.isWatching || broadcast.retainedSeq > 0) && link !== undefined,
+    );
+    this.#begin(now, publishers, now + collectMaxMs, end);
+  }
+
+  /** Begins one round for all callers of {@link tellLegacy}. */
+  beginUntold(now: number): void {
+    if (this.#untold.length === 0) return;
+    const { table, context } = this.#sessions;
+    const ends = this.#untold.splice(0);
+    const sessions = table.present(now).filter(({ process }) => context.topics.isLegacy(process.id));
+    for (const { interest } of sessions) if (!interest.isWatching) interest.tell(now);
+    this.#begin(now, sessions, never, () => {
+      for (const end of ends) end();
+    });
+  }
+
+  /** Ends the rounds that wait for nobody any more. */
+  settle(now: number): void {
+    const { members, neighbors, checkBy } = this.#sessions.context;
+    // A peer without neighbors declares nobody dead, so its suspects may stay forever.
+    const seemsAlive = ({ reach, process }: Session): boolean =>
+      reach === "fine" || neighbors().length > 0 || members.statusOf(process.id) !== "suspect";
+    for (const round of this.open.splice(0)) {
+      // A suspect stays in the round, as it may be cleared. Without a deadline, one that the table serves again does not.
+      round.sessions = round.sessions.filter(
+        (one) => one.isPresent && !isTold(one, round.version) && (one.interest.isWatching || round.deadline !== never),
+      );
+      if (!round.sessions.some(seemsAlive) || now >= round.deadline) round.end(now);
+      else {
+        this.open.push(round);
+        checkBy(round.deadline);
+      }
+    }
+  }
+
+  /** Tells an unreachable publisher that the interest has changed. It then sends everything, until a link works. */
+  warn(now: number, session: Session): void {
+    const { interest, reliable, isListed } = session;
+    const { ownInterest, checkBy } = this.#sessions.context;
+    const { version } = ownInterest;
+    if (!isListed || !interest.isWatching || interest.isBeingWarned || isTold(session, version)) return;
+    interest.isBeingWarned = true;
+    reliable.send(now, { kind: "message", about: version, contents: warning, publishedAt: 0 }, (then, isAcked) => {
+      interest.isBeingWarned = false;
+      if (isAcked) interest.warnedVersion = version;
+      checkBy(then);
+    });
+  }
+
+  /** All rounds of one turn share the next version. */
+  #begin(now: number, sessions: readonly Session[], deadline: number, end: Round["end"]): void {
+    const { ownInterest, checkBy } = this.#sessions.context;
+    if (sessions.every(({ reach }) => reach === "legacy")) end(now);
+    else {
+      this.open.push({ version: ownInterest.version + 1, sessions, deadline, end });
+      this.timer.setBy(now);
+      checkBy(now);
+    }
+  }
+
+  #tellChanges(now: number): void {
+    const { table, dialer, context } = this.#sessions;
+    this.timer.clear();
+    const pages = context.ownInterest.takeChanges();
+    for (const session of table.all) {
+      if (!session.interest.isWatching) continue;
+      session.interest.tell(now, pages);
+      dialer.connect(now, session);
+    }
+    const { version } = context.ownInterest;
+    const awaited = new Set(this.open.flatMap((round) => (round.version === version ? round.sessions : [])));
+    for (const { interest } of awaited) if (!interest.isWatching) interest.askForHeld(version);
+  }
+}
+
+/** Whether a process sends all that a version of this peer's interest names. One that never had a link sends everything. */
+function isTold({ reach, isCapable, interest }: Session, version: number): boolean {
+  if (reach === "legacy" || (reach === "unreachable" && !isCapable)) return true;
+  return Math.max(interest.ackedVersion, interest.warnedVersion) >= version;
+}

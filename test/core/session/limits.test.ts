@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import { NewBatch } from "../../../src/core/batch.js";
+import { reliableLimits } from "../../../src/core/session/lane.js";
+import { processOf, sessionsWith } from "./scene.js";
+
+const other = processOf(2);
+const contents = [{ topic: "t", payload: new Uint8Array(1) }];
+const message = { to: other.id, kind: "message", about: 0, contents, publishedAt: 0 };
+const toSelf = { to: processOf(1).id, toEpoch: 1 };
+
+test("a stuck link to an older release is replaced by a new one, not by another that may share its connection", () => {
+  const { sessions, run, closed, dialed } = sessionsWith([2]);
+  for (const link of [-1, -2])
+    sessions.accept(0, link, other, { type: "receipt", ...toSelf, by: other.id, byEpoch: 1, seq: 0 });
+  sessions.send(0, { ...message, token: 1 });
+  run(3_000);
+  expect([closed, dialed]).toEqual([[-1, -2], [other.address]]);
+});
+
+test("a full lane refuses a message, but no control message", () => {
+  const { sessions, events } = sessionsWith([2]);
+  for (let token = 1; token <= reliableLimits.requests; token++) sessions.send(0, { ...message, token });
+  sessions.send(0, { ...message, token: -1, isControl: true });
+  sessions.send(0, { ...message, token: -2 });
+  expect(events).toEqual([{ type: "send-failed", token: -2, code: "busy" }]);
+});
+
+test("sessions with strangers are forgotten, and a frame that comes again is still delivered once", () => {
+  const { sessions, events, run } = sessionsWith([], { of: () => undefined });
+  const receiveAll = () => {
+    for (let number = 2; number < 1_002; number++) {
+      const { id, address, epoch } = processOf(number);
+      const batch = new NewBatch({ origin: id, epoch, address, seq: 1, publishedAt: 0 }, contents);
+      sessions.receive(0, 7, id, { type: "direct", ...toSelf, kind: "message", about: 0, first: 1, heard: 0, batch });
+    }
+    run(1_000);
+  };
+  receiveAll();
+  receiveAll();
+  expect(sessions.table.all.size).toBe(256);
+  expect(events.filter(({ type }) => type === "direct")).toHaveLength(1_000);
+});

@@ -1,0 +1,29 @@
+/** The sessions of one peer, without a network. The test plays the driver and the other peers. */
+import { peerConfig } from "../../../src/core/config.js";
+import { DirectoryTable } from "../../../src/core/directory/table.js";
+import { StandingLinks } from "../../../src/core/links/standing-links.js";
+import { Sessions } from "../../../src/core/session/sessions.js";
+import { noSignatures } from "../../../src/core/signatures.js";
+import { StraightWay } from "../../../src/core/straight/straight.js";
+import { Timers } from "../../../src/core/timers.js";
+import { addressOf, idOf } from "../../support/numbered.js";
+import { partIo } from "../part-io.js";
+
+export const processOf = (number: number) => ({ id: idOf(number), address: addressOf(number), epoch: 1 });
+
+/** Peer 1, whose directory has these others. */
+export function sessionsWith(others: readonly number[], topics = {}) {
+  const config = peerConfig({});
+  const self = { contact: processOf(1), epoch: 1, network: "test" };
+  const members = new DirectoryTable(config.directory, new Timers(), () => {});
+  for (const number of others)
+    members.put(0, { ...processOf(number), incarnation: 1, hasLeft: false, tags: {}, secrets: [] });
+  const events = [];
+  const part = partIo((_now, event) => events.push(event));
+  const { io } = part;
+  const links = new StandingLinks(self, { ...io, dial: (address) => io.dial(address) }, io.timers);
+  const sources = { links, members, topics, signatures: noSignatures, maxPayloadBytes: 100, neighbors: () => [] };
+  const sessions = new Sessions(self, sources, io);
+  const straight = new StraightWay(config, { sessions, isDirectoryKnown: () => true }, io);
+  return { ...part, members, events, sessions, straight };
+}
