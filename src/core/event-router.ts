@@ -432,6 +432,7 @@ export class EventRouter {
     parts.serve.neighborDown(neighbor);
     parts.watermarks.neighborDown(now, neighbor, reason === "silent");
     parts.comparison.neighborDown(neighbor);
+    parts.catchUp.neighborDown(neighbor);
     parts.topics.neighborDown(now, neighbor);
     parts.topics.checkNeighbors(now);
     parts.state.neighborDown(now, neighbor);

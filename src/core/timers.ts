@@ -66,6 +66,7 @@ const timerNames = [
   "give-up-holes",
   "expire-history",
   "check-catch-up",
+  "tell-catching-up",
   "release-slice",
   "look-at-watermarks",
 

@@ -4,8 +4,7 @@
  * A neighbor that has caught up lists what it keeps. This peer has caught up when each of these messages was released
  * to subscribers, has expired, or was reported as a gap.
  *
- * If all peers are new, nobody sends such a list. So new peers tell each other their distance from the nearest peer
- * that still waits for something. If there is none, the distances grow with each exchange, up to a limit.
+ * If all peers are new, nobody sends such a list. `sync/termination.ts` finds that out.
  */
 
 import type { ReconcileConfig } from "../config.js";
@@ -13,6 +12,7 @@ import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import { countOf, lastOf, subtract } from "../ranges.js";
+import { Termination } from "../sync/termination.js";
 import type { Timer } from "../timers.js";
 import type { Fetch } from "./fetch.js";
 import { type Gaps, patience } from "./gaps.js";
@@ -62,11 +62,8 @@ export class CatchUp {
   readonly #io: PartIo<CatchUpEvent>;
   readonly #timer: Timer;
   readonly #past = new Map<string, Past>();
-  /** What new neighbors have told. */
-  readonly #distances = new WeakMap<Neighbor, number>();
+  readonly #count: Termination;
   readonly #listed = new WeakSet<Neighbor>();
-  #distance = 0;
-  #isDistanceUntold = false;
   #hasSearched = false;
   #isListed = false;
   #isDone = false;
@@ -79,6 +76,7 @@ export class CatchUp {
     this.#parts = parts;
     this.#io = io;
     this.#timer = io.timers.add("check-catch-up", (now) => this.timeout(now));
+    this.#count = new Termination(0, distanceMax, io.timers, "tell-catching-up", (one) => this.#askForList(one));
   }
 
   get isDone(): boolean {
@@ -87,8 +85,13 @@ export class CatchUp {
 
   neighborUp(now: number, neighbor: Neighbor): void {
     if (this.#isDone) return;
+    this.#count.neighbors.set(neighbor, undefined);
     this.#askForList(neighbor);
     this.#timer.setBy(now + lookMs);
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    this.#count.neighbors.delete(neighbor);
   }
 
   /** There is no other peer, so nothing more will come. */
@@ -102,7 +105,7 @@ export class CatchUp {
   receive(now: number, neighbor: Neighbor, { distance }: CatchingUp): void {
     if (this.#isDone) this.#list(now, neighbor);
     else {
-      this.#distances.set(neighbor, distance);
+      this.#count.neighbors.set(neighbor, distance);
       this.#decide(now);
     }
   }
@@ -125,8 +128,6 @@ export class CatchUp {
     const neighbors = this.#parts.neighbors();
     const pauseMs = lookMs * this.#io.timers.slowdown;
     this.#timer.set(neighbors.length === 0 ? Number.POSITIVE_INFINITY : now + pauseMs);
-    if (this.#isDistanceUntold) for (const neighbor of neighbors) this.#askForList(neighbor);
-    this.#isDistanceUntold = false;
     let count = 0;
     for (const [key, past] of this.#past) {
       if (this.#isHere(past)) this.#past.delete(key);
@@ -152,28 +153,18 @@ export class CatchUp {
   }
 
   #decide(now: number): void {
-    const neighbors = this.#parts.neighbors();
     // Only the first search counts: a peer with few neighbors searches again and again.
     this.#hasSearched ||= !this.#parts.isSearching();
-    const isWaiting = this.#past.size > 0 || !this.#hasSearched || neighbors.length === 0;
-    // Waits and new neighbors only halt the count. If it began again, steady changes would keep all peers from its end.
-    const halted = this.#isListed ? 0 : this.#distance;
-    const distance = isWaiting
-      ? halted
-      : 1 + Math.min(...neighbors.map((one) => this.#distances.get(one) ?? halted - 1));
-    if (distance >= distanceMax || (this.#isListed && this.#past.size === 0)) this.#finish(now);
-    else if (distance !== this.#distance) {
-      this.#distance = distance;
-      // In a fleet that starts together, each step costs a frame on every link. A busy peer tells at its next look.
-      this.#isDistanceUntold = this.#io.timers.isBusy;
-      if (!this.#isDistanceUntold) for (const neighbor of neighbors) this.#askForList(neighbor);
-    }
+    const distance = this.#past.size > 0 || !this.#hasSearched ? this.#count.distance : this.#count.next;
+    if (this.#isListed ? this.#past.size === 0 : distance === distanceMax) this.#finish(now);
+    else this.#count.set(this.#isListed ? 0 : distance);
   }
 
   /** A peer of release 0.2 lists everything for a neighbor that seems to have nothing. */
   #askForList(neighbor: Neighbor): void {
     const { link } = neighbor;
-    if (isCapable(neighbor, historyCapability)) this.#io.send(link, { type: "catching-up", distance: this.#distance });
+    const { distance } = this.#count;
+    if (isCapable(neighbor, historyCapability)) this.#io.send(link, { type: "catching-up", distance });
     else if (!this.#isListed) this.#io.send(link, { type: "summary", set: "messages", lower: 0, upper: 0, count: 0 });
   }
 
@@ -191,14 +182,11 @@ export class CatchUp {
   }
 
   #finish(now: number): void {
-    const { inventory } = this.#parts;
     this.#isDone = true;
     this.#past.clear();
     this.#timer.clear();
-    inventory.known(now);
-    for (const neighbor of this.#parts.neighbors()) {
-      if (this.#distances.has(neighbor)) this.#list(now, neighbor);
-    }
+    this.#parts.inventory.known(now);
+    for (const [neighbor, distance] of this.#count.end()) if (distance !== undefined) this.#list(now, neighbor);
     this.#io.emit(now, { type: "caught-up" });
   }
 }

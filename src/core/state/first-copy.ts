@@ -4,13 +4,14 @@
  * Neighbors tell each other how many hops they are from a peer that has all entries. A newcomer copies all from a
  * neighbor at distance 0. From the others it copies only their own writes, whose signatures it need not check.
  *
- * In a new network no peer has all entries, so the distances grow to their limit. Then a peer copies what all its
- * neighbors have. A silent neighbor counts as near: the wait for it ends with its link, not with a timer.
+ * In a new network no peer has all entries, so the distances grow to their limit (`sync/termination.ts`). Then a peer
+ * copies what all its neighbors have. The wait for a silent neighbor ends with its link, not with a timer.
  */
 
 import { isCapable, type Neighbor } from "../identity.js";
 import { type CopyOffer, copiesCapability } from "../message.js";
 import type { PartIo } from "../part.js";
+import { Termination } from "../sync/termination.js";
 import type { Timer } from "../timers.js";
 
 /** More hops than any two peers are apart. */
@@ -20,8 +21,6 @@ const searchMinMs = 2_000;
 /** It looks longer while dials are under way, but dead addresses may be dialed for ever. */
 const searchMaxMs = 10_000;
 const searchStepMs = 250;
-/** In a fleet that starts together, each step of the count costs a frame on every link. A busy peer pauses so long. */
-const busyOfferMs = 100;
 /** A neighbor that offers this many times the entries of the copied one is copied too: that one had started alone. */
 const largerFactor = 1.1;
 
@@ -48,9 +47,8 @@ interface Source {
 export class FirstCopy {
   readonly #sources: FirstCopySources;
   readonly #io: Pick<PartIo<never>, "send" | "timers">;
-  readonly #offerTimer: Timer;
+  readonly #count: Termination;
   readonly #neighbors = new Map<Neighbor, Source>();
-  #distance = 1;
   /** The largest offer of a whole copy that has arrived; undefined before the first. */
   #copiedCount: number | undefined;
   /** The neighbor that this peer catches up with now, and the offer of the last such one. */
@@ -62,18 +60,20 @@ export class FirstCopy {
   constructor(sources: FirstCopySources, io: Pick<PartIo<never>, "send" | "timers">) {
     this.#sources = sources;
     this.#io = io;
-    this.#offerTimer = io.timers.add("offer-copy", () => this.#offerAll());
+    this.#count = new Termination(1, distanceMax, io.timers, "offer-copy", (neighbor) => this.#offer(neighbor));
   }
 
   /** Whether all entries from before this peer's start have arrived. */
   get isDone(): boolean {
-    return this.#distance === 0;
+    return this.#count.distance === 0;
   }
 
   neighborUp(now: number, neighbor: Neighbor): void {
     this.#offer(neighbor);
     if (this.isDone) return;
     this.#neighbors.set(neighbor, { offer: undefined, asked: "nothing", isCopying: false, isWhole: false });
+    // Release 0.2 makes no offers, and counts as near.
+    this.#count.neighbors.set(neighbor, isCapable(neighbor, copiesCapability) ? undefined : 0);
     if (this.#linkedAt === undefined) this.#sources.timer.set(now + searchMinMs);
     this.#linkedAt ??= now;
     this.#proceed();
@@ -81,6 +81,7 @@ export class FirstCopy {
 
   neighborDown(neighbor: Neighbor): void {
     if (neighbor === this.#ahead) [this.#ahead, this.#aheadCount] = [undefined, 0];
+    this.#count.neighbors.delete(neighbor);
     if (this.#neighbors.delete(neighbor)) this.#proceed();
   }
 
@@ -88,6 +89,7 @@ export class FirstCopy {
     const source = this.#neighbors.get(neighbor);
     if (source === undefined) return;
     source.offer = offer;
+    this.#count.neighbors.set(neighbor, offer.distance);
     this.#proceed();
   }
 
@@ -105,7 +107,7 @@ export class FirstCopy {
 
   /** There is no other peer, so there is nothing to wait for. */
   alone(): void {
-    this.#setDistance(0);
+    this.#finish();
   }
 
   timeout(now: number): void {
@@ -118,14 +120,7 @@ export class FirstCopy {
     const sources = [...this.#neighbors.values()];
     const nearest = Math.min(...sources.map(({ offer }) => offer?.distance ?? 0));
     if (this.#hasSearched && nearest > 0) this.#catchUp();
-    const isIdle = this.#hasSearched && this.#ahead === undefined;
-    // A change of neighbors only halts the count. If it began again, steady changes would keep all peers from its end.
-    const halted = Math.min(this.#distance, distanceMax - 1);
-    let distance = isIdle ? (sources.length > 0 ? distanceMax : halted) : 1;
-    for (const [neighbor, { offer }] of this.#neighbors) {
-      const withoutOffer = isCapable(neighbor, copiesCapability) ? halted : 1;
-      distance = Math.min(distance, offer === undefined ? withoutOffer : offer.distance + 1);
-    }
+    const distance = this.#hasSearched && this.#ahead === undefined ? this.#count.next : 1;
     for (const [neighbor, source] of this.#neighbors) {
       const { offer, asked, isCopying } = source;
       if (offer === undefined || isCopying) continue;
@@ -135,7 +130,8 @@ export class FirstCopy {
       else if (asked === "nothing" && offer.count > 0) this.#ask(neighbor, source, "own");
     }
     const hasAll = this.#copiedCount !== undefined || distance === distanceMax;
-    this.#setDistance(hasAll && !sources.some(({ isCopying }) => isCopying) ? 0 : distance);
+    if (hasAll && !sources.some(({ isCopying }) => isCopying)) this.#finish();
+    else this.#count.set(distance);
   }
 
   /** Copies a neighbor that is new too, but has more, for example from its file. Others wait for that. */
@@ -158,24 +154,15 @@ export class FirstCopy {
     this.#io.send(link, { type: "copy-request", scope });
   }
 
-  #setDistance(distance: number): void {
-    if (distance === this.#distance) return;
-    this.#distance = distance;
-    const { isBusy, slowdown, ranAt } = this.#io.timers;
-    if (isBusy && !this.isDone) this.#offerTimer.setBy(ranAt + busyOfferMs * slowdown);
-    else this.#offerAll();
-    if (!this.isDone) return;
+  #finish(): void {
+    this.#count.distance = 0;
+    for (const neighbor of this.#count.end().keys()) this.#offer(neighbor);
     this.#neighbors.clear();
     this.#sources.timer.clear();
   }
 
-  #offerAll(): void {
-    this.#offerTimer.clear();
-    for (const neighbor of this.#neighbors.keys()) this.#offer(neighbor);
-  }
-
   #offer(neighbor: Neighbor): void {
     if (!isCapable(neighbor, copiesCapability)) return;
-    this.#io.send(neighbor.link, { type: "copy-offer", distance: this.#distance, count: this.#sources.count() });
+    this.#io.send(neighbor.link, { type: "copy-offer", distance: this.#count.distance, count: this.#sources.count() });
   }
 }
