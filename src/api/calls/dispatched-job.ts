@@ -42,8 +42,6 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   #excused = 0;
   /** Those that have ended so, and still count. */
   #sharedDeaths = 0;
-  /** Whether the latest attempt may have had other jobs beside it. */
-  #hasNeighbors = false;
   /** The workers that were declared dead while they had it. */
   #lostAt: readonly Provider[] = [];
   /** The tokens of open questions for the results of earlier attempts. */
@@ -76,7 +74,6 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   sendTo(worker: Provider): void {
     const { topic, payload, note } = this.request;
     const state = this.#queue.isIsolated ? "isolated" : "credited";
-    this.#hasNeighbors = !this.#queue.isIsolated && worker.concurrency(topic) > 1;
     this.#leaveQueue();
     this.send(worker, { topic, payload, note: writeNote({ ...note, attempt: this.#attempts + 1, state }) });
   }
@@ -144,8 +141,8 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   #died(worker: Provider): void {
     const { attempts } = this.request;
     this.#lostAt = [...this.#lostAt, worker];
-    if (!this.#hasNeighbors || attempts === 1) return;
-    // It fails only for a death that no other job can have caused.
+    if (this.#queue.isIsolated || attempts === 1) return;
+    // It fails only for a death that no other job can have caused, on whatever topic.
     if (this.#attempts - this.#excused >= attempts) this.#excused++;
     else this.#sharedDeaths++;
   }

@@ -18,6 +18,7 @@ import {
   type OfferList,
   readControl,
 } from "./control.js";
+import { Isolation } from "./isolation.js";
 import { OwnOffers } from "./legacy/own-offers.js";
 import { RoomTickets } from "./legacy/room-tickets.js";
 import { LiveQuestion, type QuestionHandler, type Worker } from "./question.js";
@@ -49,6 +50,7 @@ export class Server {
   readonly runs: Runs;
   readonly #offers: OwnOffers;
   readonly #tickets: RoomTickets;
+  readonly #isolation: Isolation;
   readonly #sources: ServerSources;
   readonly #responders = new Map<string, Handler>();
   readonly #workers = new Map<string, WorkerSlots>();
@@ -69,6 +71,7 @@ export class Server {
         (handler.kind === "work" ? this.#workers : this.#responders).get(handler.topic) === handler,
       route: (question) => this.#route(question),
     });
+    this.#isolation = new Isolation(sources.schedule);
     this.#tickets = new RoomTickets(sources.schedule, (ticket, slots) => this.#answer(ticket, slots));
     this.#offers = new OwnOffers(
       () => ({
@@ -114,7 +117,7 @@ export class Server {
     if (this.#workers.size >= workersMax) {
       throw new HearsayError("busy", `this peer has ${workersMax} workers, which is the limit: end some first`);
     }
-    const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule);
+    const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule, this.#isolation);
     const remove = this.#add(this.#workers, worker, "works");
     return () => {
       remove();
@@ -252,9 +255,11 @@ export class Server {
     else if (!isWelcome && this.#phase === "closing") return;
     else {
       const handler = attempt > 0 ? this.#workers.get(topic) : this.#responderOf(topic);
-      const isPushed = handler instanceof WorkerSlots && question.credit === undefined;
+      const isJob = handler instanceof WorkerSlots;
+      const isPushed = isJob && question.credit === undefined;
       if (handler === undefined) this.runs.refuse(question);
       else if (isPushed && !this.#tickets.hasRoom(question, handler)) this.runs.refuse(question, "full");
+      else if (isJob && !isPushed && !this.#isolation.admits(question)) this.runs.refuse(question, "busy");
       else this.runs.accept(question, handler);
     }
   }

@@ -3,6 +3,7 @@
  * become free. So a job travels once, and does not wait behind a long one while another worker is free.
  */
 import type { Schedule } from "../schedule.js";
+import type { Isolation } from "./isolation.js";
 import type { LiveQuestion, Worker } from "./question.js";
 import { HandlerCost } from "./run-queue.js";
 import type { Handler } from "./runs.js";
@@ -12,8 +13,6 @@ import type { Handler } from "./runs.js";
  * and its jobs get the next free slots. Longer than a round trip between continents.
  */
 const creditHoldMs = 500;
-/** The longest time for which slots stay empty before an isolated job, and beside it. Other jobs may run for hours. */
-const isolationMaxMs = 10_000;
 
 /** The waiting jobs of one dispatcher. */
 export interface Demand {
@@ -41,6 +40,8 @@ interface Place {
   credited: number;
   /** Number of its credits that are overdue. It gets no others meanwhile. */
   overdue: number;
+  /** The round of its next turn. A credit for n slots costs it n rounds, as in fair queuing. */
+  round: number;
   /** Whether its dispatcher has yet to hear from this worker. */
   isNew: boolean;
   /** Since when slots stay empty for its isolated job. */
@@ -55,24 +56,24 @@ export class WorkerSlots implements Handler {
   readonly concurrency: number;
   readonly cost = new HandlerCost();
   readonly #schedule: Schedule;
+  readonly #isolation: Isolation;
   readonly #handOutSoon: () => void;
-  /** By {@link keyOf}. The first one is next. */
+  /** By {@link keyOf}. Within a round, the first one is next. */
   readonly #line = new Map<string, Place>();
   /** Jobs that have come on overdue credits, with the functions that start them. */
   readonly #waiting = new Map<LiveQuestion, () => void>();
   #running = 0;
   /** Slots that credits hold. */
   #held = 0;
-  /** Isolated jobs that are here, and credits for them. */
-  #isolated = 0;
-  #isolatedAt = 0;
-  #stopTimer: (() => void) | undefined;
+  #round = 0;
+  #awaitsTurn = false;
 
-  constructor(work: Pick<WorkerSlots, "topic" | "handle" | "concurrency">, schedule: Schedule) {
+  constructor(work: Pick<WorkerSlots, "topic" | "handle" | "concurrency">, schedule: Schedule, isolation: Isolation) {
     this.topic = work.topic;
     this.handle = work.handle;
     this.concurrency = work.concurrency;
     this.#schedule = schedule;
+    this.#isolation = isolation;
     this.#handOutSoon = schedule.once(() => this.#handOut());
   }
 
@@ -82,7 +83,8 @@ export class WorkerSlots implements Handler {
   }
 
   admit(job: LiveQuestion, start: () => void): void {
-    if (job.credit === "isolated") this.#isolated++;
+    if (job.credit === "isolated") this.#isolation.begin(job);
+    this.#isolation.occupy(1);
     this.#waiting.set(job, start);
     this.#startWaiting();
   }
@@ -90,10 +92,15 @@ export class WorkerSlots implements Handler {
   /** A dispatcher without credits keeps the slot, unless others wait. */
   ended(job: LiveQuestion): "full" | undefined {
     if (!this.#waiting.delete(job)) this.#running--;
-    if (job.credit === "isolated") this.#isolated--;
+    this.#isolation.occupy(-1);
+    this.#isolation.end(job);
     this.#startWaiting();
     if (this.#line.size === 0) return undefined;
-    this.#handOutSoon();
+    if (this.#running > 0) this.#handOutAfterTurn();
+    // After an isolation, the workers of other topics come first.
+    else if (job.credit !== "credited" || this.#schedule.isEnded) this.#handOutSoon();
+    // The credit leaves before the result, because the worker idles until it is used.
+    else this.#handOut();
     return job.credit === undefined ? "full" : undefined;
   }
 
@@ -104,7 +111,10 @@ export class WorkerSlots implements Handler {
     const place = this.#line.get(key);
     if (jobs === 0) this.#line.delete(key);
     else if (place !== undefined) Object.assign(place, { demand, jobs, isNew: true });
-    else this.#line.set(key, { demand, jobs, credited: 0, overdue: 0, isNew: true, emptyingSince: undefined });
+    else {
+      const round = this.#round + 1;
+      this.#line.set(key, { demand, jobs, credited: 0, overdue: 0, round, isNew: true, emptyingSince: undefined });
+    }
     this.#handOutSoon();
   }
 
@@ -125,34 +135,42 @@ export class WorkerSlots implements Handler {
     }
   }
 
+  /** Other jobs may end in this turn of the event loop. Their slots then share one credit. */
+  #handOutAfterTurn(): void {
+    if (this.#awaitsTurn) return;
+    this.#awaitsTurn = true;
+    void this.#schedule.runner.nextTurn().then(() => {
+      this.#awaitsTurn = false;
+      this.#handOutSoon();
+    });
+  }
+
+  /** The next dispatcher gets all the free slots that it can use, so that quick jobs travel in groups. */
   #handOut(): void {
-    this.#stopTimer?.();
-    if (this.#line.size === 0) return;
-    const wanting = [...this.#line.values()].filter(({ jobs, credited, overdue }) => jobs > credited && overdue === 0);
-    const freeBefore = this.free;
-    for (const [index, place] of wanting.entries()) {
-      const { demand, jobs, credited } = place;
-      if (this.free <= 0 || (this.#isolated > 0 && this.#holdsBack(this.#isolatedAt))) break;
-      if (!demand.isIsolated) {
-        this.#credit(place, Math.min(jobs - credited, Math.ceil(this.free / (wanting.length - index))));
-      } else if (this.#isolated === 0) {
+    const isolation = this.#isolation;
+    const wake = this.#handOutSoon;
+    isolation.withdraw(wake);
+    while (this.free > 0) {
+      const place = this.#nextPlace();
+      if (place === undefined || isolation.holdsBack(wake)) break;
+      if (place.demand.isIsolated) {
         place.emptyingSince ??= this.#schedule.now;
-        if (this.free < this.concurrency && this.#holdsBack(place.emptyingSince)) break;
+        if (!isolation.reserve(place.demand.dispatcher, place.emptyingSince, wake)) break;
         place.emptyingSince = undefined;
-        this.#isolatedAt = this.#schedule.now;
         this.#credit(place, 1);
-      }
+      } else this.#credit(place, Math.min(place.jobs - place.credited, this.free));
     }
-    // Later dispatchers may have wanted less than their share.
-    if (this.free > 0 && this.free < freeBefore) this.#handOutSoon();
     for (const place of this.#line.values()) if (place.isNew) this.#credit(place, 0);
   }
 
-  /** Whether slots still stay empty for an isolation that began at this time. If so, its end hands them out. */
-  #holdsBack(since: number): boolean {
-    const leftMs = since + isolationMaxMs - this.#schedule.now;
-    if (leftMs > 0) this.#stopTimer = this.#schedule.after(leftMs, this.#handOutSoon);
-    return leftMs > 0;
+  #nextPlace(): Place | undefined {
+    let next: Place | undefined;
+    for (const place of this.#line.values()) {
+      if (place.jobs <= place.credited || place.overdue > 0) continue;
+      if (place.demand.isIsolated && this.#isolation.isTaken(this.#handOutSoon)) continue;
+      if (next === undefined || place.round < next.round) next = place;
+    }
+    return next;
   }
 
   #credit(place: Place, count: number): void {
@@ -160,7 +178,7 @@ export class WorkerSlots implements Handler {
     const key = keyOf(demand);
     const hold = (step: 1 | -1): void => {
       this.#held += step * count;
-      if (demand.isIsolated) this.#isolated += step * count;
+      this.#isolation.occupy(step * count);
     };
     let isOverdue = false;
     const stopTimer = this.#schedule.after(count === 0 ? Number.POSITIVE_INFINITY : creditHoldMs, () => {
@@ -172,11 +190,16 @@ export class WorkerSlots implements Handler {
     hold(1);
     place.credited += count;
     place.isNew = false;
-    if (count > 0 && this.#line.delete(key)) this.#line.set(key, place);
+    if (count > 0 && this.#line.delete(key)) {
+      this.#line.set(key, place);
+      this.#round = Math.max(this.#round, place.round);
+      place.round = this.#round + count;
+    }
     demand.credit(count, (jobs) => {
       stopTimer();
       if (isOverdue) place.overdue--;
       else hold(-1);
+      if (demand.isIsolated && count > 0) this.#isolation.end(undefined);
       place.credited -= count;
       // The dispatcher speaks of its present demand, which may be a later one.
       const present = this.#line.get(key);

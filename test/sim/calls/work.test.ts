@@ -59,6 +59,19 @@ test("a distant dispatcher gets as many turns as a near one", async () => {
   expect(shared.filter((id) => id === peers[0].id).length).toBeGreaterThan(70);
 });
 
+test("quick jobs of many dispatchers travel in groups, and all get the same share", async () => {
+  const { world, peers } = await peersOf(5, { latencyMs: [2, 2] });
+  const order: string[] = [];
+  peers[4].work("t", async (job) => void order.push(job.origin), { concurrency: 8 });
+  const dispatchers = peers.slice(0, 4);
+  await world.until(Promise.all(dispatchers.map((peer) => peer.ask("links"))));
+  await world.until(Promise.all(dispatchers.flatMap((peer) => Array.from({ length: 80 }, () => peer.dispatch("t")))));
+  // By then the handler has proved to be cheap, and its calls begin in groups.
+  const later = order.slice(64, 128);
+  expect(later.filter((id, i) => id !== later[i - 1]).length).toBeLessThanOrEqual(1 + later.length / 8);
+  for (const { id } of dispatchers) expect(later.filter((one) => one === id)).toHaveLength(16);
+});
+
 test("no job waits behind another dispatcher's long one while a worker is free", async () => {
   const { world, peers } = await peersOf(4);
   for (const peer of peers.slice(2)) peer.work("t", (job) => (job.text() === "long" ? new Promise(() => {}) : ""));
