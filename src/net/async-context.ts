@@ -7,15 +7,30 @@ import { AsyncResource } from "node:async_hooks";
 /** The symbols under which Node.js copies the current stores to a new resource: before version 24, and from then on. */
 const storeSymbols = ["kResourceStore", "context_frame"];
 
-/**
- * Belongs to no request. A lazy `import()` loads this module inside of one, and Node.js has no public call that leaves
- * the contexts of all storages, so the inherited stores are removed.
- */
-const outside = new AsyncResource("hearsay");
-for (const symbol of Object.getOwnPropertySymbols(outside)) {
-  if (storeSymbols.includes(symbol.description!)) Reflect.set(outside, symbol, undefined);
+/** Where Deno keeps the current stores. Its resources hide their copy. */
+interface DenoCore {
+  getAsyncContext?(): unknown;
+  setAsyncContext?(context: unknown): void;
 }
 
+/**
+ * Makes a resource that belongs to no request. A lazy `import()` loads this module inside of one, and no runtime has a
+ * public call that leaves the contexts of all storages, so the inherited stores are removed.
+ */
+function resourceWithoutStores(): AsyncResource {
+  const { Deno } = globalThis as { Deno?: { readonly internal: symbol; readonly [key: symbol]: { core?: DenoCore } } };
+  const core = Deno?.[Deno.internal]?.core;
+  const context = core?.getAsyncContext?.();
+  core?.setAsyncContext?.(undefined);
+  const resource = new AsyncResource("hearsay");
+  core?.setAsyncContext?.(context);
+  for (const symbol of Object.getOwnPropertySymbols(resource)) {
+    if (storeSymbols.includes(symbol.description!)) Reflect.set(resource, symbol, undefined);
+  }
+  return resource;
+}
+
+const outside = resourceWithoutStores();
 const options = { triggerAsyncId: outside.asyncId() };
 /** `enterWith` changes the current resource, so each call needs a new one. It is made in the one before, while that is clean. */
 let unused = outside.runInAsyncScope(() => new AsyncResource("hearsay", options));

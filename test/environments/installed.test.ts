@@ -30,6 +30,16 @@ const news = `
 const programs = {
   "news.mjs": `import { createPeer } from "hearsay"; ${news}`,
   "news.cjs": `const { createPeer } = require("hearsay"); (async () => { ${news} })();`,
+  "lazy.mjs": `
+    import { AsyncLocalStorage } from "node:async_hooks";
+    const storage = new AsyncLocalStorage();
+    await storage.run("first request", async () => {
+      const { createPeer } = await import("hearsay");
+      const peer = await createPeer({ listen: { host: "127.0.0.1" } });
+      peer.answer("context", () => storage.getStore() ?? "none");
+      console.log((await peer.request("context")).text(), "in", storage.getStore());
+      await peer.close();
+    });`,
   "news.test.js": `
     const { createPeer, createTestNetwork } = require("hearsay");
     const { scenario } = require("hearsay/sim");
@@ -143,6 +153,10 @@ describe.skipIf(hasNoOthers)("with what HEARSAY_RUNTIMES holds", { timeout: 120_
 
   test.each(programs)("%s runs %s", async (_name, file, [program, ...args]) => {
     expect(await run(program, ...args, file)).toBe("hello\n");
+  });
+
+  test.each(Object.entries(others))("on %s, a handler has no context after a lazy import", async (_name, runtime) => {
+    expect(await run(...runtime, "lazy.mjs")).toBe("none in first request\n");
   });
 
   test.each(Object.entries(others))("%s serves the dashboard", async (_name, [program, ...args]) => {
