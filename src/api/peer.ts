@@ -7,6 +7,7 @@ import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import type { NeighborState, PeerCounters } from "../core/peer-events.js";
 import type { PeerState, Tags } from "../core/record.js";
+import type { Bivariant } from "./added.js";
 import {
   type AskOptions,
   askOptions,
@@ -54,7 +55,7 @@ import { checkNames, choice } from "./option-names.js";
 import { ownerOf } from "./ownership.js";
 import { withWholes } from "./parts.js";
 import { PayloadCopies } from "./payload.js";
-import { isWanted, type NativePeerState, ownTags, type PeersWhere } from "./peer-choice.js";
+import { isWanted, type NativePeerState, type OwnerState, ownTags, type PeersWhere } from "./peer-choice.js";
 import type { Published } from "./publications.js";
 import type { Answer, Answers } from "./requests.js";
 import type { PeerRunner } from "./runner.js";
@@ -423,7 +424,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @param options - `where`: only peers with these traits can own the key. Must be the same at all peers
    * @throws HearsayError `bad-option`, also if peers know only their neighbors; `closed`
    */
-  owner(key: string, { where }: { readonly where?: PeersWhere | undefined } = {}): NativePeerState | undefined {
+  owner(key: string, { where }: { readonly where?: PeersWhere | undefined } = {}): OwnerState | undefined {
     this.#mustKnowAll("owner");
     return this.#ownerOf(key, where);
   }
@@ -436,7 +437,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   follow(
     key: string,
-    listener: (owner: NativePeerState | undefined) => void,
+    listener: (owner: OwnerState | undefined) => void,
     { where }: { readonly where?: PeersWhere | undefined } = {},
   ): () => void {
     this.#mustKnowAll("follow");
@@ -454,7 +455,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   answer<Name extends TopicOrPattern<Topics>>(
     topic: Name,
-    responder: QuestionHandler<ReadValue<Topics, Name>, PayloadOf<AnsweredValue<Topics, Name>>>,
+    responder: QuestionHandler<ReadValue<Topics, Name>, PayloadOf<AnsweredValue<Topics, Name>>> & Bivariant,
   ): () => void;
   answer(topic: string, responder: QuestionHandler): () => void {
     checkTopic(topic);

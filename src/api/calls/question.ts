@@ -1,20 +1,24 @@
 /** Questions and jobs as handlers get them, and what handlers return. */
 import type { Batch } from "../../core/batch.js";
 import { epochKey } from "../../core/message.js";
+import type { Added } from "../added.js";
 import type { HearsayError } from "../errors.js";
 import { type Note, type NoteOptions, readNote } from "../message-note.js";
 import { type Bytes, viewOf } from "../payload.js";
 import { ReceivedMessage } from "../received-message.js";
 
+type WithDrainSignal = Added<{
+  /** Fires when this peer begins to drain or close. The answer still counts, so a long stream can end in good order. */
+  drainSignal?: AbortSignal;
+}>;
+
 /** A question or request, as a responder gets it. */
-export interface Question<Value = unknown> extends ReceivedMessage<Value> {
+export interface Question<Value = unknown> extends ReceivedMessage<Value>, WithDrainSignal {
   /**
    * Fires when nobody waits for the answer any more: the asker has died or left, or this peer was closed. For
    * `request` and `dispatch` also at the caller's timeout or abort. A dispatcher that is only silent gets a minute.
    */
   readonly signal: AbortSignal;
-  /** Fires when this peer begins to drain or close. The answer still counts, so a long stream can end in good order. */
-  readonly drainSignal: AbortSignal;
 }
 
 /** A job, as a worker gets it. */

@@ -6,6 +6,16 @@ import { type Bytes, copyOf, readJson, readText, WithPayload } from "../payload.
 /** Not a private field, which could not be read through the proxy of a reactive store. */
 const held: unique symbol = Symbol("bytes");
 
+/** Most values are read only as text, so the copy is made on demand. An own property stays in `{ ...value }`. */
+const payloadProperty: PropertyDescriptor = {
+  enumerable: true,
+  get(this: SharedValue): Bytes {
+    const own = this[held]!;
+    if (!own.isCopy) Object.assign(own, { bytes: copyOf(own.bytes), isCopy: true });
+    return own.bytes as Bytes;
+  },
+};
+
 /** One value of a shared map. */
 export class SharedValue extends WithPayload {
   /** Name of the map. */
@@ -15,17 +25,7 @@ export class SharedValue extends WithPayload {
   declare readonly payload: Bytes;
   /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
-  declare private [held]: { bytes: Uint8Array; isCopy: boolean };
-
-  /** Most values are read only as text, so the copy is made on demand. An own property stays in `{ ...value }`. */
-  static readonly #payload: PropertyDescriptor = {
-    enumerable: true,
-    get(this: SharedValue): Bytes {
-      const own = this[held];
-      if (!own.isCopy) Object.assign(own, { bytes: copyOf(own.bytes), isCopy: true });
-      return own.bytes as Bytes;
-    },
-  };
+  declare [held]?: { bytes: Uint8Array; isCopy: boolean };
 
   constructor({ map, key, value, time }: Entry) {
     super();
@@ -33,15 +33,15 @@ export class SharedValue extends WithPayload {
     this.key = key;
     this.writtenAt = time;
     Object.defineProperty(this, held, { value: { bytes: value, isCopy: false }, writable: true });
-    Object.defineProperty(this, "payload", SharedValue.#payload);
+    Object.defineProperty(this, "payload", payloadProperty);
   }
 
   override text(): string {
-    return readText(this[held].bytes);
+    return readText(this[held]!.bytes);
   }
 
   override json<T = unknown>(): T {
-    return readJson<T>(this[held].bytes);
+    return readJson<T>(this[held]!.bytes);
   }
 }
 

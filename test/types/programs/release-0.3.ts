@@ -118,3 +118,19 @@ new HearsayPubSub(peer, {
   deserializer: (content) => (typeof content === "string" ? content : content.readUInt8(0)),
 });
 new HearsayPubSub(peer, { deserializer: (content: Buffer) => content.length });
+
+// Members that doubles of 0.2 lack are read with their types, and a job of this release has no `drainSignal`.
+declare const message: ReceivedMessage;
+export const job: Job = Object.assign(message, { signal: AbortSignal.abort(), attempt: 1 });
+export const withHeaders: Answer = Object.assign(answer, { headers: { a: "b" } });
+export const pairs: [string, string][] = Object.entries({ ...message.headers, ...answer.headers });
+export const trace: string | undefined = message.headers.traceparent;
+export const parts: number = message.partCount;
+export const ownerId: string = peer.owner("key")!.id;
+await peer.publish("a", "b", { headers: message.headers });
+await peer
+  .subscribe("a")
+  .ready()
+  .then((nothing) => nothing);
+// @ts-expect-error
+message.headers.traceparent = "";
