@@ -137,6 +137,11 @@ export class Requests {
     if (this.#asked.delete(token)) this.#schedule.runner.call((core) => core.forget(token));
   }
 
+  /** Takes back a question that still waits for a link. @returns false if its peer may get it */
+  withdraw(token: number): boolean {
+    return this.#schedule.runner.call((core) => core.withdraw(token)) && this.#asked.delete(token);
+  }
+
   /**
    * Replies to a question. The core tells the asker of a failure.
    *

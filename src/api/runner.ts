@@ -9,6 +9,7 @@ export type PeerRequests = Pick<
   | "alarms"
   | "counters"
   | "forget"
+  | "withdraw"
   | "inspection"
   | "isAlone"
   | "isBusy"

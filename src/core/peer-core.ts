@@ -202,6 +202,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.sessions.forget(token);
   }
 
+  /** See {@link Sessions.withdraw}. */
+  withdraw(token: number): boolean {
+    return this.#parts.sessions.withdraw(token);
+  }
+
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
   get straight(): Pick<StraightWay, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
     return this.#parts.straight;

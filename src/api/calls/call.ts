@@ -124,6 +124,11 @@ export abstract class Call<Result> implements Asked {
     if (!provider.isMute) cancel(this.sources, provider.peer.id, this.request.note.call);
   }
 
+  /** Takes back the open question, unless it may have left this process. Not for code that the core has called. */
+  protected withdraw(): boolean {
+    return this.sources.requests.withdraw(this.#token);
+  }
+
   /** Starts the time limit. The signal must not have fired yet. */
   protected begin(): void {
     const { topic, timeoutMs, signal } = this.request;

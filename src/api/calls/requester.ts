@@ -30,6 +30,9 @@ export interface RequesterSources extends CallSources {
   readonly parked: Set<Request>;
 }
 
+/** A handshake around the world takes less. After 1 s a relay would carry the request, which then could not move. */
+const handshakeMaxMs = 500;
+
 /** One request, until its answer or the first piece of its stream is here. */
 export class Request extends Call<Answer | AnswerStream> {
   declare protected readonly request: RequestArguments;
@@ -40,6 +43,8 @@ export class Request extends Call<Answer | AnswerStream> {
   #error: HearsayError | undefined;
   /** Before `no-responder`, it waits for the offers that are on their way. */
   #check: "due" | "running" | "done" = "due";
+  /** Whether it has waited for a handshake in vain. */
+  #needsLink = false;
   readonly #deadline: number;
 
   constructor(request: RequestArguments, sources: RequesterSources) {
@@ -68,6 +73,7 @@ export class Request extends Call<Answer | AnswerStream> {
       provider.busy++;
       provider.failures.chosen(topic, now);
       this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) });
+      if (this.request.key === undefined) this.#watchHandshake(provider);
       return;
     }
     // Under overload, a poll for each refused request would add to it.
@@ -121,12 +127,44 @@ export class Request extends Call<Answer | AnswerStream> {
     else this.sources.parked.delete(this);
   }
 
+  /** A request that still waits for its link moves to a responder that has one, like gRPC's transparent retry. */
+  #watchHandshake(provider: Provider): void {
+    const { schedule, providers } = this.sources;
+    if (providers.responders(this.request.topic).length < 2 || provider.isMute || this.#isLinked(provider)) return;
+    schedule.after(handshakeMaxMs, () => {
+      if (this.provider !== provider) return;
+      try {
+        if (!this.#candidates().some((one) => one !== provider && this.#isLinked(one))) {
+          this.#watchHandshake(provider);
+          return;
+        }
+      } catch (error) {
+        // It comes from the application's `where`.
+        this.fail(error);
+      }
+      if (this.isSettled || !this.withdraw()) return;
+      provider.busy--;
+      this.provider = undefined;
+      this.#needsLink = true;
+      this.place();
+    });
+  }
+
+  #isLinked({ peer }: Provider): boolean {
+    return this.sources.schedule.runner.call((core) => core.isLinkedTo(peer.id));
+  }
+
+  #candidates(): readonly Provider[] {
+    const { topic, isWanted } = this.request;
+    let all = this.sources.providers.responders(topic);
+    if (this.#tried !== undefined) all = all.filter((provider) => !this.#tried!.includes(provider));
+    return isWanted === undefined ? all : all.filter(({ peer }) => isWanted(peer));
+  }
+
   #choose(now: number): Provider | undefined {
-    const { topic, key, isWanted } = this.request;
-    const { providers, random } = this.sources;
-    let choices = providers.responders(topic);
-    if (this.#tried !== undefined) choices = choices.filter((provider) => !this.#tried!.includes(provider));
-    if (isWanted !== undefined) choices = choices.filter(({ peer }) => isWanted(peer));
+    const { topic, key } = this.request;
+    const { random } = this.sources;
+    let choices = this.#candidates();
     if (choices.length < 2) return choices[0];
     choices = preferred(choices, ({ refused }) => refused.size === 0 || !refused.has(topic));
     if (key !== undefined) {
@@ -137,7 +175,7 @@ export class Request extends Call<Answer | AnswerStream> {
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
     choices = this.sources.schedule.runner.call((core, at) =>
-      core.isBusy ? linked(core, at, choices, random) : choices,
+      core.isBusy || this.#needsLink ? linked(core, at, choices, random) : choices,
     );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);

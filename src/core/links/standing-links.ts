@@ -590,7 +590,10 @@ export class StandingLinks {
   }
 
   #usable(id: PeerId): Connection | undefined {
-    const usable = this.#byPeer.get(id)?.filter(({ isDoubted, isRetired }) => !isDoubted && !isRetired) ?? [];
+    const all = this.#byPeer.get(id);
+    const only = all?.length === 1 ? all[0]! : undefined;
+    if (only !== undefined) return only.isDoubted || only.isRetired ? undefined : only;
+    const usable = all?.filter(({ isDoubted, isRetired }) => !isDoubted && !isRetired) ?? [];
     const current = usable.filter(({ hello }) => hello!.epoch === usable.at(-1)!.hello!.epoch);
     return current.find(({ channels }) => channels.size > 0) ?? current.at(-1);
   }

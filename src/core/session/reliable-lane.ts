@@ -77,6 +77,8 @@ export class ReliableLane {
   readonly #context: LaneContext;
   readonly #queue = new Lane<Entry>();
   #writtenOn: Route | undefined;
+  /** The tokens of queued questions that must not be written. */
+  #withdrawn: Set<Outcome | undefined> | undefined;
   #retries = 0;
   #retryAt = never;
   #expiresAt = never;
@@ -118,6 +120,14 @@ export class ReliableLane {
     else this.#restart(now);
   }
 
+  /** Takes back a question that has no number yet. @returns false if there is a route, and so it is about to get one */
+  withdraw(token: number): boolean {
+    if (this.#writtenOn !== undefined) return false;
+    this.#withdrawn ??= new Set();
+    this.#withdrawn.add(token);
+    return true;
+  }
+
   /** The process has shown that it runs, so it gets the parked replies. */
   resume(now: number): void {
     if (this.isParked) this.#restart(now);
@@ -133,6 +143,7 @@ export class ReliableLane {
     if (route !== this.#writtenOn) {
       this.#writtenOn = route;
       queue.rewind();
+      this.#dropWithdrawn();
       if (route !== undefined && !isRelayed) this.#retryLater(now);
     }
     if (route === undefined) return;
@@ -212,6 +223,7 @@ export class ReliableLane {
 
   /** Fails everything. Replies stay while their asker may run. They get new numbers; the asker ignores a second one. */
   giveUp(now: number, failure: DirectFailure): void {
+    this.#dropWithdrawn();
     const keepsReplies = failure !== "left" && !this.#remote.isOver;
     for (let left = this.#queue.size; left > 0; left--) {
       const entry = this.#shift();
@@ -240,6 +252,16 @@ export class ReliableLane {
     this.#queue.push(entry);
     entry.load.count++;
     entry.load.bytes += entry.bytes;
+  }
+
+  #dropWithdrawn(): void {
+    const withdrawn = this.#withdrawn;
+    if (withdrawn === undefined) return;
+    this.#withdrawn = undefined;
+    for (const { load, bytes } of this.#queue.takeUnwritten(({ outcome }) => withdrawn.has(outcome))) {
+      load.count--;
+      load.bytes -= bytes;
+    }
   }
 
   #shift(): Entry {

@@ -123,6 +123,16 @@ export class Sessions {
     this.#questions.delete(token);
   }
 
+  /** Takes back a question that still waits for a route. @returns false if it may have left this process */
+  withdraw(token: number): boolean {
+    const question = this.#questions.get(token);
+    const record = question && this.context.members.get(question.to);
+    if (record === undefined || question?.processKey !== undefined) return false;
+    const isWithdrawn = this.table.find(record.id, record.epoch)?.reliable.withdraw(token) === true;
+    if (isWithdrawn) this.#questions.delete(token);
+    return isWithdrawn;
+  }
+
   /** Whether messages or questions for a peer are unacknowledged. */
   isSendingTo(id: PeerId): boolean {
     return this.table.ofPeer(id).some(({ reliable }) => reliable.requests.count + reliable.control.count > 0);
