@@ -106,7 +106,7 @@ export const lateMs = 500;
 const lagMaxMs = 180;
 /** A process is overloaded while its timers are this late on average. It then waits this many times as long. */
 const overloadedMs = 50;
-const overloadFactor = 4;
+export const overloadFactor = 4;
 /**
  * A scheduler favors a process that sleeps much, so a few timers in time do not show that an overload is over.
  * It counts as over after a calm as long as itself, within these limits.
@@ -186,6 +186,11 @@ export class Timers {
   /** How late the last few timers were on average. */
   get lagMs(): number {
     return this.#lagMs;
+  }
+
+  /** Whether this process has been overloaded at any time since then. */
+  wasOverloadedSince(at: number): boolean {
+    return this.isOverloaded || this.#overloadedUntil > at;
   }
 
   /** Other peers answer late, or many start at once. This one may get its turns in time, and still shares their machine or network. */

@@ -66,6 +66,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
   );
   return Object.assign(world, {
     publisher,
+    timers: io.timers,
     run: (until: number) => run(until),
     publish(token: number, { bytes = 10, allowAlone = false, ack = true, now = 0 } = {}) {
       publisher.publish(now, { token, contents: [{ topic: "t", payload: new Uint8Array(bytes) }], allowAlone, ack });
@@ -116,6 +117,19 @@ describe("a publisher", () => {
     world.publisher.wasAway(9_500, 200);
     world.run(9_500);
     expect(world.log.at(-1)).toBe("failed 2 timeout");
+  });
+
+  test("keeps the longer time limit of an overload that ends while a message waits", () => {
+    const world = scene();
+    world.publish(1);
+    world.timers.noteOverload(100);
+    world.run(19_999);
+    expect(world.timers.isOverloaded).toBe(false);
+    expect(world.log).not.toContain("failed 1 timeout");
+    world.run(20_000);
+    world.publish(2, { now: 20_000 });
+    world.run(25_000);
+    expect(world.log.filter((line) => line.startsWith("failed"))).toEqual(["failed 1 timeout", "failed 2 timeout"]);
   });
 
   test("waits when the window is full, and goes on in order as it empties", () => {

@@ -18,7 +18,7 @@ import type { PeerSelf, PublishFailure } from "../peer-events.js";
 import { Queue } from "../queue.js";
 import type { Signatures } from "../signatures.js";
 import type { StraightWay } from "../straight/straight.js";
-import { lateMs, never, type Timer } from "../timers.js";
+import { lateMs, never, overloadFactor, type Timer } from "../timers.js";
 import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
@@ -268,7 +268,9 @@ export class Publisher {
   timeout(now: number): void {
     // Under overload an ack is late, not lost. An error would make the application publish again, and add to the load.
     const { publishTimeoutMs } = this.#config;
-    const extraMs = publishTimeoutMs * (this.#io.timers.slowdown - 1);
+    // The reader may still be working off an overload that has ended here.
+    const wasOverloaded = this.#io.timers.wasOverloadedSince(this.#deadline - publishTimeoutMs);
+    const extraMs = wasOverloaded ? publishTimeoutMs * (overloadFactor - 1) : 0;
     // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
     this.#patientUntil = Math.max(this.#patientUntil, this.#parts.links.progressAt + publishTimeoutMs);
     if (this.#patientUntil <= now) this.#failOverdue(now, now - extraMs);

@@ -38,6 +38,27 @@ describe("request", () => {
     expect(stuck).toBe(1);
   });
 
+  test("a request that waits for a handshake moves to a connected responder, and runs only there", async () => {
+    const { world, peers } = await peersOf(30);
+    await world.run(15_000);
+    const caller = peers[0];
+    const near = world.peers.find(({ id }) => id === caller.neighbors()[0]!.id)!;
+    const far = world.strangerTo(caller);
+    const runs = { near: 0, far: 0 };
+    near.answer("t", () => void runs.near++);
+    far.answer("t", () => void runs.far++);
+    await world.run(2_000);
+    const { process } = world.of(far);
+    process.freeze();
+    const answers = Promise.all(Array.from({ length: 20 }, () => caller.request("t", "", { timeoutMs: 1_500 })));
+    await world.until(answers);
+    process.thaw();
+    await world.run(5_000);
+    expect(runs).toEqual({ near: 20, far: 0 });
+    await world.until(Promise.all(Array.from({ length: 20 }, () => caller.request("t"))));
+    expect(runs.far).toBeGreaterThan(5);
+  });
+
   test("a key has the same responder for all callers, and only the keys of a leaver move", async () => {
     const { world, peers } = await peersOf(5);
     for (const peer of peers.slice(2)) peer.answer("t", () => peer.id);
