@@ -22,6 +22,8 @@ const restlessMs = 250;
 const unrestMs = 10_000;
 /** Full batches of announcements wait at least this long. */
 const pauseMs = 100;
+/** The shortest wait under overload. Neighbors then wait as long before they ask, and gain nothing from an early word. */
+const overloadedMs = 2_000;
 /** Entries kept for all neighbors together. The oldest are dropped: reconciliation finds those messages. */
 export const announcementsMax = 1_024;
 
@@ -105,7 +107,7 @@ export class Announcements {
         this.#flushBy(waiting, now + (isHasty ? this.#restlessMs(now) : calmMs));
       }
       if (before < this.#batchCount && waiting.count >= this.#batchCount) {
-        this.#flushBy(waiting, waiting.since + pauseMs);
+        this.#flushBy(waiting, waiting.since + (this.#timers.isOverloaded ? overloadedMs : pauseMs));
       }
     }
   }
@@ -140,8 +142,7 @@ export class Announcements {
   /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
   #restlessMs(now: number): number {
     const sinceMs = now < this.#unrestUntil ? now - (this.#unrestUntil - unrestMs) : 0;
-    // An overloaded neighbor waits for seconds before it asks, so it gains nothing from an early announcement.
-    if (this.#timers.isOverloaded) return calmMs / 4;
+    if (this.#timers.isOverloaded) return overloadedMs;
     const firstMs = this.#timers.isBusy ? restlessMs : this.#pace.atMost(restlessMs);
     return Math.max(firstMs, Math.floor(sinceMs / 4));
   }

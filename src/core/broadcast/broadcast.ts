@@ -146,9 +146,9 @@ export class Broadcast {
     this.#trees.plant(now, epoch, isChosen);
   }
 
-  /** The root of the tree for a batch of this peer. */
+  /** The root of the tree for a batch that goes straight to most peers. Soon it will to all, so no tree grows for that. */
   chooseTree(now: number, epoch: number): PeerId {
-    return this.#trees.choose(now, epoch).id;
+    return this.#trees.choose(now, epoch, false).id;
   }
 
   /** Passes a batch that went straight on to the neighbors that did not get it so. One from a tree has gone on already. */

@@ -130,8 +130,13 @@ export class Trees {
     return tree;
   }
 
-  /** The tree for a message of this peer. `epoch`: when this process started. */
-  choose(now: number, epoch: number): Tree {
+  /**
+   * The tree for a message of this peer.
+   *
+   * @param epoch - when this process started
+   * @param mayGrow - whether a detour counts toward a tree of its own
+   */
+  choose(now: number, epoch: number, mayGrow = true): Tree {
     this.#epoch = epoch;
     this.#share += (1 - this.#share) / 64;
     let tree = this.#trees.get(this.#self);
@@ -139,7 +144,7 @@ export class Trees {
       tree = this.#nearest(now, true) ?? tree ?? this.#planted(now) ?? this.#root(now, true, now);
       const isGrowing = this.#growTimer.isOn;
       // The budget runs out only for a peer that keeps publishing.
-      const isWorthIt = tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
+      const isWorthIt = mayGrow && tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
       if (!isGrowing && (tree.id === this.#self || isWorthIt) && !this.#io.timers.isBusy) {
         this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
       }
