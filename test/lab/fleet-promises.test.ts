@@ -47,12 +47,16 @@ seededRuns("64 peers are calm 10 s after other programs have filled their machin
   expectCalm(report);
 });
 
-seededRuns("64 peers fail no call in a burst that fills their machine, and are calm 10 s later", 3, async (randomSeed) => {
-  const burst = { atMs: 5_000, forMs: 10_000 };
-  const report = await runFleet({ peers: 64, processors: twoCores, randomSeed, burst, forMs: 35_000 });
-  expectNoLoss(report);
-  expectCalm(report);
-});
+seededRuns(
+  "64 peers fail no call in a burst that fills their machine, and are calm 10 s later",
+  3,
+  async (randomSeed) => {
+    const burst = { atMs: 5_000, forMs: 10_000 };
+    const report = await runFleet({ peers: 64, processors: twoCores, randomSeed, burst, forMs: 35_000 });
+    expectNoLoss(report);
+    expectCalm(report);
+  },
+);
 
 seededRuns("a caller has links to its neighbors and to responders only", 3, async (randomSeed) => {
   const report = await runFleet({ peers: 64, processors: coreEach, randomSeed, kinds: ["request"], forMs: 10_000 });
