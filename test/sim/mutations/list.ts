@@ -5,7 +5,7 @@ export interface Mutation {
   readonly file: string;
   readonly from: string;
   readonly to: string;
-  /** The promise that it breaks; `any` where the core itself runs wild. */
+  /** The promise that it breaks; `any` where the core itself runs wild, or the promise varies. */
   readonly promise: string;
   /** The number of a run of the swarm that showed it, when it was measured. The search begins there. */
   readonly foundBy: number;
@@ -113,6 +113,70 @@ export const mutations: readonly Mutation[] = [
     to: "if (record === undefined)",
     promise: "any",
     foundBy: 1_920,
+  },
+  {
+    name: "a log of topics never grows beyond its first page",
+    file: "core/topics/topic-table.js",
+    from: "if (!this.isOfKnownProcess(page) || page.version <= last)",
+    to: "if (!this.isOfKnownProcess(page) || last > 0)",
+    promise: "all of it, or told",
+    foundBy: 2,
+  },
+  {
+    name: "a new subscription is not written into the log",
+    file: "core/topics/own-topics.js",
+    from: "if (told !== undefined && this.#isTold(role))",
+    to: "if (told !== undefined && this.#isTold(role) && step < 0)",
+    promise: "everyone agrees",
+    foundBy: 2,
+  },
+  {
+    name: "the acks of a poll are not passed back",
+    file: "core/topics/polls.js",
+    from: "this.#sources.feed.sendAck(now, route, ack);",
+    to: "",
+    promise: "all of it, or told",
+    foundBy: 2,
+  },
+  {
+    name: "a poll whose acks were lost is not repeated",
+    file: "core/topics/polls.js",
+    from: "series.repeats++;",
+    to: "series.polledAt = now; return;",
+    promise: "all of it, or told",
+    foundBy: 2,
+  },
+  {
+    name: "a comparison repairs no log of topics",
+    file: "core/topics/topics.js",
+    from: "return this.#feed.sendLogs(now, neighbor, ids);",
+    to: "return 0;",
+    promise: "everyone agrees",
+    foundBy: 2,
+  },
+  {
+    name: "a full view makes no room for a newcomer",
+    file: "core/membership/overlay.js",
+    from: "#makeRoom(now, newcomer) {",
+    to: "#makeRoom(now, newcomer) { return;",
+    promise: "bounded",
+    foundBy: 2,
+  },
+  {
+    name: "a peer that was declared dead never comes back",
+    file: "core/directory/directory.js",
+    from: "if (this.#isBack(record)) {",
+    to: "if (this.#isBack(record)) { return;",
+    promise: "everyone agrees",
+    foundBy: 2,
+  },
+  {
+    name: "a comparison repairs no record",
+    file: "core/directory/directory.js",
+    from: "return this.#news.tellOf(now, neighbor, ids);",
+    to: "return 0;",
+    promise: "any",
+    foundBy: 4,
   },
   {
     name: "the history has no limit",
