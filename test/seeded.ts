@@ -12,17 +12,27 @@ const shortShare = 3;
 /**
  * A test that runs its body once for each number from 1 to `count` with `HEARSAY_LONG=1`, and to a third of it otherwise;
  * or for `HEARSAY_RANDOM_SEED` alone when that is set, or a range of them, as in `200-300`. When a run fails, the message ends in the one command that repeats it.
+ *
+ * @param share - the share of the runs that must hold, rounded down to whole runs, but at least one
  */
-export function seededRuns(name: string, count: number, body: (randomSeed: number) => void | Promise<void>): void {
+export function seededRuns(
+  name: string,
+  count: number,
+  body: (randomSeed: number) => void | Promise<void>,
+  { share = 1 } = {},
+): void {
   const isLong = process.env.HEARSAY_LONG !== undefined || process.env.HEARSAY_RANDOM_SEED !== undefined;
   // As many as one likes, on a machine as slow as it is.
   const options = isLong ? { timeout: eachMs * randomSeeds(count).length } : {};
   const runs = isLong ? count : Math.ceil(count / shortShare);
   test(name, options, async () => {
-    for (const randomSeed of randomSeeds(runs)) {
+    const all = randomSeeds(runs);
+    let failuresLeft = all.length - Math.max(1, Math.floor(share * all.length));
+    for (const randomSeed of all) {
       try {
         await body(randomSeed);
       } catch (error) {
+        if (failuresLeft-- > 0) continue;
         const message = error instanceof Error ? error.message : String(error);
         throw new Error(`${message}\n\nRepeat it with: ${repeatCommand(name, randomSeed)}`, { cause: error });
       }

@@ -3,6 +3,7 @@ import { type Address, joinAddress } from "../../src/core/address.js";
 import type { Contact } from "../../src/core/identity.js";
 import { Handshakes } from "../../src/core/links/handshake.js";
 import { Reconnect } from "../../src/core/membership/reconnect.js";
+import { seededRuns } from "../seeded.js";
 import { addressOf, contactOf } from "../support/numbered.js";
 import { PeerWorld } from "../support/peer-world.js";
 import { partIo } from "./part-io.js";
@@ -50,15 +51,17 @@ describe("addresses that a peer was started with", () => {
   });
 });
 
-test("peers that all start at once, with the addresses of all, are one network within seconds", () => {
-  for (const randomSeed of [12, 13]) {
+seededRuns(
+  "peers that all start at once, with the addresses of all, are one network within seconds",
+  6,
+  (randomSeed) => {
     const world = new PeerWorld(randomSeed);
     const peers = Array.from({ length: 20 }, (_, i) => addressOf(i + 1));
     for (const _ of peers) world.start({ peers });
     world.run(15_000);
     for (const { core } of world.peers) expect(core.present).toBe(20);
-  }
-});
+  },
+);
 
 /** Two racks of six, started with the addresses of all twelve while the line between them is down. */
 function startRacks(randomSeed: number, directory: "full" | "neighbors"): PeerWorld {

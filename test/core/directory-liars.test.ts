@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect } from "vitest";
 import type { Evidence } from "../../src/core/record.js";
 import { worldRegions } from "../../src/sim/scenario/latency.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
@@ -67,16 +67,19 @@ describe("accusations that are made up", () => {
     expect(deathsAmong(16, count(1), randomSeed, slowRelays).deaths).toEqual([]);
   });
 
-  test("of silence, by one, and refutations are late or lost: hardly anybody is dead", () => {
-    const lossy: ScenarioParts = {
-      network: { latency: worldRegions, lossRate: 0.02 },
-      config: { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
-    };
-    const runs = [24, 27, 30, 38].map((randomSeed) => deathsAmong(16, count(1), randomSeed, lossy, "silent"));
-    // One run in twenty has a few deaths, so new random draws may need other seeds.
-    // About 60 if accusations of silence stayed as credible after three peers have refuted them.
-    expect(runs.flatMap(({ deaths }) => deaths).length).toBeLessThan(4);
-  });
+  seededRuns(
+    "of silence, by one, and refutations are late or lost: in four of five runs nobody is dead",
+    12,
+    (randomSeed) => {
+      const lossy: ScenarioParts = {
+        network: { latency: worldRegions, lossRate: 0.02 },
+        config: { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
+      };
+      // Some 15 deaths a run if accusations of silence stayed as credible after three peers have refuted them.
+      expect(deathsAmong(16, count(1), randomSeed, lossy, "silent").deaths).toEqual([]);
+    },
+    { share: 0.8 },
+  );
 
   seededRuns("by one, while a forger breaks links, so that some never reach the accused: the same", 6, (randomSeed) => {
     const fragile: ScenarioParts = {

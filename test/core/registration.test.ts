@@ -179,21 +179,27 @@ describe("a peer's registrations", () => {
     expect(peer.core.of("seed-failed")).toEqual([]);
   });
 
-  test("leave an original that hangs up to the classic side, and greet it ever more rarely, whoever calls for help", () => {
-    const world = new SeedWorld(8);
-    world.launch(seedAddress(0), (effects) => new StumblingSeedCore(effects));
-    const peer = world.startPeer(1, { seeds: [seedAddress(0)] });
-    world.run(4 * secondMs);
-    ask(peer);
-    expect(peer.core.told.map(({ type }) => type)).toEqual(["classic-seed"]);
-    world.run(20 * minuteMs);
-    const dials = peer.core.dials.length;
-    expect(dials).toBe(8);
-    ask(peer);
-    world.run(20 * secondMs);
-    expect(peer.core.dials).toHaveLength(dials);
-    expect(peer.core.told.every(({ type }) => type === "classic-seed")).toBe(true);
-  });
+  seededRuns(
+    "leave an original that hangs up to the classic side, and greet it ever more rarely, whoever calls for help",
+    60,
+    (randomSeed) => {
+      const world = new SeedWorld(randomSeed);
+      world.launch(seedAddress(0), (effects) => new StumblingSeedCore(effects));
+      const peer = world.startPeer(1, { seeds: [seedAddress(0)] });
+      world.run(2 * secondMs);
+      ask(peer);
+      expect(peer.core.told.map(({ type }) => type)).toEqual(["classic-seed"]);
+      world.run(20 * minuteMs);
+      // The pauses double from 5 s to 10 min, each with jitter.
+      const dials = peer.core.dials.length + 1;
+      expect(dials - 1).toBeOneOf([8, 9, 10]);
+      expect(world.network.runUntil(() => peer.core.dials.length === dials, 15 * minuteMs)).toBe(true);
+      ask(peer);
+      world.run(20 * secondMs);
+      expect(peer.core.dials).toHaveLength(dials);
+      expect(peer.core.told.every(({ type }) => type === "classic-seed")).toBe(true);
+    },
+  );
 
   test("take no seed for an original that has once said hello", () => {
     const world = new SeedWorld(9, { seeds: 1 });

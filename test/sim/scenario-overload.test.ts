@@ -83,7 +83,9 @@ describe("a swarm", () => {
   const numbers = Array.from({ length: 200 }, (_, index) => index + 1);
 
   test("draws shared cores, a start of all together, other programs and bursts", () => {
-    const drawn = numbers.map((number) => swarmScenario(number)).filter(({ processors }) => processors);
+    // A run with nothing but one burst is rare.
+    const all = Array.from({ length: 2_000 }, (_, index) => swarmScenario(index + 1));
+    const drawn = all.filter(({ processors }) => processors);
     expect(new Set(drawn.map(({ processors }) => processors!.cores))).toEqual(new Set([1, 2, "each"]));
     expect(drawn.some(({ joinEveryMs }) => joinEveryMs === 0)).toBe(true);
     for (const kind of ["overload", "publish"]) {

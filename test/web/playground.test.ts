@@ -14,7 +14,6 @@ import { complaintsOf, hasBrowser, launchBrowser } from "./browser.js";
 
 const small = scenario({
   name: "partition",
-  randomSeed: 9,
   peers: 10,
   forMs: 6_000,
   calmMs: 3_000,
@@ -244,7 +243,8 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     const { page, complaints } = await opened();
     const file = join(workshop.folder, "run.ndjson");
     const lines: string[] = [];
-    runScenario(small, { trace: (line) => lines.push(JSON.stringify(line)) });
+    const deadly = { ...small, steps: [at(2_000, crash(count(1)))] };
+    runScenario(deadly, { trace: (line) => lines.push(JSON.stringify(line)) });
     writeFileSync(file, lines.join("\n"));
     await page.locator('input[type="file"]').setInputFiles(file);
     await page.getByText("trace run.ndjson", { exact: true }).waitFor();

@@ -7,6 +7,7 @@ import { Stillness } from "../../../src/core/pace.js";
 import { runScenario } from "../../../src/sim/scenario/run.js";
 import { scenario } from "../../../src/sim/scenario/scenario.js";
 import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
+import { seededRuns } from "../../seeded.js";
 import { idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
@@ -69,7 +70,7 @@ describe("parts that know of each other and have no link between them", () => {
     expect(told).toHaveLength(1);
   });
 
-  test.each([8, 18, 19])("become one, where many have joined at once without a seed (random seed %i)", (randomSeed) => {
+  seededRuns("become one, where many have joined at once without a seed", 9, (randomSeed) => {
     const storm = scenario({
       ...{ randomSeed, peers: 32, seeds: 0, joinEveryMs: 5, forMs: 20_000, calmMs: 10_000 },
       network: { latency: { kind: "uniform", minMs: 10, maxMs: 50 }, lossRate: 0.05 },

@@ -72,7 +72,8 @@ test("readers that stall together cause one request for announcements", async ()
   const readers = strangers.map((peer) => world.read(peer));
   await world.run(20);
   for (const peer of strangers) world.separate(publisher, peer);
-  await world.stream(publisher, 1, 4_000);
+  // The request goes out after four seconds, and the readers then fetch the message.
+  await world.stream(publisher, 1, 5_000);
   for (const { got } of readers) expect(got).toEqual([1]);
   expect(
     world.count(
