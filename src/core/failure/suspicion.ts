@@ -17,7 +17,7 @@ import { type Pace, smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import type { Signatures } from "../signatures.js";
-import type { Timer } from "../timers.js";
+import { never, type Timer } from "../timers.js";
 
 /** Events of the suspicion. */
 export type SuspicionEvent =
@@ -46,6 +46,8 @@ interface Case {
   readonly accusations: Accusation[];
   /** Time of the latest accusation, once there are enough accusers. Undefined while there are too few. */
   agreedAt: number | undefined;
+  /** When there first were enough accusers. */
+  firstAgreedAt: number;
   /** When this peer checks the accused itself. */
   checkAt: number;
   decideAt: number;
@@ -221,7 +223,8 @@ export class Suspicion {
       const maxPauseMs = this.maxPauseMsOf(now, this.#members.get(subject)!);
       const decideAt = now + Math.max(suspicionMaxMs, maxPauseMs);
       const checkAt = this.#nextCheckAt(now);
-      one = { incarnation, since: now, maxPauseMs, accusations: [], agreedAt: undefined, checkAt, decideAt };
+      const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never };
+      one = { incarnation, since: now, maxPauseMs, ...unagreed, checkAt, decideAt };
       this.#cases.set(subject, one);
     }
     const { accusations } = one;
@@ -238,6 +241,7 @@ export class Suspicion {
       const mayPause = one.maxPauseMs > 0 && this.#graceMs(decisive(one)) === undefined;
       one.decideAt = Math.min(one.decideAt, Math.max(now + graceMs, mayPause ? one.since + one.maxPauseMs : 0));
       one.agreedAt = now;
+      one.firstAgreedAt = Math.min(one.firstAgreedAt, now);
     }
     this.#timer.setBy(Math.min(one.decideAt, one.checkAt));
     return accusations;
@@ -249,12 +253,13 @@ export class Suspicion {
    * - Too few accusers: perhaps this peer is cut off. It must first have received messages for `suspicionMaxMs`.
    * - Enough accusers: the accused gets more time if other accusations turned out to be wrong, or this peer is overloaded.
    */
-  #decisionAt(now: number, { since, decideAt, agreedAt, accusations }: Case): number {
+  #decisionAt(now: number, { since, decideAt, agreedAt, firstAgreedAt, accusations }: Case): number {
     if (agreedAt !== undefined) {
       const isGone = this.#isGone(accusations);
       const factor = this.#credibility.factor(now, isGone, this.#members.observers);
       // An overload may have shown only after the accusations that it has caused.
-      const lateAt = isGone || !this.#io.timers.isOverloaded ? decideAt : agreedAt + (this.#graceMs(accusations) ?? 0);
+      const isLate = !isGone && this.#io.timers.isOverloaded;
+      const lateAt = isLate ? firstAgreedAt + (this.#graceMs(accusations) ?? 0) : decideAt;
       if (factor === 1) return Math.max(decideAt, lateAt);
       return Math.max(decideAt, lateAt, agreedAt + Math.min(doubtMaxMs, this.#refutesInMs(isGone) * factor));
     }

@@ -28,12 +28,13 @@ function by(accuser: number, evidence: Evidence, incarnation = 7): Accusation {
 class Scene {
   readonly told: SuspicionEvent[] = [];
   readonly died: [id: PeerId, at: number][] = [];
-  readonly health = new LocalHealth();
   readonly suspicion: Suspicion;
   readonly #io = partIo<SuspicionEvent>((now, event) => {
     this.told.push(event);
     if (event.type === "died") this.died.push([event.record.id, now]);
   });
+  readonly timers = this.#io.io.timers;
+  readonly health = new LocalHealth(this.timers);
   #now = 0;
 
   constructor(observers = 100, pace = new Pace(), hears = true) {
@@ -252,4 +253,15 @@ describe("accusations", () => {
     expect(credibility.factor(1_000, true, others)).toBe(1);
     expect(credibility.factor(70_000, false, others)).toBe(1);
   });
+});
+
+test("an overload that shows after the accusations gives four times the grace, and later accusers add none", () => {
+  const scene = new Scene();
+  for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
+  for (let now = 100; now <= 10_000; now += 100) {
+    scene.timers.noteOverload(now);
+    if (now === 3_000) scene.accuse(by(4, "silent"), now);
+    scene.run(now);
+  }
+  expect(scene.died).toEqual([[subject, 4 * silentGraceMs]]);
 });
