@@ -15,6 +15,7 @@ import type { PeerId } from "../core/identity.js";
 import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
+import { controlTopic } from "./calls/control.js";
 import { closedError, type ErrorDetail, HearsayError } from "./errors.js";
 import { isExpired, type Note, noHeaders, readNote, type WithHeaders } from "./message-note.js";
 import { type Bytes, viewOf, WithPayload } from "./payload.js";
@@ -126,8 +127,18 @@ export class Requests {
   question(to: PeerId, content: Content, answerWithinMs: number, asked: Asked): number {
     const token = ++this.#lastToken;
     this.#asked.set(token, asked);
+    const isControl = content.topic === controlTopic;
     this.#schedule.runner.call((core, now, publishedAt) =>
-      core.send(now, { token, to, kind: "question", about: 0, contents: [content], publishedAt, answerWithinMs }),
+      core.send(now, {
+        token,
+        to,
+        kind: "question",
+        about: 0,
+        contents: [content],
+        publishedAt,
+        answerWithinMs,
+        isControl,
+      }),
     );
     return token;
   }

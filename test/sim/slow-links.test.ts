@@ -55,13 +55,41 @@ seededRuns("a megabyte goes down a tree once from each peer", 9, async (randomSe
 });
 
 seededRuns("an answer that takes 40 s on its link arrives, and is sent once", 9, async (randomSeed) => {
-  const { world, store, others, trouble, copies } = await withNarrowUplink(randomSeed, 4, 25_000);
+  const { world, store, others, trouble } = await withNarrowUplink(randomSeed, 4, 25_000);
   store.answer("file", () => new Uint8Array(megabyte));
   await world.run(1_000);
   const answer = await world.until(others[0].request("file", "", { timeoutMs: 60_000 }));
   await world.run(5_000);
-  expect([answer.payload.length, copies(), trouble]).toEqual([megabyte, 1, []]);
+  const slices = world.frames.filter(({ message }) => message.kind === "answer");
+  const sentBytes = slices.reduce((sum, { message }) => sum + message.batch.messages[0].payload.length, 0);
+  expect([answer.payload.length, sentBytes, trouble]).toEqual([megabyte, megabyte, []]);
 });
+
+for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
+  seededRuns(`small requests pass a download at ${bytesPerS} bytes a second`, 3, async (randomSeed) => {
+    const { world, store, others, trouble } = await withNarrowUplink(randomSeed, 2, bytesPerS);
+    const pieces = [megabyte, 3, 20_000, megabyte, 1].map((bytes) => Buffer.alloc(bytes, `${bytes} bytes`));
+    store.answer("ping", () => "pong");
+    store.answer("file", async function* () {
+      yield* pieces;
+    });
+    await world.run(1_000);
+    const [got, pings, began] = [[], [], world.network.now];
+    let tookMs: number | undefined;
+    void (async () => {
+      for await (const { payload } of others[0].requestStream("file")) got.push(payload);
+      tookMs = world.network.now - began;
+    })();
+    while (tookMs === undefined && pings.length < 200) {
+      pings.push(others[0].request("ping", "", { timeoutMs: 3_000 }).then((answer) => answer.text(), String));
+      await world.run(250);
+    }
+    expect(new Set(await world.until(Promise.all(pings)))).toEqual(new Set(["pong"]));
+    expect([got.map((payload, index) => pieces[index].equals(payload)), trouble]).toEqual([pieces.map(() => true), []]);
+    // The slices keep the link full.
+    expect(tookMs).toBeLessThan(500 + (1_000 * 2.2 * megabyte) / bytesPerS);
+  });
+}
 
 seededRuns("a sender that is cut off in the middle of a megabyte is found dead", 6, async (randomSeed) => {
   const { world, store, others } = await withNarrowUplink(randomSeed, 4, 100_000);

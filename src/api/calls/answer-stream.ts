@@ -5,11 +5,20 @@ import { joined } from "../payload.js";
 import type { NativePeerState } from "../peer-choice.js";
 import { Answer } from "../requests.js";
 import { onAbort } from "../waiting.js";
-import { type CallRequest, type CallSources, cancel, errorOf, outboxFullMs } from "./call.js";
+import { type CallRequest, type CallSources, cancel, errorOf } from "./call.js";
 import { contentOf } from "./control.js";
 
-/** The responder runs at most this many pieces ahead of the reader. */
+/** The responder runs at most this many pieces ahead of the reader, and this many bytes if they keep their size. */
 const aheadMax = 16;
+const creditBytes = 2_097_152;
+
+type End = "end" | { readonly error: unknown };
+
+/** A question for the next piece. */
+interface Pull {
+  token: number;
+  reply: Answer | End | undefined;
+}
 
 /** The pieces of one answer. It must be read once, at once. */
 export class AnswerStream {
@@ -17,11 +26,11 @@ export class AnswerStream {
   readonly #sources: CallSources;
   readonly #peer: NativePeerState;
   readonly #pieces: Answer[] = [];
-  readonly #tokens = new Set<number>();
+  readonly #pulls: Pull[] = [];
+  /** The size of the recent pieces, leaning to the largest. */
+  #pieceBytes = 0;
   /** What follows the pieces. */
-  #end: "end" | { readonly error: unknown } | undefined;
-  /** Set for a moment after the outbox has refused a pull. */
-  #isPaused = false;
+  #end: End | undefined;
   #wake: (() => void) | undefined;
 
   /** @param first - undefined if the stream is empty */
@@ -30,7 +39,7 @@ export class AnswerStream {
     this.#sources = sources;
     this.#peer = peer;
     if (first === undefined) this.#end = "end";
-    else this.#pieces.push(first);
+    else this.#take(first);
   }
 
   /** The reader gets this error after the pieces that are here. */
@@ -89,39 +98,37 @@ export class AnswerStream {
   }
 
   #pullAhead(): void {
-    while (this.#end === undefined && !this.#isPaused && this.#pieces.length + this.#tokens.size < aheadMax)
-      this.#pull();
-  }
-
-  #pause(): void {
-    const { schedule, open } = this.#sources;
-    this.#isPaused = true;
-    schedule.soon(() => {
-      schedule.after(outboxFullMs, () => {
-        this.#isPaused = false;
-        if (open.get(this.#request.note.call) === this) this.#pullAhead();
-      });
-    });
+    const ahead = Math.max(2, Math.min(aheadMax, creditBytes / this.#pieceBytes));
+    while (this.#end === undefined && this.#pieces.length + this.#pulls.length < ahead) this.#pull();
   }
 
   #pull(): void {
     const { topic, note } = this.#request;
+    const pull: Pull = { token: 0, reply: undefined };
+    this.#pulls.push(pull);
     const content = contentOf({ type: "next", call: note.call });
-    let token = 0;
-    token = this.#sources.requests.question(this.#peer.id, content, Number.POSITIVE_INFINITY, {
-      answered: (payload, itsNote) => {
-        this.#tokens.delete(token);
-        if (itsNote?.state === "end") this.#end ??= "end";
-        else if (this.#end === undefined) this.#pieces.push(new Answer(this.#peer, payload, itsNote));
-        this.#wake?.();
-      },
-      missing: (reason, message, itsNote) => {
-        if (reason === "busy") this.#pause();
-        else this.fail(errorOf(reason, message, topic, this.#peer, itsNote));
-      },
+    pull.token = this.#sources.requests.question(this.#peer.id, content, Number.POSITIVE_INFINITY, {
+      answered: (payload, itsNote) =>
+        this.#replied(pull, itsNote?.state === "end" ? "end" : new Answer(this.#peer, payload, itsNote)),
+      missing: (reason, message, itsNote) =>
+        this.#replied(pull, { error: errorOf(reason, message, topic, this.#peer, itsNote) }),
     });
-    // The outbox refuses at once.
-    if (!this.#isPaused) this.#tokens.add(token);
+  }
+
+  /** A small reply may pass a large one, so replies count in the order of their pulls. */
+  #replied(pull: Pull, reply: Answer | End): void {
+    pull.reply = reply;
+    for (let next = this.#pulls[0]?.reply; next !== undefined; next = this.#pulls[0]?.reply) {
+      this.#pulls.shift();
+      if (!(next instanceof Answer)) this.#end ??= next;
+      else if (this.#end === undefined) this.#take(next);
+    }
+    this.#wake?.();
+  }
+
+  #take(piece: Answer): void {
+    this.#pieces.push(piece);
+    this.#pieceBytes = Math.max(piece.payload.length, this.#pieceBytes / 2);
   }
 
   #timeOut(): void {
@@ -133,7 +140,7 @@ export class AnswerStream {
   #stop(): void {
     const { open, requests } = this.#sources;
     if (!open.delete(this.#request.note.call)) return;
-    for (const token of this.#tokens) requests.forget(token);
+    for (const { token } of this.#pulls) requests.forget(token);
     if (this.#end !== "end") cancel(this.#sources, this.#peer.id, this.#request.note.call);
   }
 }

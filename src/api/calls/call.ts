@@ -35,8 +35,6 @@ export interface CallRequest {
 export const defaultTimeoutMs = 30_000;
 /** A notice that a call was given up is kept this long for a peer that can't be reached. */
 const cancelMaxMs = 30_000;
-/** The pause before a notice or a pull is sent again for which the outbox had no room. */
-export const outboxFullMs = 100;
 
 /** Adds to a note how long its asker waits. Not if that is about the default, so the usual question stays short. */
 export function withTimeout(note: Note | undefined, timeoutMs: number): Note | undefined {
@@ -49,12 +47,7 @@ export function withTimeout(note: Note | undefined, timeoutMs: number): Note | u
 export function cancel(sources: CallSources, to: PeerId, call: number): void {
   const { requests, schedule } = sources;
   if (schedule.isEnded) return;
-  requests.question(to, contentOf({ type: "cancel", call }), cancelMaxMs, {
-    answered() {},
-    missing(reason) {
-      if (reason === "busy") schedule.soon(() => schedule.after(outboxFullMs, () => cancel(sources, to, call)));
-    },
-  });
+  requests.question(to, contentOf({ type: "cancel", call }), cancelMaxMs, { answered() {}, missing() {} });
 }
 
 const codes: Readonly<Record<Miss, HearsayErrorCode>> = {

@@ -10,11 +10,13 @@ import { backoffMs } from "../backoff.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
 import { broken } from "../invariant.js";
 import { questionFloorOf } from "../legacy/direct-links.js";
-import type { Direct, DirectKind } from "../message.js";
+import { type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
+import { Queue } from "../queue.js";
 import { lateMs, never } from "../timers.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
+import { isSlice, SliceWindow, sliceOf } from "./slicer.js";
 
 /** Messages that go out as one frame. */
 export interface ReliableMessages {
@@ -41,6 +43,8 @@ interface Entry {
   outcome: Outcome | undefined;
   /** Undefined until it is first written, which gives it its numbers. */
   batch: Batch | undefined;
+  /** When it took its room in the window of slices; `never` if it has none. */
+  slicedAt: number;
 }
 
 /** The first retransmission timeout, as in RFC 6298. It doubles up to the limit. */
@@ -52,6 +56,8 @@ const stuckRetries = 2;
 const overloadWaitMs = 12_000;
 /** A large frame gets the time that it needs at this speed. Older releases report no progress. */
 const slowBytesPerMs = 250;
+/** An answer up to one TLS record never waits for larger ones. */
+const smallMaxBytes = 16_384;
 /** The ack of a question waits to be piggybacked on the answer. */
 const questionAckDelayMs = 50;
 /** The ack of a reply waits for the next question, but briefly: a closing responder waits for that ack. */
@@ -76,6 +82,10 @@ export class ReliableLane {
   readonly #remote: RemoteProcess;
   readonly #context: LaneContext;
   readonly #queue = new Lane<Entry>();
+  /** Large answers that wait for room in the window of slices, and how much of the first one has left. */
+  readonly #bulk = new Queue<Entry>();
+  #bulkOffset = 0;
+  readonly #slices = new SliceWindow();
   #writtenOn: Route | undefined;
   /** The tokens of queued questions that must not be written. */
   #withdrawn: Set<Outcome | undefined> | undefined;
@@ -115,7 +125,10 @@ export class ReliableLane {
       // A peer that closes must not wait for an asker that is most likely dead.
       if (this.#seemsDead) this.#tell(now, entry, "gone");
     }
-    this.#push(entry);
+    if (this.#isBulk(entry)) {
+      this.#bulk.push(this.#count(entry, 1));
+      this.#slice(now);
+    } else this.#queue.push(this.#count(entry, 1));
     if (wasActive) this.write(now);
     else this.#restart(now);
   }
@@ -165,8 +178,14 @@ export class ReliableLane {
   acked(now: number, seq: number): void {
     const queue = this.#queue;
     const before = queue.size;
-    while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) this.#tell(now, this.#shift());
+    while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
+      const { bytes, slicedAt } = queue.first;
+      // A slice and its ack wait for four turns of busy event loops. That is no delay of the link.
+      if (slicedAt !== never) this.#slices.measured(bytes, now - slicedAt - 4 * this.#context.io.timers.lagMs);
+      this.#tell(now, this.#shift());
+    }
     if (queue.size === before) return;
+    if (this.#bulk.size > 0) this.#slice(now);
     if (this.#writtenOn !== undefined && this.#writtenOn === this.#remote.ownRoute) this.#remote.prove(now);
     if (queue.size > 0) this.#restart(now);
   }
@@ -177,7 +196,7 @@ export class ReliableLane {
     this.receivedSeq = Math.max(this.receivedSeq, first - 1);
     const isNext = batch.seq === this.receivedSeq + 1 && (kind !== "question" || this.replies.count < limits.replies);
     if (isNext) this.receivedSeq = lastOfBatch(batch);
-    const delayMs = kind === "question" ? questionAckDelayMs : isReply(frame) ? replyAckDelayMs : 0;
+    const delayMs = kind === "question" ? questionAckDelayMs : isReply(frame) && !isSlice(batch) ? replyAckDelayMs : 0;
     this.#ackAt = Math.min(this.#ackAt, now + delayMs);
     this.#ackRoute = route;
     this.acked(now, frame.heard);
@@ -225,13 +244,15 @@ export class ReliableLane {
   giveUp(now: number, failure: DirectFailure): void {
     this.#dropWithdrawn();
     const keepsReplies = failure !== "left" && !this.#remote.isOver;
+    // The rest of a sliced answer is its last slice.
+    while (this.#bulk.size > 0) this.#cut(now, never);
     for (let left = this.#queue.size; left > 0; left--) {
       const entry = this.#shift();
       this.#tell(now, entry, failure);
       if (entry.load !== this.replies || !keepsReplies) continue;
       const { messages } = entry;
       const reply = failure === "timeout" ? this.#failureFor(messages, "its answer could not be delivered") : messages;
-      this.#push(this.#entryOf(reply, undefined));
+      this.#queue.push(this.#count(this.#entryOf(reply, undefined), 1));
     }
     this.isParked &&= this.#queue.size > 0;
   }
@@ -245,13 +266,13 @@ export class ReliableLane {
     let bytes = 0;
     for (const { payload } of messages.contents) bytes += payload.length;
     const load = isReply(messages) ? this.replies : messages.isControl ? this.control : this.requests;
-    return { messages, bytes, load, outcome, batch: undefined };
+    return { messages, bytes, load, outcome, batch: undefined, slicedAt: never };
   }
 
-  #push(entry: Entry): void {
-    this.#queue.push(entry);
-    entry.load.count++;
-    entry.load.bytes += entry.bytes;
+  #count(entry: Entry, sign: 1 | -1): Entry {
+    entry.load.count += sign;
+    entry.load.bytes += sign * entry.bytes;
+    return entry;
   }
 
   #dropWithdrawn(): void {
@@ -265,10 +286,37 @@ export class ReliableLane {
   }
 
   #shift(): Entry {
-    const entry = this.#queue.shift();
-    entry.load.count--;
-    entry.load.bytes -= entry.bytes;
+    const entry = this.#count(this.#queue.shift(), -1);
+    if (entry.slicedAt !== never) this.#slices.usedBytes -= entry.bytes;
     return entry;
+  }
+
+  /** Only answers may be overtaken, as each names its question. Older releases join no slices. */
+  #isBulk({ bytes, messages: { kind, contents } }: Entry): boolean {
+    const capabilities = this.#remote.link?.hello.capabilities ?? 0;
+    return (
+      bytes > smallMaxBytes && kind === "answer" && contents.length === 1 && (capabilities & sessionCapability) !== 0
+    );
+  }
+
+  #slice(now: number): void {
+    while (this.#bulk.size > 0 && this.#slices.hasRoom) this.#cut(now, this.#slices.sliceBytes);
+  }
+
+  /** Moves the next slice into the queue. The last one carries the outcome. */
+  #cut(now: number, sliceBytes: number): void {
+    const whole = this.#bulk.first ?? broken("only a waiting answer is sliced");
+    const { messages } = whole;
+    const isLast = this.#bulkOffset + sliceBytes >= whole.bytes;
+    const contents = [sliceOf(messages.contents[0]!, this.#bulkOffset, sliceBytes)];
+    const slice = this.#entryOf({ ...messages, contents }, isLast ? whole.outcome : undefined);
+    slice.slicedAt = now;
+    this.#slices.usedBytes += slice.bytes;
+    this.#bulkOffset = isLast ? 0 : this.#bulkOffset + slice.bytes;
+    // Its bytes are counted already.
+    if (isLast) this.#bulk.shift();
+    else slice.load.count++;
+    this.#queue.push(slice);
   }
 
   /** @returns undefined if the entry must wait for the acks of all before it */
@@ -336,7 +384,7 @@ export class ReliableLane {
 
   #expire(now: number): void {
     const { isListed } = this.#remote;
-    const all = this.#queue.toArray();
+    const all = [...this.#queue.toArray(), ...this.#bulk.toArray()];
     const isAwaited = ({ outcome }: Entry) => typeof outcome === "number" && this.#context.questions.get(outcome);
     // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
     if (!isListed || !all.some(isAwaited)) this.giveUp(now, "timeout");

@@ -66,6 +66,9 @@ export interface LaneContext extends SessionSources {
 /** A link stays this long after its last frame of the reliable lane. An ack proves it for as long. */
 export const reliableIdleMs = 60_000;
 
+/** A link without that proof is suspect after a retransmission timeout in which nothing has come. */
+const silenceMs = 1_000;
+
 /** A 32-bit hash of a process. */
 export function fingerprintOf(id: PeerId, epoch: number): number {
   return hashOf(id, epoch, []).lower | 0;
@@ -164,10 +167,10 @@ export abstract class RemoteProcess {
    * @returns whether the frames must be written again
    */
   reroute(now: number, isRepeated: boolean): boolean {
-    const { neighbors, io, directLinks } = this.#context;
+    const { neighbors, io, links, directLinks } = this.#context;
     const route = this.ownRoute;
-    if (route !== undefined && !isRepeated && (typeof route === "number" || now - this.provenAt < reliableIdleMs))
-      return false;
+    const seemsAlive = now - this.provenAt < reliableIdleMs || links.wasHeardSince(this.process.id, now - silenceMs);
+    if (route !== undefined && !isRepeated && (seemsAlive || typeof route === "number")) return false;
     if (typeof route === "object") this.stuckUpTo = route.link;
     directLinks.closeTo(this.process);
     const others = neighbors().filter(({ contact }) => contact.id !== this.process.id);

@@ -18,6 +18,7 @@ import { isReply, type ReliableMessages } from "./reliable-lane.js";
 import { type PeerProcess, type Route, reliableIdleMs, type SessionSources } from "./remote-process.js";
 import type { Session, SessionContext } from "./session.js";
 import { SessionTable } from "./session-table.js";
+import { isSlice, SliceJoiner } from "./slicer.js";
 
 /** A request to send messages to one peer. */
 export interface DirectRequest extends ReliableMessages {
@@ -239,12 +240,17 @@ export class Sessions {
   }
 
   #deliver(now: number, sessionKey: string, message: Direct): void {
-    if (!isReply(message)) this.#io.emit(now, { type: "direct", message });
-    else {
-      const question = this.#questions.find(sessionKey, message.about);
-      if (question === undefined) return;
-      this.#questions.delete(question.token);
-      this.#io.emit(now, { type: "answered", token: question.token, message });
+    const question = isReply(message) ? this.#questions.find(sessionKey, message.about) : undefined;
+    if (question === undefined) {
+      if (!isReply(message)) this.#io.emit(now, { type: "direct", message });
+    } else if (isSlice(message.batch)) {
+      question.slices ??= new SliceJoiner();
+      question.slices.add(message.batch, this.context.maxPayloadBytes);
+    } else {
+      const { token, slices } = question;
+      const whole = slices && message.kind === "answer" ? { ...message, batch: slices.whole(message.batch) } : message;
+      this.#questions.delete(token);
+      this.#io.emit(now, { type: "answered", token, message: whole });
     }
   }
 
