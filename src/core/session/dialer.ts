@@ -112,7 +112,9 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
       return;
     }
     const standing = links.standingOf(link);
-    const keepsLink = session.hasReliableWork && (!standing || (message.capabilities & sessionCapability) === 0);
+    // A relayed frame that was too large to wait will come again.
+    const isUsed = session.hasReliableWork || session.reliableUsedAt >= session.dialedAt;
+    const keepsLink = isUsed && (!standing || (message.capabilities & sessionCapability) === 0);
     const isIdle = !session.hasReliableWork && !session.broadcast.isAwaited;
     if (keepsLink) directLinks.adopt(now, link, session.process);
     session.dialSucceeded(now, standing);

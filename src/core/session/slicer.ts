@@ -5,7 +5,6 @@
  * window of their own, which follows the queueing delay as in LEDBAT (RFC 6817).
  */
 import { type Batch, type Content, NewBatch } from "../batch.js";
-import { never } from "../timers.js";
 import { reliableLimits } from "./lane.js";
 
 /** Slow start begins with about the initial window of TCP (RFC 6928), so it adds little to a new link's own. */
