@@ -16,6 +16,8 @@ import { type Member, World, type WorldOptions } from "../support/world.js";
 /** A core that holds an overlay alone. A neighbor that says anything else is given up. */
 class OverlayCore extends ToyCore<OverlayEvent> {
   readonly overlay: Overlay;
+  /** Whether its directory would say that the network is large. */
+  isLarge = false;
 
   constructor(self: HelloSelf, config: OverlayConfig, random: Random, effects: Effects<AnyMessage, OverlayEvent>) {
     super(effects);
@@ -26,6 +28,7 @@ class OverlayCore extends ToyCore<OverlayEvent> {
       isWaitingForSeeds: () => false,
       known,
       knowsAll: false,
+      isLarge: () => this.isLarge,
     };
     const io = this.partIo<OverlayEvent>(random, (_now, event) => effects.notify(event));
     this.overlay = new Overlay(self, config, questions, io);

@@ -209,6 +209,27 @@ describe("mass failure", () => {
     expect(world.components()).toEqual([2]);
   });
 
+  test("survivors without a budget for dials do not trade their dead contacts back and forth", () => {
+    const world = new OverlayWorld(1, { helpsLonely: false }).startPeers(2, 500);
+    let shuffles = 0;
+    for (const { core } of world.peers) {
+      core.isLarge = true;
+      const receive = core.receive.bind(core);
+      core.receive = (now, link, message) => {
+        if (message.type === "shuffle") expect(++shuffles).toBeLessThan(100);
+        receive(now, link, message);
+      };
+    }
+    for (let round = 0; round < 10; round++) {
+      for (const [place, peer] of world.peers.entries()) {
+        const dead = Array.from({ length: 30 }, (_, i) => contactOf(9, 10 + 60 * round + 30 * place + i));
+        peer.call((core, now) => core.overlay.meet(now, dead));
+      }
+      world.run(3_000);
+    }
+    expect(shuffles).toBeGreaterThan(0);
+  });
+
   seededRuns("without seeds, of 400 peers 95 % crash at once: who is known to anybody is found", 3 * scale, (seed) => {
     const world = new OverlayWorld(seed, { helpsLonely: false }).startPeers(400, 20, "random");
     world.run(40_000);

@@ -650,8 +650,8 @@ export class Overlay {
     }
     if (searches > 0) return;
     this.#searchLater(now);
-    // Other peers may know more contacts.
-    if (count > 0) this.#shuffle(now, this.#views.anyContact());
+    // Other peers may know more contacts. Without a budget to dial them, each reply would only start the next shuffle.
+    if (count > 0 && this.#failedDials.take(now, 0)) this.#shuffle(now, this.#views.anyContact());
     if (count > 0 && this.passive.length > 0) return;
     this.checkAlone(now);
     this.#io.emit(now, { type: "lonely" });
