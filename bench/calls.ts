@@ -101,21 +101,23 @@ async function turn(system: string, setup: Setup, { loads: chosen, count, progre
     worker.send({ order, value });
     return (await once(worker, "message", { signal: failure.signal }))[0].result;
   };
+  const askAll = (order: string) => Promise.all(workers.map((worker) => ask(worker, order)));
   try {
     const job = { client: setup.client, options: setup.options, serverPort, ports };
     // The others join through the first one.
     await ask(workers[0]!, "connect", { ...job, place: 0 });
     await Promise.all(workers.slice(1).map((worker, i) => ask(worker, "connect", { ...job, place: i + 1 })));
-    await Promise.all(workers.map((worker) => ask(worker, "ready")));
+    await askAll("ready");
     const rows: CallsRow[] = [];
     for (const load of chosen) {
       progress(`${load}: ${system}`);
       const { action, roles } = loads[load];
-      const run = () =>
-        Promise.all(workers.map((one, i) => ask(one, "count", { action: i === 0 ? action : undefined, count, gapMs })));
+      const run = () => ask(workers[0]!, "run", { action, count, gapMs });
       // The first run builds the links, and lets the news of the start settle.
       await run();
-      const counted = await run();
+      await askAll("begin");
+      await run();
+      const counted = await askAll("end");
       for (const [role, places] of Object.entries<readonly number[]>(roles)) {
         rows.push(
           rowOf(
@@ -137,7 +139,7 @@ async function turn(system: string, setup: Setup, { loads: chosen, count, progre
 }
 
 function rowOf(system: string, role: string, processes: readonly Counted[], count: number): CallsRow {
-  const each = (total: number) => Number((total / processes.length / count).toFixed(2));
+  const each = (total: number) => Number((total / processes.length / count).toFixed(3));
   const sum = (values: readonly number[]) => values.reduce((all, value) => all + value, 0);
   const all = processes.flatMap(({ calls }) => calls);
   const byName = new Map<string, number>();
@@ -165,7 +167,7 @@ export function callsTable(rows: readonly CallsRow[]): string {
   return columns(
     ["role", "system", "calls", "functions", "writes", "wake-ups", "goal", ""],
     rows.map(({ role, system, calls, functions, writes, wakeUps, goal, met }) => [
-      ...[role, system, calls, functions, writes, wakeUps].map(String),
+      ...[role, system, calls, functions, writes.toFixed(1), wakeUps.toFixed(1)].map(String),
       goal === null ? "" : `≤ ${goal}`,
       met === null ? "" : met ? "met" : "MISSED",
     ]),

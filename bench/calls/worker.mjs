@@ -10,6 +10,7 @@ await inspector.post("Profiler.enable");
 await inspector.post("Profiler.startPreciseCoverage", { callCount: true });
 
 let client;
+let before;
 
 function systemCounts() {
   const field = (file, name) =>
@@ -24,16 +25,18 @@ const orders = {
   async ready() {
     await client.ready();
   },
-  async count({ action, count, gapMs }) {
+  async begin() {
     await inspector.post("Profiler.takePreciseCoverage");
-    const before = systemCounts();
-    if (action === undefined) await pause(count * (gapMs + 1));
-    else {
-      for (let i = 0; i < count; i++) {
-        client[action](Buffer.alloc(256));
-        await pause(gapMs);
-      }
+    before = systemCounts();
+  },
+  async run({ action, count, gapMs }) {
+    if (action === undefined) return pause(count * gapMs);
+    for (let i = 0; i < count; i++) {
+      client[action](Buffer.alloc(256));
+      await pause(gapMs);
     }
+  },
+  async end() {
     const after = systemCounts();
     const { result } = await inspector.post("Profiler.takePreciseCoverage");
     const calls = result.flatMap(({ url, functions }) =>

@@ -6,7 +6,7 @@
  * ends silent and half-open ones. Native connections stay, and the core checks whether the other side still answers.
  *
  * Messages from the core are written after all input that came together: one read of a socket, or all calls of an
- * application before it returns to the event loop. A link is written to at most once a millisecond, so that many
+ * application before it returns to the event loop. A busy link is written to at most once a millisecond, so that many
  * messages share the cost.
  */
 import { createServer, type Server, Socket } from "node:net";

@@ -196,7 +196,8 @@ export class NativeConnection extends Connection {
 
   /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
   #isUrgent({ type }: AnyMessage): boolean {
-    if (type !== "straight") return type === "direct" || type === "straight-receipt";
+    // A second write in a row is mostly the last one, and waiting would only add a timer and its wake-up.
+    if (type !== "straight") return this.#streamWrites === 0 || type === "direct" || type === "straight-receipt";
     // After `unref`, the process may end before a later write.
     return this.#streamWrites < streamWritesMin || this.isUnref;
   }

@@ -1,5 +1,5 @@
 /**
- * Decides when native connections write what the core has sent: right after the input, but each at most once a
+ * Decides when native connections write what the core has sent: right after the input, but a busy one at most once a
  * millisecond. A write costs some 10 µs here, and as much at the reader, for one message as for hundreds.
  */
 import type { NativeConnection } from "./native-connection.js";

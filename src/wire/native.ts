@@ -53,6 +53,10 @@ export function encodeNative(message: Message): Uint8Array {
   return whole;
 }
 
+/** A batch goes to many links in a row, as the same message. So the last such frame is kept, if it is small. */
+let lastMessage: Message | undefined;
+let lastFrame: Uint8Array;
+
 /**
  * Writes the messages for one link into few buffers: {@link add} those of one turn of the event loop, {@link take} them
  * all, and send them together.
@@ -70,6 +74,11 @@ export class FrameWriter {
    */
   add(message: Message): void {
     const to = this.#to;
+    if (message === lastMessage) {
+      to.copyFrame(lastFrame);
+      this.bytes += lastFrame.length;
+      return;
+    }
     const codec = codecs[message.type] as Codec<Message>;
     to.beginFrame(codec.code);
     let tail: Uint8Array | undefined;
@@ -87,6 +96,9 @@ export class FrameWriter {
       throw error;
     }
     this.bytes += to.endFrame(tail);
+    if (tail !== undefined || (message.type !== "straight" && message.type !== "gossip")) return;
+    lastMessage = message;
+    lastFrame = to.lastFrame();
   }
 
   /** Everything added since the last call, to be sent in this order. These bytes will not change. */

@@ -149,6 +149,17 @@ describe("a reader", () => {
 });
 
 describe("a writer", () => {
+  test("writes one message for many links as the same bytes, also across the ends of their buffers", () => {
+    const writers = [new FrameWriter(), new FrameWriter(), new FrameWriter()];
+    const messages = Array.from({ length: 200 }, (_, index) => gossip(13 * index));
+    for (const message of messages) for (const writer of writers) writer.add(message);
+    const expected = Buffer.concat(messages.map((message) => encodeNative({ ...message })));
+    for (const writer of writers) {
+      expect(writer.bytes).toBe(expected.length);
+      expect(Buffer.concat(writer.take()).equals(expected)).toBe(true);
+    }
+  });
+
   test("puts many small messages into one buffer, and sends a large batch as it is", () => {
     const writer = new FrameWriter();
     const large = gossip(50_000);

@@ -64,6 +64,17 @@ export class ByteWriter {
     return frameHeadBytes + length;
   }
 
+  /** The frame that has just ended, without its tail. */
+  lastFrame(): Uint8Array {
+    return this.#block.subarray(this.#frameStart, this.#at);
+  }
+
+  /** Appends a whole frame. */
+  copyFrame(frame: Uint8Array): void {
+    this.#frameStart = this.#at;
+    this.raw(frame);
+  }
+
   /** Removes what was written of the current frame. */
   dropFrame(): void {
     this.#at = this.#frameStart;
@@ -82,7 +93,7 @@ export class ByteWriter {
   alone(write: (to: ByteWriter) => void): Uint8Array {
     this.dropFrame();
     write(this);
-    return this.#block.subarray(this.#frameStart, this.#at);
+    return this.lastFrame();
   }
 
   // Each method checks its room itself: most of the time this code is not optimized, and a call costs more than a field.
