@@ -54,7 +54,7 @@ export class HandlerSlices {
    */
   run(task: () => void): void {
     this.#tasks.push(task);
-    if (this.#state === "idle") this.#stepSoon(this.#firstStep);
+    if (this.#state === "idle") this.#stepSoon(false);
   }
 
   /** Resolves a promise at once, if no task is before it. @returns false if the caller must use {@link run} instead */
@@ -62,14 +62,11 @@ export class HandlerSlices {
     const { hasClock } = this;
     if (hasClock && (this.#state !== "idle" || this.#check(false))) return false;
     resolve(value);
-    if (hasClock) this.#stepSoon(this.#nextStep);
+    if (hasClock) this.#stepSoon(true);
     return true;
   }
 
-  readonly #firstStep = (): void => this.#step(false);
-  readonly #nextStep = (): void => this.#step(true);
-
-  #step(followsTask: boolean): void {
+  readonly #step = (followsTask: boolean): void => {
     const isOver = this.#check(followsTask);
     if (this.#tasks.size === 0) this.#state = "idle";
     else if (isOver) this.#state = "paused";
@@ -77,14 +74,14 @@ export class HandlerSlices {
       try {
         this.#tasks.shift()!();
       } finally {
-        this.#stepSoon(this.#nextStep);
+        this.#stepSoon(true);
       }
     }
-  }
+  };
 
-  #stepSoon(step: () => void): void {
+  #stepSoon(followsTask: boolean): void {
     this.#state = "stepping";
-    void Promise.resolve().then(step);
+    void Promise.resolve(followsTask).then(this.#step);
   }
 
   #check(wasBusy: boolean): boolean {
@@ -107,7 +104,7 @@ export class HandlerSlices {
       if (this.#state !== "paused") return;
       this.#beginSlice(runner.monotonicMs!());
       this.#state = "stepping";
-      this.#firstStep();
+      this.#step(false);
     });
   }
 }

@@ -2,7 +2,8 @@
  * How the parts of a peer work together: which parts each event matters to.
  *
  * Parts put their events into an outbox. The peer has it drained after each input and after each timer. So a part has
- * returned before any of its events is handled, and handlers never run inside each other.
+ * returned before any of its events is handled, and handlers never run inside each other. The model is the outbox in
+ * iroh-gossip's `proto/topic.rs`.
  */
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
@@ -23,16 +24,25 @@ const contactsInNeed = 8;
 /** Passes the events of one peer's parts on. */
 export class EventRouter {
   readonly #parts: PeerParts;
+  /** Events that were taken from the outbox, the next one last. */
+  readonly #stack: PartEvent[] = [];
   #addressFailure = "";
 
   constructor(parts: PeerParts) {
     this.#parts = parts;
   }
 
-  /** Handles all events in the outbox, and those that follow from them. */
+  /**
+   * Handles the events of the outbox in their order, each one's consequences before the next. For example, a batch
+   * reaches the sequencer before the history takes the next one.
+   */
   drain(now: number): void {
     const { outbox } = this.#parts;
-    while (outbox.size > 0) this.#route(now, outbox.take()!);
+    const stack = this.#stack;
+    while (outbox.length > 0 || stack.length > 0) {
+      while (outbox.length > 0) stack.push(outbox.pop()!);
+      this.#route(now, stack.pop()!);
+    }
   }
 
   /** Like {@link drain}. Then it ends the join if the directory is here: any input may end the last dial. */
@@ -77,11 +87,9 @@ export class EventRouter {
       case "taken":
         parts.publisher.taken(now, event.neighbor, event.mark);
         break;
-      case "published": {
-        const { token, batch, neighbors } = event;
-        parts.effects.notify({ type: "published", token, batch, neighbors });
+      case "published":
+        parts.effects.notify(event);
         break;
-      }
       case "publish-failed": {
         const message = event.code === "alone" ? event.message + this.#whyAlone : event.message;
         parts.effects.notify({ ...event, message });
@@ -484,7 +492,7 @@ export class EventRouter {
     parts.firstCopy = undefined;
     parts.topics.joined(now);
     // Through the outbox: the application first learns what else has ended with the search, such as catching up.
-    parts.outbox.put({ type: "join-ended", isAlone });
+    parts.outbox.push({ type: "join-ended", isAlone });
   }
 
   /** What the last seed or given address did, to follow an error message. Empty if none failed. */

@@ -12,7 +12,6 @@ import { FirstCopy } from "./directory/first-copy.js";
 import { isObserver } from "./directory/observer.js";
 import { PeerStates } from "./directory/peer-states.js";
 import type { Effects } from "./effects.js";
-import { EventOutbox } from "./event-outbox.js";
 import { Checker, type CheckerEvent } from "./failure/checker.js";
 import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent } from "./failure/suspicion.js";
@@ -108,7 +107,8 @@ export class PeerParts {
   readonly keepalive: Keepalive;
   readonly timers = new Timers();
   readonly alarms = new Alarms(this.timers);
-  readonly outbox = new EventOutbox<PartEvent>();
+  /** Events that parts have emitted, oldest first, until the router takes them. */
+  readonly outbox: PartEvent[] = [];
   /** The neighbors that the parts were told of, by slot. The overlay's own list is ahead while its events wait. */
   readonly neighbors: Neighbor[] = [];
   readonly broadcast: Broadcast;
@@ -171,7 +171,7 @@ export class PeerParts {
       },
       this.timers,
     );
-    const emit = (_now: number, event: PartEvent): void => this.outbox.put(event);
+    const emit = (_now: number, event: PartEvent): void => void this.outbox.push(event);
     const health = new LocalHealth(this.timers);
     const io: PartIo<PartEvent> = {
       timers: this.timers,

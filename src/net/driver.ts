@@ -50,6 +50,8 @@ export interface DriverOwner<Event> {
 
 /** TCP probes a connection that is idle for this long. NATs and firewalls forget idle ones, some within a minute. */
 const keepAliveMs = 20_000;
+/** Node.js rounds its clock in another way, and may fire a millisecond early. Timers from this length on allow for that. */
+const roundedUpMs = 20;
 
 /** One core on real sockets. */
 export class Driver<C extends Core<AnyMessage>, Event>
@@ -708,11 +710,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #setTimer(): void {
     const next = Math.min(this.#core.nextWake, this.#deadlineAt);
     if (next >= this.#timerAt || this.#isClosed || this.#held !== undefined) return;
-    clearTimeout(this.#timer);
+    const at = now();
+    // Node.js keeps the list of a cleared timer unless that was referenced, and would wake up for the empty list.
+    clearTimeout(this.#timer?.ref());
     this.#timerAt = next;
-    this.#timerSetAt = now();
+    this.#timerSetAt = at;
+    const delayMs = next - at < roundedUpMs ? Math.max(0, next - at) : next - at + 1;
     // Timers can't hold longer delays. Waking too early does no harm.
-    this.#timer = isolatedTimeout(this.#wake, Math.min(Math.max(0, next - this.#timerSetAt), 2_000_000_000));
+    this.#timer = isolatedTimeout(this.#wake, Math.min(delayMs, 2_000_000_000));
   }
 
   /** Call it after a deadline of a connection has started. */

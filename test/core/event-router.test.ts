@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { joinAddress } from "../../src/core/address.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
-import { EventOutbox } from "../../src/core/event-outbox.js";
 import { EventRouter } from "../../src/core/event-router.js";
 import { PeerParts } from "../../src/core/peer-parts.js";
 import { seededRandom } from "../../src/core/random.js";
@@ -10,13 +9,18 @@ import { batch, idOf } from "../support/numbered.js";
 
 test("events come out in their order, each followed by its consequences", () => {
   const consequences: Record<string, string[]> = { a: ["a1", "a2", "a3"], a2: ["a2x"], c: ["c1"] };
-  const outbox = new EventOutbox<string>();
+  const { parts, router } = scene();
   const taken: string[] = [];
-  for (const event of ["a", "b", "c"]) outbox.put(event);
-  for (let event = outbox.take(); event !== undefined; event = outbox.take()) {
-    taken.push(event);
-    for (const next of consequences[event] ?? []) outbox.put(next);
-  }
+  const emit = (name: string) =>
+    parts.outbox.push({
+      type: "held-collected",
+      end() {
+        taken.push(name);
+        for (const next of consequences[name] ?? []) emit(next);
+      },
+    });
+  for (const name of ["a", "b", "c"]) emit(name);
+  router.drain(0);
   expect(taken).toEqual(["a", "a1", "a2", "a2x", "a3", "b", "c", "c1"]);
 });
 
@@ -32,7 +36,7 @@ function scene(tuning: PeerTuning = {}) {
   });
   const router = new EventRouter(parts);
   const arrive = (now: number, seq: number): void => {
-    parts.outbox.put({ type: "first-hand", batch: batch(1, 1, seq), ageMs: 0, isForAll: true });
+    parts.outbox.push({ type: "first-hand", batch: batch(1, 1, seq), ageMs: 0, isForAll: true });
     router.drain(now);
   };
   return { parts, router, told, arrive };
