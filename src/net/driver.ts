@@ -94,6 +94,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #timer: NodeJS.Timeout | undefined;
   #timerAt = Number.POSITIVE_INFINITY;
   #timerSetAt = 0;
+  #isTimerDeferred = false;
   /** The earliest deadline of a connection, or an earlier time. Most of the time there is none, and none is looked for. */
   #deadlineAt = Number.POSITIVE_INFINITY;
   /** No deadline of a connection counts before this time. Set when this process was late, and has unread bytes. */
@@ -616,8 +617,10 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const { link } = from;
     const at = this.#inputTime();
     for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
+    const last = messages[messages.length - 1];
+    if (last?.type === "direct" && last.kind === "question" && core.nextWake < this.#timerAt) this.#setTimerLater();
     // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
-    if (this.writes.hasNew && messages.at(-1)?.type === "straight") this.#settleSoon();
+    if (this.writes.hasNew && last?.type === "straight") this.#settleSoon();
     else this.#settle();
   }
 
@@ -709,7 +712,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   #setTimer(): void {
     const next = Math.min(this.#core.nextWake, this.#deadlineAt);
-    if (next >= this.#timerAt || this.#isClosed || this.#held !== undefined) return;
+    if (next >= this.#timerAt || this.#isTimerDeferred || this.#isClosed || this.#held !== undefined) return;
     const at = now();
     // Node.js keeps the list of a cleared timer unless that was referenced, and would wake up for the empty list.
     clearTimeout(this.#timer?.ref());
@@ -718,6 +721,17 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const delayMs = next - at < roundedUpMs ? Math.max(0, next - at) : next - at + 1;
     // Timers can't hold longer delays. Waking too early does no harm.
     this.#timer = isolatedTimeout(this.#wake, Math.min(delayMs, 2_000_000_000));
+  }
+
+  /** Sets the timer after all microtasks. A prompt answer carries the ack of its question, which then needs no timer. */
+  #setTimerLater(): void {
+    if (this.#isTimerDeferred) return;
+    this.#isTimerDeferred = true;
+    const set = (): void => {
+      this.#isTimerDeferred = false;
+      this.#setTimer();
+    };
+    void Promise.resolve().then(() => process.nextTick(set));
   }
 
   /** Call it after a deadline of a connection has started. */

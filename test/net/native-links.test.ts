@@ -359,3 +359,28 @@ test.each([
   }
   expect(told).toBe(expected);
 });
+
+test.each([
+  [true, 0],
+  [false, 1],
+])("a question (answered at once: %s) sets %i timers for its ack", async (isAnswered, expected) => {
+  const toy = await startToy({}, (core) => {
+    core.nextWake = Date.now() + 777_000;
+    if (isAnswered) queueMicrotask(() => toy.driver.call(() => core.wake()));
+  });
+  const wire = await openWire(toy.port);
+  wire.say(spoken());
+  await until(() => toy.core.told.length === 1, "the link is up");
+  // The deadline for the first bytes has left a timer, which this input replaces.
+  toy.driver.call((core, now) => Object.assign(core, { nextWake: now }));
+  const timeouts = vi.spyOn(globalThis, "setTimeout");
+  await until(() => toy.core.nextWake === Number.POSITIVE_INFINITY, "the timer has fired");
+  const { batch, tree: to } = gossip(1, 10);
+  wire.say(
+    spoken({ type: "direct", to, toEpoch: 1, kind: "question", about: 0, first: 1, heard: 0, batch }).subarray(4),
+  );
+  await until(() => toy.core.messages.length === 1, "the question has come");
+  expect(timeouts.mock.calls.filter(([, delayMs = 0]) => delayMs > 700_000 && delayMs < 800_000)).toHaveLength(
+    expected,
+  );
+});
