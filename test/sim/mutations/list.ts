@@ -235,6 +235,22 @@ export const mutations: readonly Mutation[] = [
     foundBy: 1_584,
   },
   {
+    name: "broadcasts without an ack are not written again on the next link",
+    file: "core/session/broadcast-lane.js",
+    from: "this.queue.rewind();",
+    to: "",
+    promise: "all of it, or told",
+    foundBy: 654,
+  },
+  {
+    name: "a broadcast that comes on two links is delivered twice",
+    file: "core/session/broadcast-lane.js",
+    from: "return isNew;",
+    to: "return true;",
+    promise: "once",
+    foundBy: 650,
+  },
+  {
     name: "the signature of a repair is not checked",
     file: "core/peer-core.js",
     from: "const verdict = signatures.judge(batch);",
