@@ -5,7 +5,7 @@ import type { PeerRunner } from "./runner.js";
 /** Without a limit of the caller: the longest wait for responders, and for each further acknowledgement. */
 export const patienceMs = 500;
 
-/** Longest wait until callers know that this peer drains. A frozen one counts as dead before that. */
+/** Longest wait until callers know that this peer drains, and neighbors have answered. A frozen one is dead before that. */
 const watchersMaxMs = 5_000;
 
 /** The waits of one call of `close` or `drain`. They share the caller's time limit. */
@@ -39,10 +39,11 @@ export class LastWork {
    * @returns the number of those that are unfinished at the time limit
    */
   async drain(): Promise<number> {
-    const { server, caller, listeners } = this.#inbox;
+    const { server, caller, listeners, isEnded } = this.#inbox;
     const calls = (): number => server.runs.calls + caller.open;
     server.withdraw("draining");
-    await this.#settle(() => server.isWithdrawalKnown, watchersMaxMs, watchersMaxMs);
+    const isSynced = isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
+    await this.#settle(() => server.isWithdrawalKnown && isSynced(), watchersMaxMs, watchersMaxMs);
     // Until then the handlers may need what listeners keep up to date.
     await this.#settle(() => calls() === 0, Number.POSITIVE_INFINITY);
     listeners.end();

@@ -32,6 +32,7 @@ export type PeerRequests = Pick<
   | "setTags"
   | "state"
   | "straight"
+  | "syncBeforeLeaving"
   | "topics"
 >;
 

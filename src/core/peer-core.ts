@@ -202,6 +202,18 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.sessions.forget(token);
   }
 
+  /** See {@link FinalSync}. A peer that lacks the past would wait for all of it. @returns whether the wait is over */
+  syncBeforeLeaving(now: number): () => boolean {
+    const { finalSync, catchUp, directory } = this.#parts;
+    this.#linksAt(now);
+    if (catchUp.isDone)
+      finalSync.begin(
+        now,
+        Array.from(directory.table.records(), ({ id }) => id),
+      );
+    return () => finalSync.isDone;
+  }
+
   /** See {@link Sessions.withdraw}. */
   withdraw(token: number): boolean {
     return this.#parts.sessions.withdraw(token);
@@ -545,8 +557,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.serve.wanted(now, neighbor, message);
         break;
       case "inventory":
-        if (parts.inventory.told(now, neighbor, message)) parts.catchUp.told(now, message);
-        else this.#router.drop(now, neighbor, "misbehaved");
+        if (parts.inventory.told(now, neighbor, message)) {
+          parts.catchUp.told(now, message);
+          parts.finalSync.told(neighbor, message);
+        } else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":
         parts.catchUp.receive(now, neighbor, message);

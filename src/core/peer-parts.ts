@@ -17,6 +17,7 @@ import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent } from "./failure/suspicion.js";
 import { CatchUp, type CatchUpEvent } from "./history/catch-up.js";
 import { Fetch } from "./history/fetch.js";
+import { FinalSync } from "./history/final-sync.js";
 import { Gaps } from "./history/gaps.js";
 import { History } from "./history/history.js";
 import { Inventory, type InventoryEvent } from "./history/inventory.js";
@@ -115,6 +116,7 @@ export class PeerParts {
   readonly comparison: Comparison;
   readonly inventory: Inventory;
   readonly catchUp: CatchUp;
+  readonly finalSync: FinalSync;
   readonly watermarks: Watermarks;
   readonly serve: Serve;
   readonly gaps: Gaps;
@@ -208,6 +210,7 @@ export class PeerParts {
       },
       io,
     );
+    this.finalSync = new FinalSync(past);
     this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch, network } = self;
     const { signatures } = this;

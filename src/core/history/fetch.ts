@@ -100,6 +100,7 @@ export class Fetch {
   #rangesHeld = 0;
   /** The longest recent delay of a batch after its announcement or request. */
   #latenessMs = 0;
+  #isHurried = false;
 
   /** @param isTransferring - whether bulk data moves on the link to a neighbor */
   constructor(
@@ -130,7 +131,7 @@ export class Fetch {
 
   /** How long a batch may take to cross a tree while this peer is overloaded. Otherwise 0. */
   get overloadWaitMs(): number {
-    if (!this.#timers.isOverloaded) return 0;
+    if (!this.#timers.isOverloaded || this.#isHurried) return 0;
     const treeMs = Math.min(overloadWaitMaxMs, slowestPerMean * this.treeDelay.delayMs(this.#timers.ranAt));
     return Math.max(overloadWaitMinMs, this.#pace.atMost(overloadWaitMaxMs), treeMs);
   }
@@ -187,6 +188,16 @@ export class Fetch {
     }
     this.#tidy(missing);
     return { tree, knownSince, holders: sources.map(({ neighbor }) => neighbor), isAsked };
+  }
+
+  /** This peer will leave, so it no longer waits for slow trees. */
+  hurry(now: number): void {
+    this.#isHurried = true;
+    for (const missing of this.#missing.values()) {
+      for (const source of missing.sources) if (source.askedAt === undefined) source.dueAt = now;
+      missing.dueAt = now;
+      this.#timer.setBy(now);
+    }
   }
 
   /** A neighbor is gone. Others are asked at once for what it had not sent. */

@@ -248,6 +248,21 @@ describe("streams", () => {
 });
 
 describe("drain", () => {
+  test("its listeners get a message that the neighbors have, though its publisher can't reach it", async () => {
+    const { world, peers } = await peersOf(8);
+    const heard: string[] = [];
+    const leaver = world.strangerTo(peers[0]);
+    leaver.listen("t", (message) => void heard.push(message.text()));
+    await world.until(peers[0].publish("t", "first"));
+    await world.run(5_000);
+    world.separate(peers[0], leaver);
+    await world.until(peers[0].publish("t", "last"));
+    await world.run(100);
+    expect(heard).toEqual(["first"]);
+    await leaver.drain();
+    expect(heard).toEqual(["first", "last"]);
+  });
+
   test("it finishes what has begun, takes nothing new, and closes", async () => {
     const { world, peers } = await peersOf(3, { isSettlingByItself: false });
     const [caller, leaver, other] = peers;
