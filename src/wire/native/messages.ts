@@ -17,7 +17,7 @@ import {
 import { address } from "./address.js";
 import { readBatch } from "./batch.js";
 import type { ByteReader } from "./byte-reader.js";
-import { ByteWriter } from "./byte-writer.js";
+import type { ByteWriter } from "./byte-writer.js";
 import { accusation, directoryEntry, ended, peerRecord, versionOf } from "./directory-fields.js";
 import {
   addresses,
@@ -163,34 +163,18 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
  */
 function straightCodec(): Codec<Straight> {
   const forward = record<Forward>({ tree: peerId, to: list(u32, listMax) });
-  const writeHead = (to: ByteWriter, message: Straight): void => {
-    to.varint(message.number);
-    to.varint(message.heard);
-    to.varint(message.ageMs);
-    to.u32(message.audience);
-    to.u8(Number(message.isRetained));
-    to.u8(Number(message.wantsReceipt) + (message.forward === undefined ? 0 : 2));
-    if (message.forward !== undefined) forward.write(to, message.forward);
-  };
-  const heads = new ByteWriter();
-  /** The last head without anything for one reader. The other readers of its batch get the same bytes. */
-  let shared: (Pick<Straight, "number" | "audience" | "isRetained"> & { readonly bytes: Uint8Array }) | undefined;
   return {
     code: 133,
     carriesBatch: true,
     open: false,
     write(to, message) {
-      const { number, audience, isRetained } = message;
-      if (message.heard > 0 || message.ageMs > 0 || message.wantsReceipt || message.forward !== undefined) {
-        writeHead(to, message);
-        return;
-      }
-      if (shared?.number !== number || shared.audience !== audience || shared.isRetained !== isRetained) {
-        // If the next line throws, it has overwritten those bytes.
-        shared = undefined;
-        shared = { number, audience, isRetained, bytes: heads.alone((into) => writeHead(into, message)) };
-      }
-      to.raw(shared.bytes);
+      to.varint(message.number);
+      to.varint(message.heard);
+      to.varint(message.ageMs);
+      to.u32(message.audience);
+      to.u8(Number(message.isRetained));
+      to.u8(Number(message.wantsReceipt) + (message.forward === undefined ? 0 : 2));
+      if (message.forward !== undefined) forward.write(to, message.forward);
     },
     read(from) {
       const number = from.varint();
