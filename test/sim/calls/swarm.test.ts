@@ -1,6 +1,7 @@
 /** The swarm's runs of requests and jobs, and bugs that their judge must find. */
 import { afterEach, expect, test, vi } from "vitest";
 import { DispatchedJob } from "../../../src/api/calls/dispatched-job.js";
+import { Isolation } from "../../../src/api/calls/isolation.js";
 import { Request } from "../../../src/api/calls/requester.js";
 import { WorkerSlots } from "../../../src/api/calls/worker-slots.js";
 import { type CallPlan, callPlan, isCallRun, type PlannedCall } from "../../../src/sim/calls/plan.js";
@@ -69,6 +70,7 @@ const bugs = [
     plan: planOf([0, 4], [{ handler: "crash" }, { takesMs: 1_000 }]),
     plant() {
       const { register, admit } = WorkerSlots.prototype;
+      vi.spyOn(Isolation.prototype, "admits").mockReturnValue(true);
       vi.spyOn(WorkerSlots.prototype, "register").mockImplementation(function (this: WorkerSlots, demand) {
         register.call(this, { ...demand, dispatcher: `${demand.dispatcher} ${demand.isIsolated}`, isIsolated: false });
       });
