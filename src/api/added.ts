@@ -2,16 +2,13 @@
 
 /**
  * These members may be left out of a literal, and yet are read without `undefined`: the compiler adds none to an
- * optional member of a mapped type if its type mentions `void`. For objects and functions only.
+ * optional member of a mapped type if its type mentions `void`. For objects and functions only, and only for members
+ * that no release has declared as required: code may pass the object on as a type that requires them.
  */
 export type Added<Members> = {
   // biome-ignore lint/suspicious/noConfusingVoidType: see above.
   readonly [Name in keyof Members]: NonNullable<Members[Name]> | (NonNullable<Members[Name]> & void);
 };
-
-/** The same for a number or a string, where only `any` has this effect. */
-// biome-ignore lint/suspicious/noExplicitAny: see above.
-export type AddedPrimitive = any;
 
 /** Added to the type of a method's callback, it lets a test double declare the narrower callback of its release. */
 export interface Bivariant {

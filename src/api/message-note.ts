@@ -1,5 +1,4 @@
 /** The note of a message: all that travels beside its payload. It is one line of JSON in ASCII. */
-import type { Added } from "./added.js";
 import { type ErrorDetail, HearsayError } from "./errors.js";
 
 /** Texts by name that travel with a message. Names are compared exactly. */
@@ -12,12 +11,6 @@ export interface NoteOptions {
   /** After this time no application gets it any more. The receiver compares with its own clock. Default: no limit. */
   readonly expiresInMs?: number | undefined;
 }
-
-/** What messages and answers have from their note. Always present: see {@link Added}. */
-export type WithHeaders = Added<{
-  /** Empty if the sender has set none. */
-  headers?: MessageHeaders;
-}>;
 
 /** The fields of a note. A reader ignores those that it does not know. */
 export interface Note {

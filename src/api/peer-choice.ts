@@ -6,18 +6,12 @@ import type { PeerId } from "../core/identity.js";
 import { maxPauseLimitMs, maxPauseTag } from "../core/max-pause.js";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../core/record.js";
 import { relaysTag } from "../core/undialable.js";
-import type { AddedPrimitive } from "./added.js";
 import { HearsayError } from "./errors.js";
 import { choice } from "./option-names.js";
 
 /** The state of a peer that speaks the native protocol, and so has an id. */
 export interface NativePeerState extends PeerState {
   readonly id: PeerId;
-}
-
-/** The state of a key's owner. Its `id` is a string, but a test double of release 0.2 may give any `PeerState`. */
-export interface OwnerState extends PeerState {
-  readonly id: AddedPrimitive;
 }
 
 /** Traits that a peer must have, all of them. */

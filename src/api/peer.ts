@@ -55,7 +55,7 @@ import { checkNames, choice } from "./option-names.js";
 import { ownerOf } from "./ownership.js";
 import { withWholes } from "./parts.js";
 import { PayloadCopies } from "./payload.js";
-import { isWanted, type NativePeerState, type OwnerState, ownTags, type PeersWhere } from "./peer-choice.js";
+import { isWanted, type NativePeerState, ownTags, type PeersWhere } from "./peer-choice.js";
 import type { Published } from "./publications.js";
 import type { Answer, Answers } from "./requests.js";
 import type { PeerRunner } from "./runner.js";
@@ -424,7 +424,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @param options - `where`: only peers with these traits can own the key. Must be the same at all peers
    * @throws HearsayError `bad-option`, also if peers know only their neighbors; `closed`
    */
-  owner(key: string, { where }: { readonly where?: PeersWhere | undefined } = {}): OwnerState | undefined {
+  owner(key: string, { where }: { readonly where?: PeersWhere | undefined } = {}): NativePeerState | undefined {
     this.#mustKnowAll("owner");
     return this.#ownerOf(key, where);
   }
@@ -437,7 +437,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   follow(
     key: string,
-    listener: (owner: OwnerState | undefined) => void,
+    listener: (owner: NativePeerState | undefined) => void,
     { where }: { readonly where?: PeersWhere | undefined } = {},
   ): () => void {
     this.#mustKnowAll("follow");

@@ -1,8 +1,7 @@
 import type { Address } from "../core/address.js";
 import type { Batch, BatchHead, Envelope } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
-import type { AddedPrimitive } from "./added.js";
-import { type Note, noHeaders, readNote, type WithHeaders } from "./message-note.js";
+import { type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
 import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
 
 /** Makes a readable id for logs: `1704067200.123:10.0.0.1:5000:#7` has the time, the publisher's address, and `seq`. */
@@ -32,11 +31,7 @@ export function copiesOf(messages: readonly Envelope[], isDirect = false): Recei
   });
 }
 
-// biome-ignore lint/correctness/noUnusedVariables: it must have the parameters of the class.
-export interface ReceivedMessage<Value = unknown> extends WithHeaders {}
-
 /** A message as a subscriber gets it. `Value`: the type of its JSON. */
-// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the prototype has the default.
 export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
   /** Id of the publisher. */
   declare readonly origin: PeerId;
@@ -58,10 +53,12 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
    * keep a few of them for long, use {@link copy}.
    */
   declare readonly payload: Bytes;
+  /** Empty if the sender has set none. */
+  declare readonly headers: MessageHeaders;
   /** The end of its `expiresInMs`, in milliseconds since 1970, by the sender's clock. */
-  declare readonly expiresAt?: number | undefined;
+  declare readonly expiresAt: number | undefined;
   /** The number of parts in which it has travelled: see `inParts`. Otherwise 1. */
-  declare readonly partCount?: AddedPrimitive;
+  declare readonly partCount: number;
 
   static {
     // Most messages have no note, and then need no memory for these.
@@ -79,7 +76,7 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
     this.payload = payload;
     this.isDirect = isDirect;
     if (note === undefined) return;
-    if (note.headers !== undefined) (this as { headers?: unknown }).headers = note.headers;
+    if (note.headers !== undefined) this.headers = note.headers;
     if (note.expiresAt !== undefined) this.expiresAt = note.expiresAt;
     if (note.partCount !== undefined) this.partCount = note.partCount;
   }

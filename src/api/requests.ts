@@ -17,7 +17,7 @@ import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-ev
 import type { PeerState } from "../core/record.js";
 import { controlTopic } from "./calls/control.js";
 import { closedError, type ErrorDetail, HearsayError } from "./errors.js";
-import { isExpired, type Note, noHeaders, readNote, type WithHeaders } from "./message-note.js";
+import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
 import { type Bytes, viewOf, WithPayload } from "./payload.js";
 import type { NativePeerState } from "./peer-choice.js";
 import type { ReceivedMessage } from "./received-message.js";
@@ -27,17 +27,15 @@ import { abortable, type Wait } from "./waiting.js";
 /** Events of a core about direct messages that this peer has sent. */
 export type RequestEvent = Extract<PeerEvent, { readonly type: "answered" | "unanswered" | "sent" | "send-failed" }>;
 
-// biome-ignore lint/correctness/noUnusedVariables: it must have the parameters of the class.
-export interface Answer<Value = unknown> extends WithHeaders {}
-
 /** The answer of one peer. `Value`: the type of its JSON. */
-// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the prototype has the default.
 export class Answer<Value = unknown> extends WithPayload<Value> {
   /** State of the peer when it was asked. */
   readonly peer: PeerState;
   readonly payload: Bytes;
+  /** Empty if the responder has set none. */
+  declare readonly headers: MessageHeaders;
   /** The end of its `expiresInMs`, in milliseconds since 1970, by the responder's clock. */
-  declare readonly expiresAt?: number | undefined;
+  declare readonly expiresAt: number | undefined;
 
   static {
     Object.assign(Answer.prototype, { headers: noHeaders, expiresAt: undefined });
@@ -47,7 +45,7 @@ export class Answer<Value = unknown> extends WithPayload<Value> {
     super();
     this.peer = peer;
     this.payload = payload;
-    if (note?.headers !== undefined) (this as { headers?: unknown }).headers = note.headers;
+    if (note?.headers !== undefined) this.headers = note.headers;
     if (note?.expiresAt !== undefined) this.expiresAt = note.expiresAt;
   }
 }

@@ -9,7 +9,6 @@
  */
 
 import type { Batch } from "../core/batch.js";
-import type { Added } from "./added.js";
 import { abortError, HearsayError } from "./errors.js";
 import type { HandlerSlices } from "./handler-slices.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
@@ -58,16 +57,6 @@ export interface SubscribeOptions {
   readonly overflow?: Overflow | undefined;
 }
 
-type WithReady = Added<{
-  /**
-   * Resolves when all living peers know of this subscription. From then on it gets what they publish with
-   * `retain: false`. Other messages need no such wait.
-   *
-   * @throws HearsayError as a rejection: `aborted` by the subscription's signal; `closed` if it ends first
-   */
-  ready?: () => Promise<void>;
-}>;
-
 /**
  * The messages of one topic, or of all, each once. The subscription starts with the call of `subscribe`, not with the
  * first read. `break` ends it, and so does the end of an `await using` block. When the peer is closed, the loop ends
@@ -77,14 +66,20 @@ type WithReady = Added<{
  */
 export interface Subscription<Value = unknown>
   extends AsyncIterableIterator<ReceivedMessage<Value>, undefined, void>,
-    AsyncDisposable,
-    WithReady {
+    AsyncDisposable {
   /** Undefined for all topics. */
   readonly topic: string | undefined;
   /** Number of messages in the buffer. */
   readonly buffered: number;
   /** Number of messages lost because the buffer was full. */
   readonly dropped: number;
+  /**
+   * Resolves when all living peers know of this subscription. From then on it gets what they publish with
+   * `retain: false`. Other messages need no such wait.
+   *
+   * @throws HearsayError as a rejection: `aborted` by the subscription's signal; `closed` if it ends first
+   */
+  ready(): Promise<void>;
   /**
    * The next message, or the end.
    *

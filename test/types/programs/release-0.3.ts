@@ -119,8 +119,11 @@ new HearsayPubSub(peer, {
 });
 new HearsayPubSub(peer, { deserializer: (content: Buffer) => content.length });
 
-// Members that doubles of 0.2 lack are read with their types, and a job of this release has no `drainSignal`.
+// The members that this release has added are required, and its jobs have no `drainSignal`.
 declare const message: ReceivedMessage;
+type Noted = { readonly headers: Readonly<Record<string, string>>; readonly expiresAt: number | undefined };
+export const noted: [Noted & { partCount: number }, Noted] = [message, answer];
+export const readable: { ready(): Promise<void> } = peer.subscribe("a");
 export const job: Job = Object.assign(message, { signal: AbortSignal.abort(), attempt: 1 });
 export const withHeaders: Answer = Object.assign(answer, { headers: { a: "b" } });
 export const pairs: [string, string][] = Object.entries({ ...message.headers, ...answer.headers });
