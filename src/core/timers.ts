@@ -104,8 +104,9 @@ export const lateMs = 500;
 
 /** One long stop is no overload, so a timer counts as this late at most. */
 const lagMaxMs = 180;
-/** A process is overloaded while its timers are this late on average. It then waits this many times as long. */
+/** A process is overloaded while its timers are this late on average. */
 const overloadedMs = 50;
+/** An overloaded process waits this many times as long. */
 export const overloadFactor = 4;
 /**
  * A scheduler favors a process that sleeps much, so a few timers in time do not show that an overload is over.
