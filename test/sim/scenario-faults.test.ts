@@ -247,6 +247,10 @@ describe("a swarm", () => {
     expect(runScenario(swarmScenario(number, { without: ["corrupt"] })).violations).toEqual([]);
   });
 
+  test("owes a newcomer no word of a message that a starved publisher has dated before its start", () => {
+    expect(runScenario(swarmScenario(52_001_647)).violations).toEqual([]);
+  });
+
   test("loses no direct message to a peer that restarted with its clock set back", () => {
     expect(runScenario(swarmScenario(12_004_080, { peersMax: 8 })).violations).toEqual([]);
   });

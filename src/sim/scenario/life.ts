@@ -242,10 +242,13 @@ export class Life {
     if (isSigned && this.#recorded.length < recordedMax) this.#recorded.push(message);
   }
 
-  /** Publishes a batch with one message for each size. */
-  publish(token: number, bytes: readonly number[]): void {
+  /** Publishes a batch with one message for each size. @returns how far the time of that call lags behind its clock */
+  publish(token: number, bytes: readonly number[]): number {
     const contents = bytes.map((length) => ({ topic: workloadTopic, payload: new Uint8Array(length) }));
-    this.call((core, now) => core.publish(now, { token, contents, allowAlone: true }));
+    return this.call((core, now) => {
+      core.publish(now, { token, contents, allowAlone: true });
+      return this.#network.now + this.process.core.aheadMs - now;
+    });
   }
 
   /** Accuses a random peer, in its own name and in the names of others. */

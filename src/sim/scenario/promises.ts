@@ -104,6 +104,7 @@ export class Judge {
   readonly #promises: readonly PromiseName[] | undefined;
   /** Trace line of each publication, for later violations. */
   readonly #publishedAt = new Map<string, TraceLine>();
+  readonly #backdatedMs = new Map<string, number>();
   /** How long after the calm the judge first saw a running peer under suspicion. */
   #suspectAfterMs: number | undefined;
   /** How long after the calm it last saw the peers disagree. */
@@ -119,6 +120,11 @@ export class Judge {
   /** A peer has published a message. */
   published({ id, epoch }: Life, line: TraceLine): void {
     this.#publishedAt.set(`${id}/${epoch}/${line.seq}`, line);
+  }
+
+  /** A process that waits for a processor is called at the time of its overdue timer, and so dates its message earlier. */
+  backdated({ id, epoch }: Life, seq: number, byMs: number): void {
+    this.#backdatedMs.set(`${id}/${epoch}/${seq}`, byMs);
   }
 
   /** A peer reports the first arrival of a message. */
@@ -362,7 +368,7 @@ export class Judge {
       const seq = Number(published.seq);
       const has = (life: Life) => life.had.get(key)?.has(seq);
       if (!isDropped(key, seq) || !honest.some(has)) continue;
-      const publishedAt = now - at + published.at - jumpedMs;
+      const publishedAt = now - at + published.at - jumpedMs - (this.#backdatedMs.get(name) ?? 0);
       const life = honest.find(
         (one) => one.startedAt < publishedAt && !has(one) && !isGap(one, key, seq) && !this.#awaits(one, key, seq),
       );

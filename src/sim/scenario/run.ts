@@ -396,7 +396,8 @@ export class ScenarioRun implements JudgeWorld {
       this.write(line);
     }
     life.published += count;
-    life.publish(++this.#token, new Array(count).fill(bytes));
+    const lagMs = life.publish(++this.#token, new Array(count).fill(bytes));
+    for (let i = 0; lagMs > 0 && i < count; i++) this.#judge.backdated(life, life.published - i, lagMs);
   }
 
   #faultsWorld(): FaultsWorld {
