@@ -251,6 +251,14 @@ describe("a swarm", () => {
     expect(runScenario(swarmScenario(52_001_647)).violations).toEqual([]);
   });
 
+  test("declares nobody dead when many undialable peers start together on one core", () => {
+    expect(runScenario(swarmScenario(52_002_028)).violations).toEqual([]);
+  });
+
+  test("lets newcomers catch up whose search for more neighbors never pauses", () => {
+    expect(runScenario(swarmScenario(52_000_749)).violations).toEqual([]);
+  });
+
   test("loses no direct message to a peer that restarted with its clock set back", () => {
     expect(runScenario(swarmScenario(12_004_080, { peersMax: 8 })).violations).toEqual([]);
   });

@@ -18,6 +18,7 @@ import type { PartIo } from "../part.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import type { Signatures } from "../signatures.js";
 import { never, type Timer } from "../timers.js";
+import { isUndialable } from "../undialable.js";
 
 /** Events of the suspicion. */
 export type SuspicionEvent =
@@ -80,6 +81,9 @@ const recheckMs = 5_000;
  */
 const newcomerMs = 30_000;
 const newcomerPauseMs = 10_000;
+/** By then a peer has its neighbors, and has found out whether it can be dialed, even if many have started with it. */
+const settlingMs = 15_000;
+const settlingFactor = 4;
 /** Accusers remembered per case. A decision needs no more. */
 export const accusersMax = 8;
 /** Limit for open cases. Above it, accusations of further peers are ignored. */
@@ -108,6 +112,7 @@ export class Suspicion {
   readonly #timer: Timer;
   readonly #credibility = new Credibility();
   readonly #cases = new Map<PeerId, Case>();
+  #hasSeenUndialable = false;
 
   constructor(
     { id, epoch, signatures }: { readonly id: PeerId; readonly epoch: number; readonly signatures: Signatures },
@@ -163,6 +168,7 @@ export class Suspicion {
 
   /** A peer has renewed its record. Earlier accusations no longer count. */
   renewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
+    this.#hasSeenUndialable ||= isUndialable(record);
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
@@ -289,7 +295,17 @@ export class Suspicion {
     if (this.#isGone(accusations)) return this.#refutesInMs(true);
     if (accusations.length < accusersNeeded(silentAccusersMin, this.#members.observers)) return undefined;
     // If this peer is slow, a refutation may have arrived and wait unread.
-    return Math.max(this.#refutesInMs(false), silentGraceMs * this.#health.patience);
+    const factor = Math.max(this.#health.patience, this.#isSettling(accusations[0]!.subject) ? settlingFactor : 1);
+    return Math.max(this.#refutesInMs(false), silentGraceMs * factor);
+  }
+
+  /**
+   * Whether a peer has just started in a large network where some can't be dialed. Until each of these knows that, many
+   * checks fail. Refutations then cross a sparse overlay, through relays that are busy with handshakes.
+   */
+  #isSettling(id: PeerId): boolean {
+    if (!this.#hasSeenUndialable || this.#members.present <= smallNetworkMax) return false;
+    return Math.abs(this.#io.timers.ranAt - (this.#members.get(id)?.epoch ?? -never)) < settlingMs;
   }
 
   #refutesInMs(isGone: boolean): number {

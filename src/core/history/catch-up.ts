@@ -12,7 +12,7 @@ import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import { countOf, lastOf, subtract } from "../ranges.js";
-import { Termination } from "../sync/termination.js";
+import { searchMaxMs, Termination } from "../sync/termination.js";
 import type { Timer } from "../timers.js";
 import type { Fetch } from "./fetch.js";
 import { type Gaps, patience } from "./gaps.js";
@@ -65,6 +65,7 @@ export class CatchUp {
   readonly #count: Termination;
   readonly #listed = new WeakSet<Neighbor>();
   #hasSearched = false;
+  #linkedAt = Number.POSITIVE_INFINITY;
   #isListed = false;
   #isDone = false;
   #missingCount = 0;
@@ -85,6 +86,7 @@ export class CatchUp {
 
   neighborUp(now: number, neighbor: Neighbor): void {
     if (this.#isDone) return;
+    this.#linkedAt = Math.min(this.#linkedAt, now);
     this.#count.neighbors.set(neighbor, undefined);
     this.#askForList(neighbor);
     this.#timer.setBy(now + lookMs);
@@ -154,7 +156,7 @@ export class CatchUp {
 
   #decide(now: number): void {
     // Only the first search counts: a peer with few neighbors searches again and again.
-    this.#hasSearched ||= !this.#parts.isSearching();
+    this.#hasSearched ||= !this.#parts.isSearching() || now - this.#linkedAt >= searchMaxMs;
     const distance = this.#past.size > 0 || !this.#hasSearched ? this.#count.distance : this.#count.next;
     if (this.#isListed ? this.#past.size === 0 : distance === distanceMax) this.#finish(now);
     else this.#count.set(this.#isListed ? 0 : distance);

@@ -11,15 +11,13 @@
 import { isCapable, type Neighbor } from "../identity.js";
 import { type CopyOffer, copiesCapability } from "../message.js";
 import type { PartIo } from "../part.js";
-import { Termination } from "../sync/termination.js";
+import { searchMaxMs, Termination } from "../sync/termination.js";
 import type { Timer } from "../timers.js";
 
 /** More hops than any two peers are apart. */
 const distanceMax = 12;
 /** Newcomers may find each other before they find the network. So each looks this long for further neighbors. */
 const searchMinMs = 2_000;
-/** It looks longer while dials are under way, but dead addresses may be dialed for ever. */
-const searchMaxMs = 10_000;
 const searchStepMs = 250;
 /** A neighbor that offers this many times the entries of the copied one is copied too: that one had started alone. */
 const largerFactor = 1.1;

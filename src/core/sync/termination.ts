@@ -7,6 +7,8 @@
 import type { Neighbor } from "../identity.js";
 import type { Timer, TimerName, Timers } from "../timers.js";
 
+/** The count waits this long for a search for more neighbors. Among many dead contacts, some dial is always open. */
+export const searchMaxMs = 10_000;
 /** In a fleet that starts together, each step costs a frame on every link. A busy peer collects steps for this long. */
 const busyPauseMs = 50;
 

@@ -13,6 +13,7 @@ import type { Members } from "../../../src/core/members.js";
 import { Pace } from "../../../src/core/pace.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
 import { noSignatures } from "../../../src/core/signatures.js";
+import { relaysTag } from "../../../src/core/undialable.js";
 import { idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
@@ -264,4 +265,17 @@ test("an overload that shows after the accusations gives four times the grace, a
     scene.run(now);
   }
   expect(scene.died).toEqual([[subject, 4 * silentGraceMs]]);
+});
+
+test.each([
+  [10_000, 4],
+  [16_000, 1],
+])("among undialable peers, one that is accused %i ms after its start gets %i times the grace", (at, factor) => {
+  const scene = new Scene();
+  scene.suspicion.renewed(0, { id: idOf(50), tags: { [relaysTag]: "10.0.0.1:5000" } } as never, false);
+  scene.run(at);
+  scene.timers.run(at);
+  for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
+  scene.run(at + 5_000);
+  expect(scene.died).toEqual([[subject, at + factor * silentGraceMs]]);
 });
