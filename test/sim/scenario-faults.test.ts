@@ -259,6 +259,10 @@ describe("a swarm", () => {
     expect(runScenario(swarmScenario(52_000_749)).violations).toEqual([]);
   });
 
+  test("buries a peer again whose record a member has replayed to newcomers", () => {
+    expect(runScenario(swarmScenario(52_002_540)).violations).toEqual([]);
+  });
+
   test("loses no direct message to a peer that restarted with its clock set back", () => {
     expect(runScenario(swarmScenario(12_004_080, { peersMax: 8 })).violations).toEqual([]);
   });

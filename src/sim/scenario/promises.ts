@@ -96,6 +96,12 @@ const redialGraceMs = 20_000;
 /** The time from the return of a peer until all have reported what only it knew to be lost. */
 const askingGraceMs = 10_000;
 
+/**
+ * A newcomer knows earlier deaths by hearsay, which a replayed record overrules. It then needs a round of its sweep to
+ * see for itself.
+ */
+const replayedGraceMs = 30_000;
+
 /** Checks a run, and collects violations. */
 export class Judge {
   readonly violations: Violation[] = [];
@@ -316,7 +322,9 @@ export class Judge {
         if (there.has(id)) continue;
         const gone = this.#world.lives.findLast((one) => one.id === id);
         const message = `peer ${life.number} takes peer ${gone?.number ?? id}, which does not run, for alive`;
-        return { life, other: gone ?? life, message, graceMs: 0 };
+        const isReplayed = this.#hasMisdeed("replayer") && life.startedAt > (gone?.startedAt ?? life.startedAt);
+        if (!isReplayed) return { life, other: gone ?? life, message, graceMs: 0 };
+        excusable ??= { life, other: gone ?? life, message, graceMs: replayedGraceMs };
       }
     }
     return excusable;
