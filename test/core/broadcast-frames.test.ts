@@ -99,6 +99,14 @@ describe("under overload", () => {
     expect(asked(overloadedTo(49_900, 50_000))).toContainEqual(want(1));
   });
 
+  test("the wait ends with the overload, as after a stop of this process", () => {
+    const { gossip, ihave, overloadedTo, runTo } = leaf();
+    for (let seq = 2; seq <= 40; seq++) gossip(30_000, 0, 9, 2, batch(8, seq));
+    overloadedTo(30_000, 30_000);
+    ihave(30_000, 1, entry(7, 1, { tree: idOf(9) }));
+    expect(asked(runTo(32_000))).toContainEqual(want(1));
+  });
+
   test("a batch that the parent has only announced is fetched at once, and the tree stays", () => {
     const { ihave, overloadedTo } = leaf();
     overloadedTo(30_000, 30_000);

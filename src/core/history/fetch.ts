@@ -159,7 +159,8 @@ export class Fetch {
     forMs: number,
   ): void {
     const key = epochKey({ origin, epoch });
-    const dueAt = now + forMs;
+    // A longer wait is one of overload. It goes on in steps, and ends with the overload.
+    const dueAt = now + Math.min(forMs, overloadWaitMinMs);
     const missing = this.#missing.get(key) ?? { origin, epoch, sources: [], dueAt };
     const news = missing.sources.reduce(
       (left, one) => (one.neighbor === neighbor ? subtract(left, one.seqs) : left),
@@ -256,7 +257,8 @@ export class Fetch {
     const { overloadWaitMs } = this;
     for (const source of missing.sources) {
       const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince;
-      if (mayWait) source.dueAt = Math.max(source.dueAt, source.knownSince + overloadWaitMs);
+      const waitsUntil = Math.min(source.knownSince + overloadWaitMs, now + overloadWaitMinMs);
+      if (mayWait) source.dueAt = Math.max(source.dueAt, waitsUntil);
     }
     const due = missing.sources.filter(({ askedAt, dueAt }) => askedAt === undefined && dueAt <= now);
     for (const source of due.sort((a, b) => this.#openAt(a.neighbor) - this.#openAt(b.neighbor))) {
