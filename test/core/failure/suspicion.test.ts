@@ -166,7 +166,7 @@ describe("an accused peer", () => {
   test("lives when it says something newer", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
-    scene.suspicion.renewed(100, { id: subject, epoch: 5, incarnation: 8, hasLeft: false } as PeerRecord, false);
+    scene.suspicion.renewed(100, { id: subject, epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     scene.run(2 * suspicionMaxMs);
     expect(scene.died).toEqual([]);
   });
@@ -176,7 +176,7 @@ describe("an accused peer", () => {
     const other = (accuser: number) => ({ ...by(accuser, "refused"), subject: idOf(9) });
     for (const accuser of [1, 2]) scene.accuse(other(accuser));
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
-    scene.suspicion.renewed(300, { id: idOf(9), epoch: 5, incarnation: 8, hasLeft: false } as PeerRecord, false);
+    scene.suspicion.renewed(300, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     scene.run(70_000);
     expect(scene.died).toEqual([[subject, 10 * refusedGraceMs]]);
   });
@@ -185,7 +185,7 @@ describe("an accused peer", () => {
     const scene = new Scene(200);
     const accuse = (id: PeerId) => [1, 2].map((accuser) => scene.accuse({ ...by(accuser, "refused"), subject: id }));
     accuse(idOf(9));
-    scene.suspicion.renewed(0, { id: idOf(9), epoch: 5, incarnation: 8, hasLeft: false } as PeerRecord, false);
+    scene.suspicion.renewed(0, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     const suspects = [10, 11, 12, 13, 14].map(idOf);
     for (const id of suspects) accuse(id);
     scene.run(10 * refusedGraceMs - 1);
