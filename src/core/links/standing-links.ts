@@ -622,7 +622,9 @@ export class StandingLinks {
     this.#unwanted = 0;
     for (const connection of this.#connections.values()) {
       if (connection.channels.size > 0) continue;
-      if (connection.isDoubted || !this.#stays(connection)) this.#close(connection);
+      // A busy peer may not have read the answer yet, and a new handshake could take longer than any request.
+      const isDead = connection.isDoubted && !this.#timers.isBusy;
+      if (isDead || !this.#stays(connection)) this.#close(connection);
       else this.#closeSpares(connection);
     }
   }

@@ -85,6 +85,14 @@ export class Session extends RemoteProcess {
     this.routeChanged(now);
   }
 
+  /** A frame of the reliable lane has come on a link. If processors are short, that link was slow and is not stuck. */
+  heardOn(now: number, link: StandingLink): void {
+    this.reliableUsedAt = now;
+    if (link !== this.link || link.link > this.stuckUpTo || !this.#context.io.timers.isBusy) return;
+    this.stuckUpTo = -never;
+    this.routeChanged(now);
+  }
+
   /** A dial has got through, on this link if that stands. */
   dialSucceeded(now: number, link: StandingLink | undefined): void {
     const isStuck = this.link !== undefined && this.link.link <= this.stuckUpTo;

@@ -196,7 +196,7 @@ export class Sessions {
     const { contact, epoch } = this.context.self;
     // Without a secret, anybody can greet in this peer's name.
     if (this.#hasLeft || from === contact.id) return;
-    if (typeof route === "object") this.table.onLink(now, route).reliableUsedAt = now;
+    if (typeof route === "object") this.table.onLink(now, route).heardOn(now, route);
     if (frame.to !== contact.id) this.#forward(now, from, frame);
     else if (frame.toEpoch !== epoch) return;
     else if (frame.type === "receipt") this.table.find(frame.by, frame.byEpoch)?.reliable.acked(now, frame.seq);
