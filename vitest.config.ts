@@ -104,6 +104,8 @@ export default defineConfig(({ mode }) => {
     // Limits only end what hangs: a test that waits (see test/patience.ts) says for what, before its own time is over.
     testTimeout: isLong ? 900_000 : 150_000,
     hookTimeout: 150_000,
+    // A failure on another machine leaves only its message, so that must show the values.
+    chaiConfig: { truncateThreshold: 600 },
     expect: { poll: { timeout: 60_000 } },
     // Simulations make much short-lived garbage, and the workers leave no processor free for the collector's threads.
     execArgv: ["--min-semi-space-size=32", "--max-semi-space-size=64", "--single-threaded-gc"],

@@ -216,7 +216,8 @@ function portAt(address: string): Promise<OverviewPeer["port"]> {
       socket.destroy();
       resolve(what);
     };
-    socket.setTimeout(tryMs, () => end("silent"));
+    // After a block of the event loop, timers run before the answer that has long been there.
+    socket.setTimeout(tryMs, () => setImmediate(end, "silent"));
     socket.once("connect", () => end("open"));
     socket.once("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "silent"));
     socket.connect({ host: ip, port, lookup: sharedLookup() });

@@ -1,6 +1,7 @@
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { freePort } from "../support/ports.js";
 import { until, Workshop } from "./running.js";
 
 const quick = ["--dialect", "classic", "--port", "0", "--every", "200ms", "--liveness", "1s"];
@@ -128,9 +129,7 @@ describe("seeds and classic peers as processes", () => {
   });
 
   test("a peer whose seeds are away, or have no address, says so and joins when one appears", async () => {
-    const probe = await workshop.listening(["seed", "--port", "0", "--host", "::1"]);
-    probe.child.kill("SIGKILL");
-    await probe.exit();
+    const probe = { port: await freePort() };
     writeFileSync(join(workshop.folder, "away.txt"), `no-such-name.invalid:5001\n[::1]:${probe.port}\n`);
     const peer = workshop.run(["peer", ...quick, "--config", "away.txt", "--json"]);
     const warned = (text: string) => () => peer.stderr().includes(text);

@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { journalOf } from "../../src/observe/peer-journal.js";
 import { environment } from "../../src/runtime/environment.js";
+import { freePort } from "../support/ports.js";
 import { type Running, until, Workshop } from "./running.js";
 
 const workshop = new Workshop();
@@ -167,10 +168,7 @@ describe("hearsay publish and hearsay subscribe", () => {
   });
 
   test("nobody there: 7, with the reasons, and a word meanwhile", async () => {
-    const gone = await workshop.listening(["seed", "--port", "0"]);
-    gone.child.kill("SIGKILL");
-    await gone.exit();
-    const address = `127.0.0.1:${gone.port}`;
+    const address = `127.0.0.1:${await freePort()}`;
     const publisher = workshop.run(["publish", "news", "x", "--seed", address, "--timeout", "1500ms"]);
     expect(await publisher.exit()).toBe(7);
     expect(publisher.stdout()).toBe("");

@@ -1,6 +1,6 @@
 import { createServer } from "node:net";
 import { beforeAll, describe, expect, test } from "vitest";
-import { serve } from "../support/ports.js";
+import { freePort, serve } from "../support/ports.js";
 import { refused } from "./refused.js";
 import { type Running, until, Workshop } from "./running.js";
 
@@ -115,7 +115,7 @@ describe("hearsay peers", () => {
   });
 
   test("--watch --json goes on when nobody answers, says so once, and leaves on SIGTERM", async () => {
-    const guest = await workshop.listening(["peer", "--peer", address]);
+    const guest = await workshop.listening(["peer", "--port", String(await freePort()), "--peer", address]);
     const watch = workshop.run(["peers", `127.0.0.1:${guest.port}`, "--watch", "--every", "100ms", "--json"]);
     await until(() => watch.stdout().split("\n").length > 2, "the first answer", watch);
     guest.child.kill("SIGKILL");
@@ -190,7 +190,14 @@ describe("hearsay peer", () => {
   test("comes back as who it was, with --identity, and the others are told of its new life", async () => {
     const before = (await peers(address, "--json")).events().find(({ isAsked }) => isAsked === true);
     const identity = ["--identity", "guest.pem"];
-    const first = await workshop.listening(["peer", "--seed", seedAddress, ...identity]);
+    const first = await workshop.listening([
+      "peer",
+      "--seed",
+      seedAddress,
+      ...identity,
+      "--port",
+      `${await freePort()}`,
+    ]);
     const joins = () => worker.stderr().split(`Join -- 127.0.0.1:${first.port}\n`).length - 1;
     await until(() => joins() === 1, "it comes", worker);
     first.child.kill("SIGKILL");

@@ -4,11 +4,15 @@ import { type OverviewAnswer, overviewSchema } from "../../src/http/schemas.js";
 import { journalOf } from "../../src/observe/peer-journal.js";
 import { startPeer } from "../../src/runtime/create-peer.js";
 import { atEnd } from "../support/cleanup.js";
+import { freePort } from "../support/ports.js";
 import { json, peerScene } from "./endpoints.js";
 
 test("any peer tells what all peers see, and a killed one is one change that all have seen", async () => {
   const { first, second, get } = await peerScene();
-  const victim = await startPeer({ listen: { host: "127.0.0.1" }, peers: [first.peer.address] });
+  const victim = await startPeer({
+    listen: { host: "127.0.0.1", port: await freePort() },
+    peers: [first.peer.address],
+  });
   atEnd(() => victim.crash());
   await victim.join();
   await second.peer.ready({ atLeast: 3 });

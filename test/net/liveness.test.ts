@@ -8,6 +8,7 @@ import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
 import { patienceMs, until } from "../patience.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+import { freePort } from "../support/ports.js";
 import { listenAsSeed, startSeed } from "../support/sockets.js";
 import { Actors, type Kind, type Played } from "./actors.js";
 import { started, untilAllSay } from "./played.js";
@@ -124,7 +125,7 @@ describe("a peer", () => {
       const first = await start({});
       const peers = [first.peer.address];
       const second = await start({ peers });
-      const before = await start({ peers, identity });
+      const before = await start({ peers, identity, listen: { port: await freePort() } });
       const { id, address } = before.peer;
       await Promise.all([first, second].map(({ peer }) => peer.ready({ atLeast: 3 })));
       const epochAt = (peer: Peer) => peer.peers().find((one) => one.id === id)?.epoch ?? 0;

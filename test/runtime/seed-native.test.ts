@@ -10,6 +10,7 @@ import { until } from "../patience.js";
 import { helloOf, RegisteringCore } from "../seed/registering-peers.js";
 import { atEnd } from "../support/cleanup.js";
 import { idOf } from "../support/numbered.js";
+import { freePort } from "../support/ports.js";
 import { askOnce, openWire, startListener, startSeed, type Wire } from "../support/sockets.js";
 
 const loopback = "127.0.0.1";
@@ -17,7 +18,7 @@ const loopback = "127.0.0.1";
 /** A peer that registers, on a real port. */
 async function registering(index: number, seeds: readonly Address[]) {
   const driver = await Driver.start<RegisteringCore, never>(
-    { port: 0, host: loopback, dialects: ["native", "classic"] },
+    { port: await freePort(), host: loopback, dialects: ["native", "classic"] },
     { event() {}, turned() {} },
     (effects, port) => {
       const contact = { id: idOf(index), address: joinAddress(loopback, port)! };

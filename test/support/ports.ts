@@ -24,6 +24,9 @@ const promised = new Set<number>();
 /**
  * A port that is free, and still will be when a process has started. It is below those that systems give to outgoing
  * connections (32768 and up on Linux). It has five digits, so addresses sort like their ports.
+ *
+ * A process whose port must refuse connections after its death needs one too: port 0 gets a port of that upper range,
+ * which a test in another worker may get next.
  */
 export async function freePort(): Promise<number> {
   for (let tries = 0; tries < 1_000; tries++) {

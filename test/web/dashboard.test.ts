@@ -10,6 +10,7 @@ import { createSecret } from "../../src/net/security/secret.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
 import { type Running, until, Workshop } from "../cli/running.js";
+import { freePort } from "../support/ports.js";
 import { browserPath, isBrowserRequired, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
 
 /** Stricter than what the endpoint sends: nothing of the page may be inline, made of text, or from elsewhere. */
@@ -206,7 +207,8 @@ describe.skipIf(browserPath === undefined)("the dashboard of one peer, opened af
   let page: Page;
 
   beforeAll(async () => {
-    const start = async (port = 0) => {
+    const start = async (wanted?: number) => {
+      const port = wanted ?? (await freePort());
       const peers = started.slice(0, 1).map(({ peer }) => peer.address);
       const one = await startPeer({ listen: { host: "127.0.0.1", port }, peers });
       started.push(one);

@@ -9,6 +9,7 @@ import { type Endpoint, startEndpoint } from "../../src/http/server.js";
 import { Wires } from "../../src/net/wires.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { until } from "../cli/running.js";
+import { freePort } from "../support/ports.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 
 const webFolder = fileURLToPath(new URL("../../lib/web", import.meta.url));
@@ -32,7 +33,8 @@ describe.skipIf(!hasBrowser())("six peers, of which one was killed, and two were
       // An invisible character, so that it looks like another peer; and a tag that looks like a fact of the page.
       const tags = { name: name === "p6" ? "p1\u200b" : name, region: name > "p4" ? "us" : "eu", Link: "encrypted" };
       const contacts = first === undefined ? {} : { peers: [first.peer.address] };
-      const started = await startPeer({ listen: { host: "127.0.0.1" }, preset: "local", tags, ...contacts }, { wires });
+      const listen = { host: "127.0.0.1", port: await freePort() };
+      const started = await startPeer({ listen, preset: "local", tags, ...contacts }, { wires });
       peers.set(name, started);
       await started.join();
     }
