@@ -372,7 +372,9 @@ export class ReliableLane {
     const since = Math.max(this.#expiresAt - limits.timeoutMs, now - overloadWaitMs);
     const isSlow =
       io.timers.isOverloaded && (since > now - overloadWaitMs || links.wasHeardSince(remote.process.id, since));
-    if (isSlow && remote.isConnected) {
+    // A process that runs late has delayed its own dial. Once relayed, a question could not move to another responder.
+    const awaitsDial = io.timers.isBusy && remote.isDialing && remote.dials === 1 && this.#writtenOn === undefined;
+    if ((isSlow && remote.isConnected) || awaitsDial) {
       // On a grid, so that all sessions share one wake-up.
       this.#retryAt = (Math.floor(now / retryMs) + 2) * retryMs;
       return;
