@@ -45,15 +45,6 @@ export class EventRouter {
     }
   }
 
-  /** Like {@link drain}. Then it ends the join if the directory is here: any input may end the last dial. */
-  endInput(now: number): void {
-    const parts = this.#parts;
-    this.drain(now);
-    if (!parts.firstCopy?.isWhole(parts.overlay.searchingSince)) return;
-    this.#joined(now, false);
-    this.drain(now);
-  }
-
   /** Gives up a neighbor. */
   drop(now: number, neighbor: Neighbor, reason: DropReason): void {
     const { links, overlay } = this.#parts;
@@ -207,12 +198,13 @@ export class EventRouter {
         parts.publisher.alone(now);
         parts.state.alone(now);
         parts.catchUp.alone(now);
-        if (parts.firstCopy !== undefined) this.#joined(now, true);
+        parts.firstCopy?.alone(now);
         break;
       case "joined":
-        if (!parts.holdsAll) this.#joined(now, event.alone);
+        if (!parts.holdsAll) parts.outbox.push({ type: "join-ended", isAlone: event.alone });
         break;
       case "join-ended":
+        parts.topics.joined(now);
         parts.effects.notify({ type: "joined", alone: event.isAlone && !parts.classic.knowsPeers });
         break;
       case "separated":
@@ -408,8 +400,8 @@ export class EventRouter {
     const parts = this.#parts;
     parts.neighbors.splice(neighbor.slot, 0, neighbor);
     this.#addressFailure = "";
-    parts.firstCopy?.neighborUp(neighbor);
-    parts.topics.neighborUp(neighbor, parts.firstCopy !== undefined);
+    parts.firstCopy?.neighborUp(now, neighbor);
+    parts.topics.neighborUp(neighbor, !parts.isDirectoryKnown);
     parts.keepalive.neighborUp(now, neighbor);
     parts.broadcast.neighborUp(neighbor);
     parts.straight.moved(now);
@@ -485,14 +477,6 @@ export class EventRouter {
     const parts = this.#parts;
     parts.comparison.stir(now);
     if (parts.stillness.stir(now)) parts.checker.stirred(now);
-  }
-
-  #joined(now: number, isAlone: boolean): void {
-    const parts = this.#parts;
-    parts.firstCopy = undefined;
-    parts.topics.joined(now);
-    // Through the outbox: the application first learns what else has ended with the search, such as catching up.
-    parts.outbox.push({ type: "join-ended", isAlone });
   }
 
   /** What the last seed or given address did, to follow an error message. Empty if none failed. */

@@ -339,13 +339,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   linkEnded(now: number, link: LinkId): void {
     const links = this.#linksAt(now);
     (this.#parts.classic.owns(link) ? this.#parts.classic : links).linkEnded(now, link);
-    this.#router.endInput(now);
+    this.#router.drain(now);
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {
     const links = this.#linksAt(now);
     (this.#parts.classic.owns(link) ? this.#parts.classic : links).linkDown(now, link, reason);
-    this.#router.endInput(now);
+    this.#router.drain(now);
   }
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
@@ -353,7 +353,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     links.now = now;
     const isNative = links.receive(now, link, message as Message);
     if (!isNative && classic.owns(link)) classic.receive(now, link, message as ClassicMessage);
-    this.#router.endInput(now);
+    this.#router.drain(now);
   }
 
   receiving(now: number, link: LinkId): void {
@@ -473,7 +473,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { timers, classic } = this.#parts;
     timers.run(now, this.#drain);
     if (classic.nextWake <= now) classic.wake(now);
-    this.#router.endInput(now);
+    this.#router.drain(now);
   }
 
   /** The part that a link belongs to. The overlay gets all links that no part owns: another peer has just dialed. */

@@ -8,7 +8,7 @@ import { OwnEpoch, Publisher, type PublisherEvent } from "./broadcast/publisher.
 import type { ClassicMessage, ClassicSide, ClassicSideEvent, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import { Directory, type DirectoryEvent } from "./directory/directory.js";
-import { FirstCopy } from "./directory/first-copy.js";
+import { FirstCopy, type JoinEvent } from "./directory/first-copy.js";
 import { isObserver } from "./directory/observer.js";
 import { PeerStates } from "./directory/peer-states.js";
 import type { Effects } from "./effects.js";
@@ -89,12 +89,11 @@ export type PartEvent =
   | TopicsEvent
   | InventoryEvent
   | CatchUpEvent
+  | JoinEvent
   | StraightEvent
   | ServeEvent
   /** The batches that publishers held have come. `end` needs them in the history, so it waits behind their events. */
-  | { readonly type: "held-collected"; readonly end: (now: number) => void }
-  /** The directory is known, or there is no other peer. */
-  | { readonly type: "join-ended"; readonly isAlone: boolean };
+  | { readonly type: "held-collected"; readonly end: (now: number) => void };
 
 /** The parts of one peer. */
 export class PeerParts {
@@ -121,6 +120,8 @@ export class PeerParts {
   readonly serve: Serve;
   readonly gaps: Gaps;
   readonly directory: Directory;
+  /** Undefined if the directory holds only neighbors. */
+  readonly firstCopy: FirstCopy | undefined;
   readonly topics: Topics;
   readonly sessions: Sessions;
   readonly state: SharedState;
@@ -140,8 +141,6 @@ export class PeerParts {
   readonly config: PeerConfig;
   readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
   readonly states = new PeerStates(this);
-  /** Undefined once the directory is known. */
-  firstCopy: FirstCopy | undefined;
   /** Round-trip times to the neighbors. `promptPace` leaves out answers that came late. */
   readonly pace = new Pace();
   readonly promptPace = new Pace();
@@ -222,7 +221,7 @@ export class PeerParts {
       neighbors,
       io,
     );
-    if (this.holdsAll) this.firstCopy = new FirstCopy(io);
+    if (this.holdsAll) this.firstCopy = new FirstCopy(() => this.overlay.searchingSince, io);
     const members = this.directory.table;
     this.state = new SharedState(
       self,
@@ -326,7 +325,7 @@ export class PeerParts {
 
   /** Whether this peer has got the directory of the network, or has found no other peer. */
   get isDirectoryKnown(): boolean {
-    return this.firstCopy === undefined;
+    return this.firstCopy?.isDone ?? true;
   }
 
   peer(id: PeerId): PeerState | undefined {

@@ -27,6 +27,7 @@ const timerNames = [
   "register-with-seeds", // IDLE if there are seeds: every 17 s or so, after two thirds of a lease
 
   // directory/, failure/, sync/
+  "check-join",
   "refute-claims",
   "send-pulse", // IDLE: every 10 s; 40 s while still. Only the peer with the lowest id sends it
   "expire-checks",
@@ -52,8 +53,7 @@ const timerNames = [
   "send-entries",
   "tidy-entries", // IDLE if the maps have entries: every 60 s
   "work-on-entries",
-  "end-copy-search",
-  "offer-copy",
+  "check-copy",
   "expire-flushes",
 
   // broadcast/, history/
@@ -66,7 +66,6 @@ const timerNames = [
   "give-up-holes",
   "expire-history",
   "check-catch-up",
-  "tell-catching-up",
   "release-slice",
   "look-at-watermarks",
 

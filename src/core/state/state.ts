@@ -98,7 +98,6 @@ export class SharedState implements ComparedSet {
       workTimer.clear();
       this.#slices.work(now);
     });
-    const searchTimer = addTimer("end-copy-search", (now) => this.#firstCopy.timeout(now));
     const flushTimer = addTimer("expire-flushes", (now) => this.#flushes.timeout(now));
     this.#slices = new Slices(sources.workLater ?? ((now) => workTimer.set(now + 1)));
     this.replica = new Replica({
@@ -111,7 +110,8 @@ export class SharedState implements ComparedSet {
       showing: (held, next, peer) => this.watcher?.showing(held, next, peer),
     });
     const count = (): number => this.size + this.#arrivals.size;
-    this.#firstCopy = new FirstCopy({ timer: searchTimer, count, isSearching: sources.isSearching }, io);
+    const ended = (now: number): void => this.#progressed(now);
+    this.#firstCopy = new FirstCopy({ count, isSearching: sources.isSearching, ended }, io);
     const feeds = (): Iterable<Feed> => this.#feeds.values();
     const keeps = ({ neighbor }: Feed): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
     const hasKeeper = (): boolean | undefined =>
@@ -192,9 +192,8 @@ export class SharedState implements ComparedSet {
 
   /** There is no other peer, so there is nothing to wait for. */
   alone(now: number): void {
-    this.#firstCopy.alone();
     this.#flushes.alone();
-    this.#progressed(now);
+    this.#firstCopy.alone(now);
   }
 
   neighborUp(now: number, neighbor: Neighbor): void {
@@ -220,8 +219,7 @@ export class SharedState implements ComparedSet {
     this.#feeds.delete(neighbor);
     this.#postponed.delete(feed);
     this.#legacyCopies.delete(neighbor);
-    this.#firstCopy.neighborDown(neighbor);
-    this.#progressed(now);
+    this.#firstCopy.lost(now, neighbor);
   }
 
   /** The record or the status of a peer has changed. */
@@ -237,7 +235,7 @@ export class SharedState implements ComparedSet {
 
   receive(now: number, neighbor: Neighbor, message: Entries | Copy | CopyOffer | CopyRequest): void {
     const feed = this.#feeds.get(neighbor)!;
-    if (message.type === "copy-offer") this.#firstCopy.offered(neighbor, message);
+    if (message.type === "copy-offer") this.#firstCopy.offered(now, neighbor, message);
     else if (message.type === "copy-request") this.#copy(now, feed, message.scope);
     else {
       const isEarly = !this.#firstCopy.isDone;
@@ -283,10 +281,7 @@ export class SharedState implements ComparedSet {
       if (this.#firstCopy.isDone && (feed.isLegacy || this.size > 0)) this.#copy(now, feed, "known");
       return 0;
     }
-    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) {
-      this.#firstCopy.copied(neighbor);
-      this.#progressed(now);
-    }
+    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) this.#firstCopy.copied(now, neighbor);
     for (const id of ids) {
       const held = this.replica.store.index.get(id);
       if (held !== undefined && this.#isWithin("known", held.entry)) feed.add(held);
@@ -314,7 +309,7 @@ export class SharedState implements ComparedSet {
   #copied(now: number, feed: Feed): void {
     const isMostlyOver = feed.receivedCount > 2 * (this.size + this.#arrivals.size);
     feed.receivedCount = 0;
-    if (!this.#firstCopy.isDone) this.#firstCopy.copied(feed.neighbor);
+    if (!this.#firstCopy.isDone) this.#firstCopy.copied(now, feed.neighbor);
     else if (isMostlyOver) this.#copy(now, feed, "known");
   }
 
