@@ -199,9 +199,6 @@ export const subscribeOptions = {
 } as const satisfies Known<SubscribeOptions>;
 type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
 
-/** The default of {@link AskOptions.timeoutMs}. */
-export const askTimeoutMs = 30_000;
-
 /**
  * Twice `reorderMax`: when a missing message arrives or is given up, that many waiting ones can become free at once.
  */
@@ -240,10 +237,15 @@ export function timeLimit(timeoutMs: number): number {
   throw new HearsayError("bad-option", `timeoutMs must be a number above 0, not ${timeoutMs}`);
 }
 
-/** Returns a count. @throws HearsayError `bad-option` unless it is an integer from 1, or `Infinity` */
-export function limit(name: string, value: number): number {
-  if (value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && value >= 1)) return value;
+/** Returns a count. @throws HearsayError `bad-option` unless it is an integer from 1 */
+export function checkedCount(name: string, value: number): number {
+  if (Number.isInteger(value) && value >= 1) return value;
   throw new HearsayError("bad-option", `${name} must be an integer of at least 1, not ${value}`);
+}
+
+/** Like {@link checkedCount}, but it also accepts `Infinity`. */
+export function limit(name: string, value: number): number {
+  return value === Number.POSITIVE_INFINITY ? value : checkedCount(name, value);
 }
 
 /** The time limit of `close` or `drain`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */

@@ -1,14 +1,13 @@
 /** The listeners of `Peer.follow`. A change of members costs one pass over them, with one reading of the directory. */
 import type { PeerId } from "../core/identity.js";
 import type { PeerState } from "../core/record.js";
-import type { HandlerSlices } from "./handler-slices.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-choice.js";
+import type { Schedule } from "./schedule.js";
 
 /** What followers need of their peer. */
 export interface FollowerSources {
-  readonly slices: HandlerSlices;
-  readonly isolated: (code: () => void) => void;
+  readonly schedule: Schedule;
   isClosed(): boolean;
   /** The peers that may own keys. */
   candidates(): readonly NativePeerState[];
@@ -31,10 +30,12 @@ export class Followers {
   #needsPass = false;
   /** Read once for a slice, and again after each change. */
   #candidates: readonly NativePeerState[] | undefined;
-  #isScheduled = false;
+  readonly #workLater: () => void;
 
   constructor(sources: FollowerSources) {
+    const { schedule } = sources;
     this.#sources = sources;
+    this.#workLater = schedule.once(() => this.#work(), schedule.slices.run.bind(schedule.slices));
   }
 
   /** Calls the listener now, and at each change of the key's owner. @returns a function that ends it */
@@ -59,12 +60,7 @@ export class Followers {
   }
 
   #schedule(): void {
-    if (this.#isScheduled || (this.#pass === undefined && !this.#needsPass)) return;
-    this.#isScheduled = true;
-    this.#sources.slices.run(() => {
-      this.#isScheduled = false;
-      this.#work();
-    });
+    if (this.#pass !== undefined || this.#needsPass) this.#workLater();
   }
 
   #work(): void {
@@ -81,7 +77,7 @@ export class Followers {
       } catch (error) {
         void Promise.reject(error);
       }
-      if (this.#sources.slices.isOver()) break;
+      if (this.#sources.schedule.slices.isOver()) break;
     }
     this.#candidates = undefined;
     this.#schedule();
@@ -91,6 +87,6 @@ export class Followers {
     const owner = ownerOf(follower.key, candidates.filter(follower.isWanted));
     if (owner?.id === follower.owner) return;
     follower.owner = owner?.id;
-    this.#sources.isolated(() => follower.listener(owner));
+    this.#sources.schedule.runner.isolated(() => follower.listener(owner));
   }
 }

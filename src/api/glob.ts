@@ -18,12 +18,8 @@ export function globMatcher(pattern: string | Uint8Array): (name: string | Uint8
 
 /** The text that all matches of a pattern begin with. */
 export function globPrefix(pattern: string): string {
-  let prefix = "";
-  for (let at = 0; at < pattern.length && !"*?[".includes(pattern[at]!); at++) {
-    if (pattern[at] === "\\" && at + 1 < pattern.length) at++;
-    prefix += pattern[at];
-  }
-  return prefix;
+  const [first] = globLiterals(pattern);
+  return first?.place === "start" ? first.text : "";
 }
 
 /** A text that each match of a pattern contains, and where. */

@@ -11,11 +11,9 @@ import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { listenedEvents } from "../core/peer-events.js";
-import type { FindOptions } from "./call-options.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
-import { findPeers, mayAnswer, type SurveySources } from "./calls/survey.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
 import { HandlerQueue } from "./handler-queue.js";
@@ -23,7 +21,6 @@ import type { HandlerSlices } from "./handler-slices.js";
 import { Interceptors } from "./interceptors.js";
 import { Listeners } from "./listeners.js";
 import { isPart, PartJoiner } from "./parts.js";
-import type { NativePeerState } from "./peer-choice.js";
 import { Publications } from "./publications.js";
 import { type RequestEvent, Requests } from "./requests.js";
 import { onlookers, Routes } from "./routes.js";
@@ -85,19 +82,19 @@ const partPauseMs = 600_000;
 
 /** The inbox of one peer. */
 export class PeerInbox {
-  readonly #schedule = new Schedule();
-  readonly slices: HandlerSlices = this.#schedule.slices;
+  readonly schedule = new Schedule();
+  readonly slices: HandlerSlices = this.schedule.slices;
   /** The calls of message and event listeners that wait. */
   readonly handlerQueue: HandlerQueue = new HandlerQueue(this.slices);
   readonly events = new Emitter<PeerEventMap>(this.handlerQueue);
   readonly interceptors = new Interceptors();
   readonly counts = new TopicCounts();
-  readonly publications = new Publications(this.counts, this.#schedule);
+  readonly publications = new Publications(this.counts, this.schedule);
   /** Direct messages of this peer: questions, answers, and promises of `send`. */
   readonly requests: Requests;
   readonly sender: Sender;
   readonly listeners: Listeners;
-  readonly maps = new SharedMaps((event) => this.#tellLoss(event, event.lost !== undefined));
+  readonly maps = new SharedMaps(this.schedule, (event) => this.#tellLoss(event, event.lost !== undefined));
   /** The two sides of requests and jobs. They exist from {@link start} on. */
   server!: Server;
   caller!: Caller;
@@ -111,12 +108,11 @@ export class PeerInbox {
   readonly #inAnyOrder = new Routes();
   readonly #parts = new PartJoiner((gap) => this.#tell({ type: "gap", ...gap }));
   readonly #owner: SubscriptionOwner;
-  readonly #endListeners = new Set<() => void>();
   #isSweeping = false;
 
   constructor(clockMs: () => number = () => Date.now()) {
     const { publications, interceptors } = this;
-    const schedule = this.#schedule;
+    const schedule = this.schedule;
     const requests = new Requests(schedule, clockMs);
     const isolated = (code: () => void): void => schedule.runner.isolated(code);
     this.clockMs = clockMs;
@@ -145,18 +141,18 @@ export class PeerInbox {
 
   /** True when the core has ended, and nothing more will come from it. */
   get isEnded(): boolean {
-    return this.#schedule.isEnded;
+    return this.schedule.isEnded;
   }
 
   /** Connects all parts with the core. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
     const { requests, interceptors, counts, clockMs } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void => this.#tell(event);
-    const shared = { report, id, schedule: this.#schedule, requests, interceptors, counts, clockMs, maxPayloadBytes };
-    this.#schedule.runner = runner;
+    const shared = { report, id, schedule: this.schedule, requests, interceptors, counts, clockMs, maxPayloadBytes };
+    this.schedule.runner = runner;
     this.events.isolated = runner.isolated;
     this.sender.start(maxPayloadBytes);
-    this.maps.start(runner, this.slices);
+    this.maps.start();
     const table = runner.call((core) => core.topics);
     this.server = new Server({
       ...shared,
@@ -171,28 +167,9 @@ export class PeerInbox {
   }
 
   /** Tells the network soon of subscriptions that have ended. The core may call this. */
-  readonly announceSoon: () => void = this.#schedule.once(() =>
-    this.#schedule.runner.call(({ topics }, now) => topics.announce(now)),
+  readonly announceSoon: () => void = this.schedule.once(() =>
+    this.schedule.runner.call(({ topics }, now) => topics.announce(now)),
   );
-
-  /** See {@link findPeers}. */
-  findPeers(peers: () => NativePeerState[], options: FindOptions): Promise<NativePeerState[]> {
-    return findPeers(this.#surveySources, peers, options);
-  }
-
-  /** See {@link mayAnswer}. */
-  mayAnswer(peers: NativePeerState[], topic: string): NativePeerState[] {
-    return mayAnswer(this.#surveySources, peers, topic);
-  }
-
-  get #surveySources(): SurveySources {
-    return {
-      schedule: this.#schedule,
-      requests: this.requests,
-      can: (abilities) => this.server.can(abilities),
-      whenEnded: (listener) => this.whenEnded(listener),
-    };
-  }
 
   /** What this peer does with each topic. */
   topics(): TopicState[] {
@@ -206,13 +183,6 @@ export class PeerInbox {
         ...this.caller.waitingJobs(),
       ],
     );
-  }
-
-  /** Calls the listener when the inbox has ended. @returns a function that removes the listener */
-  whenEnded(listener: () => void): () => void {
-    if (this.isEnded) listener();
-    else this.#endListeners.add(listener);
-    return () => this.#endListeners.delete(listener);
   }
 
   /** A batch has arrived for the first time. Earlier ones of its publisher may be missing. */
@@ -246,7 +216,7 @@ export class PeerInbox {
       }
       if (event.type === "dead" || event.type === "leave") {
         const { id, epoch } = event.peer;
-        if (id !== undefined) this.#schedule.soon(() => this.server.peerEnded(id, epoch, event.type === "leave"));
+        if (id !== undefined) this.schedule.soon(() => this.server.peerEnded(id, epoch, event.type === "leave"));
       }
       if (memberEvents.has(event.type)) this.onMembersChange();
       this.#tell(event);
@@ -268,7 +238,7 @@ export class PeerInbox {
   /** The core has ended. Open promises are rejected. Subscriptions and listeners still get what came before. */
   end(): void {
     if (this.isEnded) return;
-    this.#schedule.isEnded = true;
+    this.schedule.isEnded = true;
     this.publications.end();
     this.requests.end();
     this.caller.end();
@@ -277,8 +247,8 @@ export class PeerInbox {
     this.maps.end();
     for (const subscription of [...this.#inOrder.all, ...this.#inAnyOrder.all]) subscription.end();
     this.events.end();
-    for (const listener of this.#endListeners) listener();
-    this.#endListeners.clear();
+    for (const listener of this.schedule.endListeners) listener();
+    this.schedule.endListeners.clear();
   }
 
   /** When `publish` resolves, this peer's own listeners have had the message. */
@@ -306,7 +276,7 @@ export class PeerInbox {
   /** Parts are collected also if nobody reads their topic: a subscription may begin before the last one. */
   #takePart(part: Batch, arrivedAt: number, isDirect: boolean): void {
     const whole = this.#parts.take(part, arrivedAt, isDirect);
-    if (!this.#isSweeping) this.#schedule.soon(() => this.#sweepParts());
+    if (!this.#isSweeping) this.schedule.soon(() => this.#sweepParts());
     this.#isSweeping = true;
     const readers = whole === undefined ? [] : [this.#inOrder, this.#inAnyOrder].filter((one) => one.has(whole.topic));
     const batch = readers.length > 0 ? whole!.toBatch() : undefined;
@@ -316,7 +286,7 @@ export class PeerInbox {
   #sweepParts(): void {
     this.#parts.sweep();
     this.#isSweeping = !this.#parts.isEmpty;
-    if (this.#isSweeping) this.#schedule.after(partPauseMs, () => this.#sweepParts());
+    if (this.#isSweeping) this.schedule.after(partPauseMs, () => this.#sweepParts());
   }
 
   #tell<Event extends ToldEvent>(event: Event): void {

@@ -9,7 +9,6 @@
  */
 import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
-import { abortError, HearsayError } from "./errors.js";
 import type { HandlerQueue } from "./handler-queue.js";
 import type { Interceptors } from "./interceptors.js";
 import { isExpired } from "./message-note.js";
@@ -92,11 +91,7 @@ export class Listeners {
   add(request: ListenRequest, past: readonly Batch[]): Listening {
     const { filter, muted, since, interest, signal } = request;
     let isCancelled = false;
-    let ready: Promise<void> | undefined;
-    let failReady: ((error: HearsayError) => void) | undefined;
     let stopWatching: (() => void) | undefined;
-    const endError = (): HearsayError =>
-      signal?.aborted ? abortError(signal) : new HearsayError("closed", "the listener has ended");
     const reader: Reader = {
       filter,
       buffered: 0,
@@ -121,7 +116,6 @@ export class Listeners {
         this.#sources.routes.remove(reader);
         stopWatching?.();
         interest.end();
-        failReady?.(endError());
       },
     };
     const cancel = (): void => {
@@ -136,15 +130,7 @@ export class Listeners {
       }
     }
     stopWatching = onAbort(signal, cancel);
-    const whenReady = (): Promise<void> => {
-      ready ??= new Promise((resolve, reject) => {
-        failReady = reject;
-        if (this.#all.has(reader)) interest.tellAll(() => resolve());
-        else reject(endError());
-      });
-      return ready;
-    };
-    return Object.assign(cancel, { ready: whenReady });
+    return Object.assign(cancel, { ready: interest.ready });
   }
 
   /** Takes no further messages. Those that have come are still handled. */

@@ -11,8 +11,8 @@ import type { Bivariant } from "./added.js";
 import {
   type AskOptions,
   askOptions,
-  askTimeoutMs,
   type CloseOptions,
+  checkedCount,
   checkedRequest,
   closeLimitOf,
   type DispatchOptions,
@@ -39,12 +39,11 @@ import {
   type WorkOptions,
 } from "./call-options.js";
 import { AnswerStream } from "./calls/answer-stream.js";
-import { withTimeout } from "./calls/call.js";
-import { requestTimeoutMs } from "./calls/caller.js";
+import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
 import type { QuestionHandler, Worker } from "./calls/question.js";
-import { type TopicsSurvey, topicsOf } from "./calls/survey.js";
+import { findPeers, mayAnswer, type TopicsSurvey, topicsOf } from "./calls/survey.js";
 import type { Listener, ListenOptions } from "./emitter.js";
-import { closedError, HearsayError } from "./errors.js";
+import { abortError, closedError, HearsayError } from "./errors.js";
 import { Followers } from "./followers.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
 import type { Interceptor } from "./interceptors.js";
@@ -61,10 +60,9 @@ import type { Answer, Answers } from "./requests.js";
 import type { PeerRunner } from "./runner.js";
 import type { Queued } from "./sender.js";
 import type { Latest, LatestOptions, Presence } from "./shared-maps.js";
-import type { ReaderInterest, SubscribeOptions, Subscription } from "./subscription.js";
+import type { ReaderInterest, SubscribeOptions, Subscription, SubscriptionRequest } from "./subscription.js";
 import { checkTopic } from "./topic.js";
 import type { TopicState } from "./topic-counts.js";
-import type { TopicFilter } from "./topic-filter.js";
 import type {
   AnsweredValue,
   AnswerOf,
@@ -76,7 +74,7 @@ import type {
   TopicOrPattern,
   ValueOf,
 } from "./topic-types.js";
-import { abortable } from "./waiting.js";
+import { abortable, deferred } from "./waiting.js";
 
 export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./call-options.js";
 
@@ -137,10 +135,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#inbox = inbox;
     Object.defineProperty(this, "address", Peer.#addressProperty);
     this.#followers = new Followers({
-      slices: inbox.slices,
-      isolated: runner.isolated,
+      schedule: inbox.schedule,
       isClosed: () => this.#isClosed,
-      candidates: () => (this.#isDirectoryKnown ? this.#present() : []),
+      candidates: () => this.#candidates(),
     });
     inbox.onMembersChange = () => this.#followers.outdate();
     inbox.start(runner, traits.id, traits.maxPayloadBytes);
@@ -271,7 +268,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       this.#mustKnowAll("requestStream");
       return this.#inbox.caller.begin(topic, payload, checked);
     });
-    if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? requestTimeoutMs);
+    if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? defaultTimeoutMs);
     else yield first;
   }
 
@@ -336,7 +333,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ask(topic: string, payload: Uint8Array | string = "", options: AskOptions = {}): Promise<Answers> {
     return this.#inbox.interceptors.sending("ask", topic, payload, options, (checked) => {
       checkNames(checked, askOptions);
-      const { to, where, timeoutMs = askTimeoutMs, signal } = checked;
+      const { to, where, timeoutMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
       timeLimit(timeoutMs);
       this.#mustBeOpen();
@@ -370,7 +367,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     checkNames(options, findOptions);
     this.#mustBeOpen();
     const isListed = isWanted(options.where);
-    return this.#inbox.findPeers(() => this.#present().filter(isListed), options);
+    return findPeers(this.#inbox, () => this.#present().filter(isListed), options);
   }
 
   /**
@@ -385,7 +382,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   mayAnswer(topic: string): NativePeerState[] {
     this.#mustBeOpen();
-    return this.#inbox.mayAnswer(this.#present(), topic);
+    return mayAnswer(this.#inbox, this.#present(), topic);
   }
 
   /**
@@ -426,7 +423,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   owner(key: string, { where }: { readonly where?: PeersWhere | undefined } = {}): NativePeerState | undefined {
     this.#mustKnowAll("owner");
-    return this.#ownerOf(key, where);
+    return ownerOf(key, this.#candidates().filter(isWanted(where)));
   }
 
   /**
@@ -508,7 +505,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     }
     checkNames(options, subscribeOptions);
     const request = checkedRequest(topic, options);
-    const { past, ...start } = this.#beginReading(request.filter, options.history ?? "retained", request.order);
+    const { past, ...start } = this.#beginReading("subscription", request, options.history ?? "retained");
     return this.#inbox.subscribe({ ...request, ...start }, past);
   }
 
@@ -532,15 +529,15 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     if (filter.names.length === 0) throw new HearsayError("bad-topic", "listen needs at least one topic");
     if (typeof handler !== "function") throw new HearsayError("bad-option", "the handler must be a function");
     const muted = choice("echo", echo, [true, false]) ? undefined : this.id;
-    const { past, ...start } = this.#beginReading(filter, history, "origin");
+    const { past, ...start } = this.#beginReading("listener", { filter, signal, order: "origin" }, history);
     return this.#inbox.listeners.add({ filter, handler, muted, onError, signal, ...start }, past);
   }
 
   /** Tells the core of a new subscription or listener, and gets the messages that it begins with. */
   #beginReading(
-    filter: TopicFilter,
+    reader: "subscription" | "listener",
+    { filter, order, signal }: Pick<SubscriptionRequest, "filter" | "order" | "signal">,
     history: "retained" | "none",
-    order: "origin" | "any",
   ): { interest: ReaderInterest; since: number; past: readonly Batch[] } {
     choice("history", history, ["retained", "none"]);
     this.#mustBeOpen();
@@ -548,18 +545,33 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#runner.call((core, now) => {
       const { straight } = core;
       let { isExact } = filter;
+      let isEnded = false;
+      let ready: ReturnType<typeof deferred<void>> | undefined;
+      const failReady = (): void =>
+        ready?.reject(signal?.aborted ? abortError(signal) : new HearsayError("closed", `the ${reader} has ended`));
+      const unsubscribe = (): void => {
+        for (const topic of interests) straight.unsubscribed(topic, isExact);
+        this.#inbox.announceSoon();
+      };
       for (const topic of interests) straight.subscribed(now, topic, isExact);
       const interest: ReaderInterest = {
-        end: () => {
-          for (const topic of interests) straight.unsubscribed(topic, isExact);
-          this.#inbox.announceSoon();
+        end() {
+          isEnded = true;
+          unsubscribe();
+          failReady();
         },
         markApproximate() {
-          interest.end();
+          unsubscribe();
           isExact = false;
           for (const topic of interests) straight.subscribed(now, topic, isExact);
         },
-        tellAll: (done) => this.#runner.call((_core, later) => straight.tellAll(later, done)),
+        ready: () => {
+          if (ready !== undefined) return ready.promise;
+          ready = deferred();
+          if (isEnded) failReady();
+          else this.#runner.call((_core, later) => straight.tellAll(later, () => ready!.resolve()));
+          return ready.promise;
+        },
       };
       if (history === "none") return { interest, since: now, past: [] };
       const kept = core.retained(order, interests.length === 1 && interests[0] !== "*" ? interests[0] : undefined);
@@ -649,9 +661,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError as a rejection: `bad-option`; `aborted`; `closed` if the peer is closed first
    */
   async ready({ atLeast = 2, signal }: ReadyOptions = {}): Promise<PeerState[]> {
-    if (!Number.isInteger(atLeast) || atLeast < 1) {
-      throw new HearsayError("bad-option", `atLeast must be an integer of at least 1, not ${atLeast}`);
-    }
+    checkedCount("atLeast", atLeast);
     this.#mustBeOpen();
     // The count comes first: a list for each join would cost the square of the network's size.
     const isEnough = () =>
@@ -675,27 +685,19 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /** Waits until a condition is true. It is checked now, and at each of these events. */
-  async #until(
-    isSo: () => boolean,
-    types: readonly (keyof PeerEventMap)[],
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    await abortable(signal, ({ resolve, reject }) => {
-      if (isSo()) resolve();
-      const look = () => {
+  #until(isSo: () => boolean, types: (keyof PeerEventMap)[], signal: AbortSignal | undefined): Promise<void> {
+    return this.#inbox.schedule.wait(signal, ({ resolve }) => {
+      const look = (): void => {
         if (!this.#isClosed && isSo()) resolve();
       };
-      const stops = types.map((type) => this.#inbox.events.on(type, look));
-      stops.push(this.#inbox.whenEnded(() => reject(closedError())));
-      return () => {
-        for (const stop of stops) stop();
-      };
+      look();
+      return types.map((type) => this.#inbox.events.on(type, look));
     });
   }
 
   /** This peer's clock, in milliseconds since 1970. Unlike `Date.now()`, it never goes back. */
   now(): number {
-    return this.#runner.call((_core, now) => now);
+    return this.#inbox.schedule.now;
   }
 
   /** Counts since the start. All are 0 if this peer is closed. */
@@ -764,9 +766,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }) as NativePeerState[];
   }
 
-  #ownerOf(key: string, where: PeersWhere | undefined): NativePeerState | undefined {
-    const candidates = this.#present().filter(isWanted(where));
-    return this.#isDirectoryKnown ? ownerOf(key, candidates) : undefined;
+  /** The peers that may own keys. */
+  #candidates(): NativePeerState[] {
+    return this.#isDirectoryKnown ? this.#present() : [];
   }
 
   get #isDirectoryKnown(): boolean {

@@ -1,6 +1,8 @@
 /** Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended. */
+import { closedError } from "./errors.js";
 import { HandlerSlices } from "./handler-slices.js";
 import type { PeerRunner } from "./runner.js";
+import { abortable, type Wait } from "./waiting.js";
 
 /** The schedule of one peer. */
 export class Schedule {
@@ -8,6 +10,8 @@ export class Schedule {
   isEnded = false;
   /** All calls of the application's handlers share these. */
   readonly slices: HandlerSlices = new HandlerSlices(this);
+  /** The inbox calls these last, when the core has ended. */
+  readonly endListeners = new Set<() => void>();
 
   /** The core's time, in milliseconds. Not for code that the core has called. */
   get now(): number {
@@ -19,17 +23,35 @@ export class Schedule {
     void Promise.resolve().then(() => this.isEnded || code());
   }
 
-  /** Makes a function that runs `code` soon, and once, however often it is called until then. */
-  once(code: () => void): () => void {
+  /** Makes a function that runs `code` soon, or when `defer` says, and once, however often it is called until then. */
+  once(code: () => void, defer = (run: () => void): unknown => this.soon(run)): () => void {
     let isDue = false;
     const run = (): void => {
       isDue = false;
       code();
     };
     return () => {
-      if (!isDue) this.soon(run);
+      if (!isDue) defer(run);
       isDue = true;
     };
+  }
+
+  /** Calls the listener when the core has ended. @returns a function that removes the listener */
+  whenEnded(listener: () => void): () => void {
+    if (this.isEnded) listener();
+    else this.endListeners.add(listener);
+    return () => this.endListeners.delete(listener);
+  }
+
+  /** Like {@link abortable}, but the end of the core rejects it with `closed`. `begin` returns its clean-ups. */
+  async wait(signal: AbortSignal | undefined, begin: (wait: Wait<void>) => (() => void)[]): Promise<void> {
+    await abortable(signal, (wait) => {
+      if (this.isEnded) throw closedError();
+      const stops = [...begin(wait), this.whenEnded(() => wait.reject(closedError()))];
+      return () => {
+        for (const stop of stops) stop();
+      };
+    });
   }
 
   /** Not for code that the core has called. @returns a function that cancels it, and that any code may call */

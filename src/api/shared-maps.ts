@@ -8,16 +8,14 @@ import type { EntryRequest } from "../core/state/replica.js";
 import type { StateWatcher } from "../core/state/state.js";
 import { keysMax, valuesMaxBytes } from "../core/state/store.js";
 import { closedError, HearsayError } from "./errors.js";
-import type { HandlerSlices } from "./handler-slices.js";
 import type { Changes } from "./maps/changes.js";
 import { OpenMaps } from "./maps/open-maps.js";
 import { type SharedValue, sharedValueOf } from "./maps/values.js";
 import { Latest, type MapSource, Presence } from "./maps/views.js";
 import { PayloadCopies } from "./payload.js";
-import type { PeerRequests, PeerRunner, SavedMap, Snapshot } from "./runner.js";
+import type { PeerRequests, SavedMap, Snapshot } from "./runner.js";
+import type { Schedule } from "./schedule.js";
 import { checkTopic, isBroad, isWantedTopic } from "./topic.js";
-import type { Wait } from "./waiting.js";
-import { abortable } from "./waiting.js";
 
 export type { Change } from "./maps/changes.js";
 export type { Present, SharedValue } from "./maps/values.js";
@@ -53,9 +51,6 @@ interface KeptMap {
   isRead: boolean;
 }
 
-/** A promise of `ready` or `flush`. `isOver` is the condition of `ready`. */
-type MapWait = Wait<void> & { isOver?: () => boolean };
-
 const refusals = {
   keys: `the shared maps have ${keysMax} keys, which is the limit: delete some`,
   bytes: `the values of the shared maps would exceed the limit of ${valuesMaxBytes / 2 ** 20} MiB: delete some`,
@@ -73,24 +68,22 @@ export class SharedMaps implements MapSource, StateWatcher {
   };
   /** By name of the map. */
   readonly #kept = new Map<string, KeptMap>();
-  readonly #waits = new Set<MapWait>();
+  /** Each resolves a promise of `ready`, if its map is here. */
+  readonly #readyChecks = new Set<() => void>();
+  readonly #schedule: Schedule;
   readonly #report: (event: StorageEvent) => void;
-  #runner!: PeerRunner;
-  #slices!: HandlerSlices;
-  /** For reading. Changes go through {@link PeerRunner.call}. */
+  /** For reading. Changes go through `PeerRunner.call`. */
   #state!: PeerRequests["state"];
   #refusesWrites = false;
-  #isEnded = false;
 
-  constructor(report: (event: StorageEvent) => void) {
+  constructor(schedule: Schedule, report: (event: StorageEvent) => void) {
+    this.#schedule = schedule;
     this.#report = report;
   }
 
-  /** Sets the core that holds the entries. */
-  start(runner: PeerRunner, slices: HandlerSlices): void {
-    this.#slices = slices;
-    this.#runner = runner;
-    this.#state = runner.call((core) => core.state);
+  /** Connects with the core that holds the entries. */
+  start(): void {
+    this.#state = this.#schedule.runner.call((core) => core.state);
     this.#state.watcher = this;
   }
 
@@ -112,7 +105,7 @@ export class SharedMaps implements MapSource, StateWatcher {
 
   values(kind: Kind, name: string): SharedValue[] {
     // A closed peer does not know who is present.
-    if (kind === "presence" && this.#isEnded) return [];
+    if (kind === "presence" && this.#schedule.isEnded) return [];
     const { store, owners } = this.#state.replica;
     const values: SharedValue[] = [];
     for (const map of isBroad(name) ? store.names(kind) : [name]) {
@@ -131,38 +124,42 @@ export class SharedMaps implements MapSource, StateWatcher {
     if (isBroad(map))
       throw new HearsayError("bad-topic", `${map} stands for many names: to change entries, use a name without *`);
     // Presence ends with the peer anyway, and connections often close together with it.
-    if (this.#isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
+    if (this.#schedule.isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
     checkTopic(key, "key");
     // A value may stay for years, so it must not keep a shared block of memory alive.
     const value = payload === undefined ? undefined : payload === "" ? noBytes : this.#copies.copy(payload).slice();
-    const limit = this.#runner.call((core, now) => core.setEntry(now, { kind, map, key, value, isDefault }));
+    const limit = this.#schedule.runner.call((core, now) => core.setEntry(now, { kind, map, key, value, isDefault }));
     if (limit !== undefined) throw new HearsayError("busy", refusals[limit]);
   }
 
   changes(kind: Kind, name: string): Changes<SharedValue> {
-    const reader = this.#open[kind].addReader(name, this.#slices);
-    if (this.#isEnded) reader.end();
+    const reader = this.#open[kind].addReader(name, this.#schedule.slices);
+    if (this.#schedule.isEnded) reader.end();
     return reader;
   }
 
   ready(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
-    return this.#wait(signal, (wait) => {
-      wait.isOver = () => {
+    return this.#schedule.wait(signal, ({ resolve }) => {
+      const check = (): void => {
         const isHere = isBroad(name) ? this.#state.isKnown : this.#state.isReady(kind, name);
-        return isHere && (kind === "presence" || this.#kept.get(name)?.isRead !== false);
+        if (isHere && (kind === "presence" || this.#kept.get(name)?.isRead !== false)) resolve();
       };
-      if (wait.isOver()) wait.resolve();
+      check();
+      this.#readyChecks.add(check);
+      return [() => this.#readyChecks.delete(check)];
     });
   }
 
   flush(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
-    return this.#wait(signal, ({ resolve, reject }) => {
+    return this.#schedule.wait(signal, ({ resolve, reject }) => {
+      const { runner } = this.#schedule;
       const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
-      const sent = new Promise<FlushOutcome>((end) => this.#runner.call(({ state }, now) => state.flush(now, end)));
+      const sent = new Promise<FlushOutcome>((end) => runner.call(({ state }, now) => state.flush(now, end)));
       Promise.all([sent, saved]).then(([outcome]) => {
         if (outcome !== "timeout") resolve();
         else reject(new HearsayError("timeout", `no other peer has confirmed the writes within ${flushTimeoutMs} ms`));
       }, reject);
+      return [];
     });
   }
 
@@ -180,7 +177,7 @@ export class SharedMaps implements MapSource, StateWatcher {
 
   /** See {@link StateWatcher}. */
   progressed(): void {
-    for (const { isOver, resolve } of this.#waits) if (isOver?.()) resolve();
+    for (const check of this.#readyChecks) check();
   }
 
   /** The core has a new or changed entry. */
@@ -194,18 +191,19 @@ export class SharedMaps implements MapSource, StateWatcher {
    * @param settle - waits until its condition is true. Its result says whether the time was too short for that
    */
   async close(settle: (isDone: () => boolean) => Promise<boolean>): Promise<void> {
+    const { runner } = this.#schedule;
     this.#refusesWrites = true;
     let outcome: FlushOutcome | undefined;
     const end = (how: FlushOutcome): void => {
       outcome = how;
     };
     if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
-    else this.#runner.call(({ state }, now) => state.flush(now, end));
+    else runner.call(({ state }, now) => state.flush(now, end));
     // The files come first too, because a process that closes slowly is often killed. `close` reports their failures.
     const firstSaves = Promise.allSettled(Array.from(this.#kept.values(), ({ snapshot }) => snapshot.flush()));
-    const feedsUntil = this.#runner.call((_core, now) => now + feedingMaxMs);
-    const isFeeding = (): boolean => this.#runner.call(({ state }, now) => now < feedsUntil && state.isFeeding(now));
-    const isCutOff = this.#runner.call((core) => core.neighbors().length === 0);
+    const feedsUntil = this.#schedule.now + feedingMaxMs;
+    const isFeeding = (): boolean => runner.call(({ state }, now) => now < feedsUntil && state.isFeeding(now));
+    const isCutOff = runner.call((core) => core.neighbors().length === 0);
     const isLate = await settle(() => outcome !== undefined && !isFeeding());
     await firstSaves;
     const failures = new Map<string, Error>();
@@ -229,8 +227,6 @@ export class SharedMaps implements MapSource, StateWatcher {
 
   /** The core has ended. */
   end(): void {
-    this.#isEnded = true;
-    for (const { reject } of this.#waits) reject(closedError());
     for (const { snapshot } of this.#kept.values()) snapshot.stop();
     for (const maps of Object.values(this.#open)) maps.end();
   }
@@ -249,7 +245,7 @@ export class SharedMaps implements MapSource, StateWatcher {
 
   #keep(name: string, file: string): void {
     if (typeof file !== "string") throw new HearsayError("bad-option", "file must be the path of a file");
-    const snapshot = this.#runner.snapshot(file, this.#savedMap(name, file));
+    const snapshot = this.#schedule.runner.snapshot(file, this.#savedMap(name, file));
     for (const [other, kept] of this.#kept) {
       const isSameFile = kept.snapshot.place === snapshot.place;
       if (other === name && isSameFile) return;
@@ -259,10 +255,10 @@ export class SharedMaps implements MapSource, StateWatcher {
     }
     const kept = { file, snapshot, isRead: false };
     this.#kept.set(name, kept);
-    this.#runner.call(({ state }, now) => state.reading(now, true));
+    this.#schedule.runner.call(({ state }, now) => state.reading(now, true));
     void snapshot.open().then(() => {
       kept.isRead = true;
-      if (!this.#isEnded) this.#runner.call(({ state }, now) => state.reading(now, false));
+      if (!this.#schedule.isEnded) this.#schedule.runner.call(({ state }, now) => state.reading(now, false));
       this.progressed();
     });
   }
@@ -277,20 +273,11 @@ export class SharedMaps implements MapSource, StateWatcher {
       },
       restore: (entries) => {
         const isOlder = !this.#kept.get(name)!.isRead;
-        if (!this.#isEnded) this.#runner.call((core, now) => core.restoreEntries(now, entries, isOlder));
+        if (!this.#schedule.isEnded)
+          this.#schedule.runner.call((core, now) => core.restoreEntries(now, entries, isOlder));
       },
       report: (message) => this.#report({ type: "storage", path, message }),
     };
-  }
-
-  /** A promise that `begin` settles, unless the signal fires or the peer ends first. */
-  async #wait(signal: AbortSignal | undefined, begin: (wait: MapWait) => void): Promise<void> {
-    await abortable(signal, (wait) => {
-      if (this.#isEnded) throw closedError();
-      this.#waits.add(wait);
-      begin(wait);
-      return () => this.#waits.delete(wait);
-    });
   }
 }
 

@@ -104,12 +104,10 @@ export interface SubscriptionRequest extends BufferLimits {
 }
 
 /** The part of a subscription or listener in the interest of its peer. */
-export interface ReaderInterest {
+export interface ReaderInterest extends Pick<Subscription, "ready"> {
   end(): void;
   /** From now on, `findPeers` asks this peer before it lists it. Only in the turn in which the reader has begun. */
   markApproximate(): void;
-  /** Calls back when all living peers know it. */
-  tellAll(done: () => void): void;
 }
 
 /** Gets the events of a subscription. */
@@ -140,8 +138,6 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** Calls of `next` that have their message, and wait for a slice. */
   readonly #held: { readonly reader: Reader; readonly message: ReceivedMessage }[] = [];
   #stopListening: (() => void) | undefined;
-  #ready: Promise<void> | undefined;
-  #failReady: ((error: HearsayError) => void) | undefined;
   #untoldLosses = 0;
   /** No more messages will come. Those in the buffer can still be read. */
   #isEnded = false;
@@ -210,17 +206,11 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#stopListening?.();
     this.#owner.ended(this);
     this.request.interest.end();
-    this.#failReady?.(this.#endError());
     this.#dismissReaders();
   }
 
   ready(): Promise<void> {
-    this.#ready ??= new Promise((resolve, reject) => {
-      this.#failReady = reject;
-      if (this.#isEnded) reject(this.#endError());
-      else this.request.interest.tellAll(() => resolve());
-    });
-    return this.#ready;
+    return this.request.interest.ready();
   }
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
@@ -300,11 +290,6 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (reader !== undefined) reader.reject(error);
     else this.#failure = error;
     this.end();
-  }
-
-  #endError(): HearsayError {
-    const { signal } = this.request;
-    return signal?.aborted ? abortError(signal) : new HearsayError("closed", "the subscription has ended");
   }
 
   #overflowError(): HearsayError {

@@ -252,7 +252,7 @@ function watchOf(
       return inbox.isEnded;
     },
     warn: (message) => inbox.warn(message),
-    whenEnded: (listener) => inbox.whenEnded(listener),
+    whenEnded: (listener) => inbox.schedule.whenEnded(listener),
     port: driver.port,
     epoch: driver.core.self.epoch,
     refusals: refusals.counts,

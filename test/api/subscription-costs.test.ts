@@ -36,7 +36,7 @@ test.each(["new", "past"])("each subscriber of a %s batch holds its own copy of 
     order: "origin",
     signal: undefined,
     since: 0,
-    interest: { end() {}, tellAll() {} },
+    interest: { end() {}, async ready() {} },
     bufferMax: 9,
     bufferMaxBytes: 9,
     overflow: "error",

@@ -29,8 +29,6 @@ export interface CallerSources
   readonly maxPayloadBytes: number;
 }
 
-/** The default of `RequestOptions.timeoutMs`. */
-export const requestTimeoutMs = defaultTimeoutMs;
 const attemptsDefault = 5;
 /** Limits for the unfinished jobs of one peer. */
 const jobsMax = 100_000;
@@ -96,7 +94,7 @@ export class Caller {
 
   /** Resolves with the answer, or when the first piece of a stream is here. */
   begin(topic: string, payload: Payload, options: RequestOptions): Promise<Answer | AnswerStream> {
-    const { key, retry = false, where, timeoutMs = requestTimeoutMs } = options;
+    const { key, retry = false, where, timeoutMs = defaultTimeoutMs } = options;
     if (key !== undefined && typeof key !== "string") throw new HearsayError("bad-option", "key must be a string");
     const call = this.#checked(topic, payload, options, timeoutMs);
     const request = Object.assign(call, {
@@ -110,7 +108,7 @@ export class Caller {
   /** Resolves with the whole answer. */
   request(topic: string, payload: Payload, options: RequestOptions): Promise<Answer> {
     const { schedule } = this.#sources;
-    const deadline = schedule.now + (options.timeoutMs ?? requestTimeoutMs);
+    const deadline = schedule.now + (options.timeoutMs ?? defaultTimeoutMs);
     return this.begin(topic, payload, options).then((first) => {
       if (!(first instanceof AnswerStream)) return first;
       if (schedule.isEnded) throw closedError();

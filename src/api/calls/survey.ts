@@ -1,14 +1,13 @@
 /** Finds out what peers do with topics: from the table of topics, and by a question where that does not say enough. */
 import { topicRoles } from "../../core/message.js";
 import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
-import { type FindOptions, type TopicsOptions, timeLimit } from "../call-options.js";
+import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../call-options.js";
 import { closedError, HearsayError } from "../errors.js";
+import type { PeerInbox } from "../inbox.js";
 import type { NativePeerState } from "../peer-choice.js";
 import type { MissingAnswer, Requests } from "../requests.js";
-import type { Schedule } from "../schedule.js";
 import { checkTopic } from "../topic.js";
 import { noCounts, type TopicState } from "../topic-counts.js";
-import { abortable } from "../waiting.js";
 import { type Abilities, contentOf, readControl } from "./control.js";
 
 /** What one peer does with topics. */
@@ -24,41 +23,26 @@ export type TopicsSurvey = PeerTopics[] & {
   readonly missing?: readonly MissingAnswer[];
 };
 
-/** What a survey needs of its peer. */
-export interface SurveySources {
-  readonly schedule: Schedule;
-  readonly requests: Requests;
-  /** Whether this peer itself has the abilities. */
-  can(abilities: Abilities): boolean;
-  /** Calls back when the peer has ended. @returns a function that ends the wait */
-  whenEnded(listener: () => void): () => void;
-}
-
 const surveyTimeoutMs = 1_000;
 
 /** Those of the peers that have the abilities. `peers` is read when the table is up to date. */
 export async function findPeers(
-  sources: SurveySources,
+  { schedule, requests, server }: PeerInbox,
   peers: () => NativePeerState[],
   options: FindOptions,
 ): Promise<NativePeerState[]> {
-  const { schedule, requests } = sources;
   const { subscribes, answers, works, signal, timeoutMs = surveyTimeoutMs } = options;
   const abilities = { subscribes, answers, works };
   for (const topic of [subscribes, answers, works]) if (topic !== undefined) checkTopic(topic);
   const deadline = schedule.now + timeLimit(timeoutMs);
   const table = schedule.runner.call(({ topics }) => topics);
-  await abortable(signal, ({ resolve, reject }) => {
+  await schedule.wait(signal, ({ resolve }) => {
     schedule.runner.call((_core, now) => table.poll(now, "read", () => resolve()));
-    const stops = [
+    return [
       // The other half is for the peers that must be asked.
       schedule.after(timeoutMs / 2, () => table.knowsPeers && resolve()),
       schedule.after(timeoutMs, resolve),
-      sources.whenEnded(() => reject(closedError())),
     ];
-    return () => {
-      for (const stop of stops) stop();
-    };
   });
   if (schedule.isEnded) throw closedError();
   if (!table.knowsPeers) {
@@ -66,7 +50,7 @@ export async function findPeers(
   }
   const verdicts = new Map(
     peers().map((peer): [NativePeerState, Verdict] => {
-      if (peer.isSelf) return [peer, sources.can(abilities) ? "yes" : "no"];
+      if (peer.isSelf) return [peer, server.can(abilities) ? "yes" : "no"];
       return [peer, table.isBehind(peer.id) ? "unknown" : verdictOf(table.of(peer.id, peer.epoch), abilities)];
     }),
   );
@@ -88,12 +72,12 @@ export async function findPeers(
 }
 
 /** Those of the peers that the table does not rule out as responders. */
-export function mayAnswer(sources: SurveySources, peers: NativePeerState[], topic: string): NativePeerState[] {
+export function mayAnswer({ schedule, server }: PeerInbox, peers: NativePeerState[], topic: string): NativePeerState[] {
   checkTopic(topic);
-  const table = sources.schedule.runner.call(({ topics }) => topics);
+  const table = schedule.runner.call(({ topics }) => topics);
   const abilities = { answers: topic };
   return peers.filter(({ id, epoch, isSelf }) => {
-    if (isSelf) return sources.can(abilities);
+    if (isSelf) return server.can(abilities);
     return table.isMixed || table.isBehind(id) || verdictOf(table.of(id, epoch), abilities) !== "no";
   });
 }
@@ -119,9 +103,7 @@ export async function topicsOf(
   peers: NativePeerState[],
   { limit, timeoutMs = surveyTimeoutMs, signal }: TopicsOptions,
 ): Promise<TopicsSurvey> {
-  if (limit !== undefined && !(Number.isInteger(limit) && limit > 0)) {
-    throw new HearsayError("bad-option", `limit must be an integer of at least 1, not ${limit}`);
-  }
+  if (limit !== undefined) checkedCount("limit", limit);
   const how = { timeoutMs: timeLimit(timeoutMs), signal };
   const { answers, missing } = await requests.ask(peers, contentOf({ type: "topics", limit }), how);
   const said = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));

@@ -58,6 +58,8 @@ export class WorkerSlots implements Handler {
   readonly #schedule: Schedule;
   readonly #isolation: Isolation;
   readonly #handOutSoon: () => void;
+  /** Other jobs may end in this turn of the event loop. Their slots then share one credit. */
+  readonly #handOutAfterTurn: () => void;
   /** By {@link keyOf}. Within a round, the first one is next. */
   readonly #line = new Map<string, Place>();
   /** Jobs that have come on overdue credits, with the functions that start them. */
@@ -66,7 +68,6 @@ export class WorkerSlots implements Handler {
   /** Slots that credits hold. */
   #held = 0;
   #round = 0;
-  #awaitsTurn = false;
 
   constructor(work: Pick<WorkerSlots, "topic" | "handle" | "concurrency">, schedule: Schedule, isolation: Isolation) {
     this.topic = work.topic;
@@ -75,6 +76,7 @@ export class WorkerSlots implements Handler {
     this.#schedule = schedule;
     this.#isolation = isolation;
     this.#handOutSoon = schedule.once(() => this.#handOut());
+    this.#handOutAfterTurn = schedule.once(this.#handOutSoon, (run) => schedule.runner.nextTurn().then(run));
   }
 
   /** Slots that neither a job nor a credit has. */
@@ -133,16 +135,6 @@ export class WorkerSlots implements Handler {
       this.#running++;
       start();
     }
-  }
-
-  /** Other jobs may end in this turn of the event loop. Their slots then share one credit. */
-  #handOutAfterTurn(): void {
-    if (this.#awaitsTurn) return;
-    this.#awaitsTurn = true;
-    void this.#schedule.runner.nextTurn().then(() => {
-      this.#awaitsTurn = false;
-      this.#handOutSoon();
-    });
   }
 
   /** The next dispatcher gets all the free slots that it can use, so that quick jobs travel in groups. */
