@@ -15,12 +15,13 @@ import type { PeerId } from "../core/identity.js";
 import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
+import type { Flow } from "../core/session/reliable-lane.js";
 import { controlTopic } from "./calls/control.js";
+import type { LiveQuestion } from "./calls/question.js";
 import { closedError, type ErrorDetail, HearsayError } from "./errors.js";
 import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
 import { type Bytes, viewOf, WithPayload } from "./payload.js";
 import type { NativePeerState } from "./peer-choice.js";
-import type { ReceivedMessage } from "./received-message.js";
 import type { Schedule } from "./schedule.js";
 import { abortable, type Wait } from "./waiting.js";
 
@@ -122,7 +123,7 @@ export class Requests {
   }
 
   /** Asks one peer. The reply may come before this returns. @returns a token for {@link forget} */
-  question(to: PeerId, content: Content, answerWithinMs: number, asked: Asked): number {
+  question(to: PeerId, content: Content, answerWithinMs: number, asked: Asked, flow?: Flow): number {
     const token = ++this.#lastToken;
     this.#asked.set(token, asked);
     const isControl = content.topic === controlTopic;
@@ -136,6 +137,7 @@ export class Requests {
         publishedAt,
         answerWithinMs,
         isControl,
+        flow,
       }),
     );
     return token;
@@ -157,11 +159,13 @@ export class Requests {
    * @param wait - ends when the reply has arrived. Without one (false), `close` does not wait for that either
    */
   reply(
-    question: ReceivedMessage,
+    question: LiveQuestion,
     kind: DirectKind,
     payload: Uint8Array,
     note?: string,
     wait: Wait<undefined> | false = ignored,
+    // The refusal of an `ask` tells a peer that closes that the earlier questions have come.
+    flow: Flow | undefined = question.call ?? (kind === "no-handler" ? "question" : undefined),
   ): void {
     // The asker learns that this peer has left or died.
     if (this.#schedule.isEnded) return;
@@ -170,7 +174,7 @@ export class Requests {
     if (wait) this.#sending.set(token, wait);
     const asker = { id: to, epoch, address };
     this.#schedule.runner.call((core, now, publishedAt) =>
-      core.send(now, { token, to, kind, about, contents: [{ topic, payload, note }], publishedAt, asker }),
+      core.send(now, { token, to, kind, about, contents: [{ topic, payload, note }], publishedAt, asker, flow }),
     );
   }
 

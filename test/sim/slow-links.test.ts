@@ -91,6 +91,89 @@ for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
   });
 }
 
+const uploads = {
+  request: (from, _to, payload) => from.request("upload", payload),
+  ask: (from, to, payload) => from.ask("upload", payload, { to: to.id }),
+  job: (from, _to, payload) => from.dispatch("upload", payload),
+  send: (from, to, payload) => from.send(to.id, "upload", payload),
+};
+
+async function uploading(randomSeed, size = 2) {
+  const { world, store, others, trouble } = await withNarrowUplink(randomSeed, size, 100_000);
+  const reader = world.strangerTo(store) ?? others[0];
+  const got = [];
+  const take = ({ payload }) => void got.push(Buffer.from(payload));
+  reader.answer("upload", take);
+  reader.work("upload", take, { concurrency: 2 });
+  reader.listen("upload", take);
+  reader.answer("ping", () => "pong");
+  await world.run(1_000);
+  const ping = () => store.request("ping", "", { timeoutMs: 1_500 }).then((answer) => answer.text(), String);
+  return { world, store, reader, trouble, got, ping };
+}
+
+for (const [kind, upload] of Object.entries(uploads)) {
+  seededRuns(
+    `small requests pass a large ${kind}, which arrives once though its link breaks`,
+    3,
+    async (randomSeed) => {
+      const { world, store, reader, trouble, got, ping } = await uploading(randomSeed);
+      const payload = Buffer.alloc(megabyte, "some text");
+      const uploaded = upload(store, reader, payload);
+      for (let i = 0; i < 5; i++) {
+        await world.run(1_000);
+        expect(await world.until(ping())).toBe("pong");
+      }
+      expect([got, trouble]).toEqual([[], []]);
+      world.network.resetLinks(store.address);
+      await world.until(uploaded);
+      await world.run(5_000);
+      expect(got.map((one) => one.equals(payload))).toEqual([true]);
+    },
+  );
+}
+
+seededRuns("a small request passes a large one that had to wait for the link", 3, async (randomSeed) => {
+  const { world, store, ping } = await uploading(randomSeed, 16);
+  const uploaded = store.request("upload", new Uint8Array(megabyte));
+  expect(await world.until(ping())).toBe("pong");
+  await world.until(uploaded);
+});
+
+for (const kind of ["send", "job"]) {
+  seededRuns(`a small ${kind} stays behind a large one`, 3, async (randomSeed) => {
+    const { world, store, reader, got } = await uploading(randomSeed);
+    const sizes = [200_000, 1, 17_000, 0, 100_000, 2];
+    await world.until(Promise.all(sizes.map((bytes) => uploads[kind](store, reader, new Uint8Array(bytes)))));
+    await world.run(100);
+    expect(got.map(({ length }) => length)).toEqual(sizes);
+  });
+}
+
+seededRuns("the rest of a request that was given up is not sent, and the next one arrives whole", 3, async (seed) => {
+  const { world, store, got } = await uploading(seed);
+  await expect(world.until(store.request("upload", new Uint8Array(megabyte), { timeoutMs: 1_000 }))).rejects.toThrow();
+  const next = Buffer.alloc(50_000, "next");
+  await world.until(store.request("upload", next, { timeoutMs: 2_000 }));
+  await world.run(15_000);
+  expect(got.map((one) => one.equals(next))).toEqual([true]);
+});
+
+seededRuns("a receiver whose event loop is busy does not count as a slow link", 3, async (randomSeed) => {
+  const { world, store, reader, got } = await uploading(randomSeed);
+  world.network.setBandwidth(undefined, [store.address]);
+  await world.until(store.request("upload", new Uint8Array(17_000)));
+  void store.request("upload", new Uint8Array(megabyte));
+  const { process } = world.of(reader);
+  for (let turn = 0; turn < 20; turn++) {
+    process.freeze();
+    await world.run(400);
+    process.thaw();
+    await world.run(1);
+  }
+  expect(got.map(({ length }) => length)).toEqual([17_000, megabyte]);
+});
+
 seededRuns("a sender that is cut off in the middle of a megabyte is found dead", 6, async (randomSeed) => {
   const { world, store, others } = await withNarrowUplink(randomSeed, 4, 100_000);
   void store.publish("news", new Uint8Array(megabyte)).catch(() => {});

@@ -1,5 +1,6 @@
 /** Reads the answer of a responder that streams. Each piece is the answer to a question, so the reader sets the pace. */
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
+import { writeNote } from "../message-note.js";
 import { checkWhole } from "../parts.js";
 import { joined } from "../payload.js";
 import type { NativePeerState } from "../peer-choice.js";
@@ -106,7 +107,7 @@ export class AnswerStream {
     const { topic, note } = this.#request;
     const pull: Pull = { token: 0, reply: undefined };
     this.#pulls.push(pull);
-    const content = contentOf({ type: "next", call: note.call });
+    const content = { ...contentOf({ type: "next", call: note.call }), note: writeNote({ call: note.call }) };
     pull.token = this.#sources.requests.question(this.#peer.id, content, Number.POSITIVE_INFINITY, {
       answered: (payload, itsNote) =>
         this.#replied(pull, itsNote?.state === "end" ? "end" : new Answer(this.#peer, payload, itsNote)),

@@ -133,10 +133,10 @@ export abstract class Call<Result> implements Asked {
     if (signal) this.#stopWatching = onAbort(signal, () => this.fail(abortError(signal)));
   }
 
-  protected send(provider: Provider, content: Content): void {
+  protected send(provider: Provider, content: Content, flow?: "job"): void {
     this.provider = provider;
     provider.wasCalled = true;
-    this.#token = this.sources.requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, this);
+    this.#token = this.sources.requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, this, flow);
   }
 
   protected succeed(result: Result): void {

@@ -75,7 +75,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     const { topic, payload, note } = this.request;
     const state = this.#queue.isIsolated ? "isolated" : "credited";
     this.#leaveQueue();
-    this.send(worker, { topic, payload, note: writeNote({ ...note, attempt: this.#attempts + 1, state }) });
+    this.send(worker, { topic, payload, note: writeNote({ ...note, attempt: this.#attempts + 1, state }) }, "job");
   }
 
   answered(payload: Bytes, note: Note | undefined): void {

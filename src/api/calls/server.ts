@@ -296,7 +296,7 @@ export class Server {
         this.#demand(question, control.topic, countOf(control.jobs), control.isIsolated === true);
         break;
       case "credit":
-        this.#answer(question, this.#sources.credit(question, { ...control, count: countOf(control.count) }));
+        this.#answer(question, this.#sources.credit(question, { ...control, count: countOf(control.count) }), "job");
         break;
       case "result":
         this.runs.result(question, control.call);
@@ -327,10 +327,10 @@ export class Server {
   }
 
   /** `close` does not wait for these answers: its goodbye says the same. */
-  #answer(question: LiveQuestion, value: unknown): void {
+  #answer(question: LiveQuestion, value: unknown, flow?: "job"): void {
     const payload = json(value);
     if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(question);
-    else this.#sources.requests.reply(question, "answer", payload, undefined, false);
+    else this.#sources.requests.reply(question, "answer", payload, undefined, false, flow);
   }
 
   /** The responder of exactly this topic, or else the one with the longest matching beginning. */

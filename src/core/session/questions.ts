@@ -2,7 +2,6 @@
 import { BusyMap } from "../busy-map.js";
 import { Heap } from "../heap.js";
 import type { PeerId } from "../identity.js";
-import type { SliceJoiner } from "./slicer.js";
 
 /** An open question. */
 export interface Question {
@@ -12,8 +11,6 @@ export interface Question {
   /** What its answer will name: the asked process and the question's number. The first is undefined until it is sent. */
   processKey: string | undefined;
   seq: number;
-  /** What has come of a large answer. */
-  slices: SliceJoiner | undefined;
   /** Its index in the heap. */
   place: number;
 }
@@ -45,7 +42,7 @@ export class Questions {
   }
 
   add(token: number, to: PeerId, deadline: number): void {
-    const question = { token, to, deadline, processKey: undefined, seq: 0, slices: undefined, place: 0 };
+    const question = { token, to, deadline, processKey: undefined, seq: 0, place: 0 };
     this.#byToken.set(token, question);
     this.#heap.add(question);
   }

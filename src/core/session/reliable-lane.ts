@@ -1,6 +1,7 @@
 /**
- * The reliable lane of a session, in both directions: messages, questions and replies, each once and in order. Control
- * messages share its numbers, because a cancellation must not overtake its call, but not its limits.
+ * The reliable lane of a session, in both directions: messages, questions and replies, each once. Control messages
+ * share its numbers, because a cancellation must not overtake its call, but not its limits. A large payload goes in
+ * slices, and other flows pass it.
  *
  * A reply goes to the process that has asked, whatever the directory says: the asker may be too new to be listed, or
  * be taken for dead and still wait. An answer that can't be delivered becomes a short failure, which is parked until
@@ -16,7 +17,10 @@ import { Queue } from "../queue.js";
 import { lateMs, never } from "../timers.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
-import { isSlice, SliceWindow, sliceOf } from "./slicer.js";
+import { SliceJoiner, SliceWindow, sliceOf } from "./slicer.js";
+
+/** Names what must keep its order: the replies to one call, the jobs of a dispatcher, or all of one kind. */
+export type Flow = number | "job" | DirectKind;
 
 /** Messages that go out as one frame. */
 export interface ReliableMessages {
@@ -29,6 +33,8 @@ export interface ReliableMessages {
   readonly publishedAt: number;
   /** Control messages are never refused. Default: false. */
   readonly isControl?: boolean;
+  /** It passes nothing of this flow. Without one it is of the flow of its kind, but only a message waits for that. */
+  readonly flow?: Flow | undefined;
 }
 
 /** Who is told the outcome: the application by its token, or a part of the core. */
@@ -36,7 +42,9 @@ type Outcome = number | ((now: number, isAcked: boolean) => void);
 
 interface Entry {
   readonly messages: ReliableMessages;
-  readonly bytes: number;
+  /** Its part of the payload. Each slice that is cut off becomes an entry of its own. */
+  offset: number;
+  bytes: number;
   /** The total that it counts in. */
   readonly load: { count: number; bytes: number };
   /** Undefined once it is told. */
@@ -56,7 +64,7 @@ const stuckRetries = 2;
 const overloadWaitMs = 12_000;
 /** A large frame gets the time that it needs at this speed. Older releases report no progress. */
 const slowBytesPerMs = 250;
-/** An answer up to one TLS record never waits for larger ones. */
+/** A payload up to one TLS record waits for no larger one of another flow. */
 const smallMaxBytes = 16_384;
 /** The ack of a question waits to be piggybacked on the answer. */
 const questionAckDelayMs = 50;
@@ -66,6 +74,15 @@ const replyAckDelayMs = 5;
 /** Whether it replies to a question. */
 export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolean {
   return about !== 0 && kind !== "message";
+}
+
+/** Cuts the first bytes off an entry. The rest keeps the outcome. */
+function cut(rest: Entry, bytes: number): Entry {
+  const slice = { ...rest, bytes, outcome: undefined };
+  rest.load.count++;
+  rest.offset += bytes;
+  rest.bytes -= bytes;
+  return slice;
 }
 
 /** The reliable lane of one session. */
@@ -82,10 +99,11 @@ export class ReliableLane {
   readonly #remote: RemoteProcess;
   readonly #context: LaneContext;
   readonly #queue = new Lane<Entry>();
-  /** Large answers that wait for room in the window of slices, and how much of the first one has left. */
+  /** Large entries that wait for room in the window of slices, and what must not pass them. */
   readonly #bulk = new Queue<Entry>();
-  #bulkOffset = 0;
+  readonly #lastOfFlow = new Map<Flow | undefined, Entry>();
   readonly #slices = new SliceWindow();
+  readonly #joiner = new SliceJoiner();
   #writtenOn: Route | undefined;
   /** The tokens of queued questions that must not be written. */
   #withdrawn: Set<Outcome | undefined> | undefined;
@@ -125,10 +143,13 @@ export class ReliableLane {
       // A peer that closes must not wait for an asker that is most likely dead.
       if (this.#seemsDead) this.#tell(now, entry, "gone");
     }
-    if (this.#isBulk(entry)) {
-      this.#bulk.push(this.#count(entry, 1));
+    this.#count(entry, 1);
+    const { kind, flow = kind === "message" ? kind : undefined } = messages;
+    if (this.#isSliced(entry) || this.#lastOfFlow.has(flow)) {
+      this.#bulk.push(entry);
+      this.#lastOfFlow.set(flow ?? kind, entry);
       this.#slice(now);
-    } else this.#queue.push(this.#count(entry, 1));
+    } else this.#queue.push(entry);
     if (wasActive) this.write(now);
     else this.#restart(now);
   }
@@ -157,6 +178,7 @@ export class ReliableLane {
       this.#writtenOn = route;
       queue.rewind();
       this.#dropWithdrawn();
+      this.#slice(now);
       if (route !== undefined && !isRelayed) this.#retryLater(now);
     }
     if (route === undefined) return;
@@ -181,8 +203,8 @@ export class ReliableLane {
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
       const { bytes, slicedAt } = queue.first;
       // A slice and its ack wait for four turns of busy event loops. That is no delay of the link.
-      if (slicedAt !== never) this.#slices.measured(bytes, now - slicedAt - 4 * this.#context.io.timers.lagMs);
-      this.#tell(now, this.#shift());
+      if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt - 4 * this.#context.io.timers.lagMs);
+      this.#tell(now, this.#release(queue.shift()));
     }
     if (queue.size === before) return;
     if (this.#bulk.size > 0) this.#slice(now);
@@ -190,20 +212,23 @@ export class ReliableLane {
     if (queue.size > 0) this.#restart(now);
   }
 
-  /** A frame has come. @returns whether it is the next one. Others are duplicates, or will be retransmitted */
-  receive(now: number, route: Route, frame: Direct): boolean {
+  /** A frame has come. @returns its message, unless it is a duplicate, will be retransmitted, or awaits more slices */
+  receive(now: number, route: Route, frame: Direct): Direct | undefined {
     const { batch, first, kind } = frame;
     this.receivedSeq = Math.max(this.receivedSeq, first - 1);
     const isNext = batch.seq === this.receivedSeq + 1 && (kind !== "question" || this.replies.count < limits.replies);
-    if (isNext) this.receivedSeq = lastOfBatch(batch);
-    const delayMs = kind === "question" ? questionAckDelayMs : isReply(frame) && !isSlice(batch) ? replyAckDelayMs : 0;
+    const taken = isNext ? this.#joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
+    if (taken !== "refused") this.receivedSeq = lastOfBatch(batch);
+    // The window of slices measures the delay of its acks.
+    const isPrompt = kind === "message" || taken !== frame || batch.payloadBytes > smallMaxBytes;
+    const delayMs = isPrompt ? 0 : kind === "question" ? questionAckDelayMs : replyAckDelayMs;
     this.#ackAt = Math.min(this.#ackAt, now + delayMs);
     this.#ackRoute = route;
     this.acked(now, frame.heard);
     this.resume(now);
     this.sendAckBy(now);
     if (this.#ackAt !== never) this.#remote.schedule();
-    return isNext;
+    return typeof taken === "string" ? undefined : taken;
   }
 
   /** Sends an ack that could not be piggybacked, if it is due by then. */
@@ -244,13 +269,14 @@ export class ReliableLane {
   giveUp(now: number, failure: DirectFailure): void {
     this.#dropWithdrawn();
     const keepsReplies = failure !== "left" && !this.#remote.isOver;
-    // The rest of a sliced answer is its last slice.
-    while (this.#bulk.size > 0) this.#cut(now, never);
+    while (this.#bulk.size > 0) this.#queue.push(this.#shiftBulk());
     for (let left = this.#queue.size; left > 0; left--) {
-      const entry = this.#shift();
+      const entry = this.#release(this.#queue.shift());
+      const { messages, offset, bytes } = entry;
       this.#tell(now, entry, failure);
-      if (entry.load !== this.replies || !keepsReplies) continue;
-      const { messages } = entry;
+      // The last slice of a reply stands for all of it.
+      if (entry.load !== this.replies || !keepsReplies || offset + bytes < messages.contents[0]!.payload.length)
+        continue;
       const reply = failure === "timeout" ? this.#failureFor(messages, "its answer could not be delivered") : messages;
       this.#queue.push(this.#count(this.#entryOf(reply, undefined), 1));
     }
@@ -266,7 +292,7 @@ export class ReliableLane {
     let bytes = 0;
     for (const { payload } of messages.contents) bytes += payload.length;
     const load = isReply(messages) ? this.replies : messages.isControl ? this.control : this.requests;
-    return { messages, bytes, load, outcome, batch: undefined, slicedAt: never };
+    return { messages, offset: 0, bytes, load, outcome, batch: undefined, slicedAt: never };
   }
 
   #count(entry: Entry, sign: 1 | -1): Entry {
@@ -275,48 +301,53 @@ export class ReliableLane {
     return entry;
   }
 
+  #shiftBulk(): Entry {
+    const entry = this.#bulk.shift() ?? broken("only a waiting entry is removed");
+    const { kind, flow = kind } = entry.messages;
+    if (this.#lastOfFlow.get(flow) === entry) this.#lastOfFlow.delete(flow);
+    return entry;
+  }
+
   #dropWithdrawn(): void {
     const withdrawn = this.#withdrawn;
     if (withdrawn === undefined) return;
     this.#withdrawn = undefined;
-    for (const { load, bytes } of this.#queue.takeUnwritten(({ outcome }) => withdrawn.has(outcome))) {
-      load.count--;
-      load.bytes -= bytes;
-    }
+    for (const entry of this.#queue.takeUnwritten(({ outcome }) => withdrawn.has(outcome))) this.#release(entry);
   }
 
-  #shift(): Entry {
-    const entry = this.#count(this.#queue.shift(), -1);
+  #release(entry: Entry): Entry {
     if (entry.slicedAt !== never) this.#slices.usedBytes -= entry.bytes;
-    return entry;
+    return this.#count(entry, -1);
   }
 
-  /** Only answers may be overtaken, as each names its question. Older releases join no slices. */
-  #isBulk({ bytes, messages: { kind, contents } }: Entry): boolean {
-    const capabilities = this.#remote.link?.hello.capabilities ?? 0;
-    return (
-      bytes > smallMaxBytes && kind === "answer" && contents.length === 1 && (capabilities & sessionCapability) !== 0
-    );
+  /** Older releases join no slices. Before there is a link, the table of topics tells: they are not in it. */
+  #isSliced({ offset, bytes, messages }: Entry): boolean {
+    if (offset > 0) return true;
+    if (bytes <= smallMaxBytes || messages.contents.length > 1) return false;
+    const { link, process } = this.#remote;
+    if (link === undefined) return this.#context.topics.of(process.id, process.epoch) !== undefined;
+    return (link.hello.capabilities & sessionCapability) !== 0;
   }
 
+  #isAwaited({ outcome }: Entry): boolean {
+    return typeof outcome === "number" && this.#context.questions.get(outcome) !== undefined;
+  }
+
+  /** Moves slices into the queue while their window has room. */
   #slice(now: number): void {
-    while (this.#bulk.size > 0 && this.#slices.hasRoom) this.#cut(now, this.#slices.sliceBytes);
-  }
-
-  /** Moves the next slice into the queue. The last one carries the outcome. */
-  #cut(now: number, sliceBytes: number): void {
-    const whole = this.#bulk.first ?? broken("only a waiting answer is sliced");
-    const { messages } = whole;
-    const isLast = this.#bulkOffset + sliceBytes >= whole.bytes;
-    const contents = [sliceOf(messages.contents[0]!, this.#bulkOffset, sliceBytes)];
-    const slice = this.#entryOf({ ...messages, contents }, isLast ? whole.outcome : undefined);
-    slice.slicedAt = now;
-    this.#slices.usedBytes += slice.bytes;
-    this.#bulkOffset = isLast ? 0 : this.#bulkOffset + slice.bytes;
-    // Its bytes are counted already.
-    if (isLast) this.#bulk.shift();
-    else slice.load.count++;
-    this.#queue.push(slice);
+    for (let rest = this.#bulk.first; rest !== undefined; rest = this.#bulk.first) {
+      const { hasRoom, sliceBytes } = this.#slices;
+      // A question that was given up must not arrive: its cancellation may have passed it.
+      if (rest.messages.kind === "question" && !this.#isAwaited(rest)) this.#release(this.#shiftBulk());
+      else if (!this.#isSliced(rest)) this.#queue.push(this.#shiftBulk());
+      else if (!hasRoom) return;
+      else {
+        const entry = rest.bytes > sliceBytes ? cut(rest, sliceBytes) : this.#shiftBulk();
+        this.#queue.push(entry);
+        entry.slicedAt = now;
+        this.#slices.usedBytes += entry.bytes;
+      }
+    }
   }
 
   /** @returns undefined if the entry must wait for the acks of all before it */
@@ -329,10 +360,12 @@ export class ReliableLane {
       this.sentSeq = questionFloorOf(epoch);
     }
     const seq = this.sentSeq + 1;
+    const isSlice = entry.bytes < contents[0]!.payload.length;
     this.sentSeq += contents.length;
     if (kind === "question" && typeof entry.outcome === "number")
       this.#context.questions.numbered(entry.outcome, this.#remote.key, seq);
-    entry.batch = new NewBatch({ origin: contact.id, epoch, seq, publishedAt, address: contact.address }, contents);
+    const part = isSlice ? [sliceOf(contents[0]!, entry.offset, entry.bytes)] : contents;
+    entry.batch = new NewBatch({ origin: contact.id, epoch, seq, publishedAt, address: contact.address }, part);
     return entry.batch;
   }
 
@@ -387,9 +420,8 @@ export class ReliableLane {
   #expire(now: number): void {
     const { isListed } = this.#remote;
     const all = [...this.#queue.toArray(), ...this.#bulk.toArray()];
-    const isAwaited = ({ outcome }: Entry) => typeof outcome === "number" && this.#context.questions.get(outcome);
     // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
-    if (!isListed || !all.some(isAwaited)) this.giveUp(now, "timeout");
+    if (!isListed || !all.some((entry) => this.#isAwaited(entry))) this.giveUp(now, "timeout");
     else for (const entry of all) if (entry.messages.kind !== "question") this.#tell(now, entry, "timeout");
     if (this.#queue.size === 0) return;
     if (isListed) this.#restart(now);

@@ -18,7 +18,6 @@ import { isReply, type ReliableMessages } from "./reliable-lane.js";
 import { type PeerProcess, type Route, reliableIdleMs, type SessionSources } from "./remote-process.js";
 import type { Session, SessionContext } from "./session.js";
 import { SessionTable } from "./session-table.js";
-import { isSlice, SliceJoiner } from "./slicer.js";
 
 /** A request to send messages to one peer. */
 export interface DirectRequest extends ReliableMessages {
@@ -204,7 +203,8 @@ export class Sessions {
       const { origin: id, epoch: itsEpoch, address } = frame.batch;
       if (id === contact.id) return;
       const session = this.table.open({ id, epoch: itsEpoch, address });
-      if (session.reliable.receive(now, route, frame)) this.#deliver(now, session.key, frame);
+      const message = session.reliable.receive(now, route, frame);
+      if (message !== undefined) this.#deliver(now, session.key, message);
     }
     this.#setTimer();
   }
@@ -241,17 +241,10 @@ export class Sessions {
 
   #deliver(now: number, sessionKey: string, message: Direct): void {
     const question = isReply(message) ? this.#questions.find(sessionKey, message.about) : undefined;
-    if (question === undefined) {
-      if (!isReply(message)) this.#io.emit(now, { type: "direct", message });
-    } else if (isSlice(message.batch)) {
-      question.slices ??= new SliceJoiner();
-      question.slices.add(message.batch, this.context.maxPayloadBytes);
-    } else {
-      const { token, slices } = question;
-      const whole = slices && message.kind === "answer" ? { ...message, batch: slices.whole(message.batch) } : message;
-      this.#questions.delete(token);
-      this.#io.emit(now, { type: "answered", token, message: whole });
-    }
+    if (question !== undefined) {
+      this.#questions.delete(question.token);
+      this.#io.emit(now, { type: "answered", token: question.token, message });
+    } else if (!isReply(message)) this.#io.emit(now, { type: "direct", message });
   }
 
   #settle(now: number, token: number, code?: DirectFailure): void {

@@ -1,10 +1,11 @@
 /**
- * Large answers cross a link in slices, so that other frames pass them.
+ * Large payloads cross a link in slices, so that other frames pass them.
  *
  * What is written can't be overtaken, and the kernel buffers seconds of a slow link. So the slices under way have a
  * window of their own, which follows the queueing delay as in LEDBAT (RFC 6817).
  */
-import { type Batch, type Content, NewBatch } from "../batch.js";
+import { type Content, NewBatch } from "../batch.js";
+import type { Direct } from "../message.js";
 import { reliableLimits } from "./lane.js";
 
 /** Slow start begins with about the initial window of TCP (RFC 6928), so it adds little to a new link's own. */
@@ -17,7 +18,8 @@ const slicesPerWindow = 2;
 const targetDelayMs = 250;
 /** A round trip over a satellite. */
 const baseDelayMaxMs = 600;
-const notePrefix = '{"slice":';
+/** The note of a slice: its offset, the size of the whole, and in the last one the message's own note. */
+const sliceNote = /^slice (\d+) (\d+) (.*)/;
 
 /** The window for the slices of one session. */
 export class SliceWindow {
@@ -25,6 +27,7 @@ export class SliceWindow {
   usedBytes = 0;
   #bytes = firstWindowBytes;
   #baseDelayMs = baseDelayMaxMs;
+  #ackedAt = Number.NEGATIVE_INFINITY;
 
   get sliceBytes(): number {
     return Math.floor(this.#bytes / slicesPerWindow);
@@ -35,46 +38,42 @@ export class SliceWindow {
   }
 
   /** A slice has its ack. The window doubles or halves with each round trip. */
-  measured(bytes: number, delayMs: number): void {
+  measured(now: number, bytes: number, delayMs: number): void {
     // On a slow link even the first slice queues behind itself, so the base has a limit.
     this.#baseDelayMs = Math.min(this.#baseDelayMs, Math.max(0, delayMs));
-    const step = delayMs <= this.#baseDelayMs + targetDelayMs ? bytes : -bytes / 2;
+    // A slow link spaces its acks. Late ones that come together have waited for a busy receiver.
+    const drainMs = ((now - this.#ackedAt) * this.usedBytes) / bytes;
+    this.#ackedAt = now;
+    const step = Math.min(delayMs, drainMs) <= this.#baseDelayMs + targetDelayMs ? bytes : -bytes / 2;
     this.#bytes = Math.max(windowMinBytes, Math.min(reliableLimits.windowBytes, this.#bytes + step));
   }
 }
 
-/** A part of an answer. The last one has the answer's own note; the others have their offset in its place. */
-export function sliceOf({ topic, payload, note }: Content, offset: number, bytes: number): Content {
-  const isLast = offset + bytes >= payload.length;
-  return { topic, payload: payload.subarray(offset, offset + bytes), note: isLast ? note : `${notePrefix}${offset}}` };
+/** A part of a message. */
+export function sliceOf({ topic, payload, note = "" }: Content, offset: number, bytes: number): Content {
+  const own = offset + bytes < payload.length ? "" : note;
+  return { topic, payload: payload.subarray(offset, offset + bytes), note: `slice ${offset} ${payload.length} ${own}` };
 }
 
-/** Whether more of this answer follows. */
-export function isSlice({ notes }: Batch): boolean {
-  return notes?.[0]?.startsWith(notePrefix) === true;
-}
-
-/** The slices of one answer that have come. */
+/** Joins the slices of one session. Their sender cuts one message at a time, and may give it up at any point. */
 export class SliceJoiner {
-  readonly #payloads: Uint8Array[] = [];
+  #payload: Uint8Array | undefined;
   #bytes = 0;
 
-  /** Ignores a second copy: a sender that has taken this peer for dead sends its slices again, with new numbers. */
-  add(slice: Batch, maxPayloadBytes: number): void {
-    const { payload, note } = slice.messages[0]!;
-    if (note !== `${notePrefix}${this.#bytes}}` || payload.length === 0 || this.#bytes >= maxPayloadBytes) return;
-    this.#payloads.push(payload);
-    this.#bytes += payload.length;
-  }
-
-  whole(last: Batch): Batch {
-    const { topic, payload: rest, note } = last.messages[0]!;
-    const payload = new Uint8Array(this.#bytes + rest.length);
-    let at = 0;
-    for (const part of [...this.#payloads, rest]) {
-      payload.set(part, at);
-      at += part.length;
-    }
-    return new NewBatch(last, [{ topic, payload, note }]);
+  /** @returns the whole message, `more` before its last slice, or `refused` for a slice that continues nothing */
+  take(frame: Direct, maxPayloadBytes: number): Direct | "more" | "refused" {
+    const head = frame.batch.notes && sliceNote.exec(frame.batch.notes[0]!);
+    if (!head) return frame;
+    const [offset, total] = [Number(head[1]), Number(head[2])];
+    const { topic, payload: slice } = frame.batch.messages[0]!;
+    if (offset + slice.length > total || total > maxPayloadBytes) return "refused";
+    if (offset === 0) [this.#payload, this.#bytes] = [new Uint8Array(total), 0];
+    const payload = this.#payload;
+    if (payload?.length !== total || offset !== this.#bytes) return "refused";
+    payload.set(slice, offset);
+    this.#bytes += slice.length;
+    if (this.#bytes < total) return "more";
+    this.#payload = undefined;
+    return { ...frame, batch: new NewBatch(frame.batch, [{ topic, payload, note: head[3] || undefined }]) };
   }
 }

@@ -5,7 +5,7 @@
 import type { PeerId } from "../../../core/identity.js";
 import type { TopicEntry } from "../../../core/message.js";
 import { exact, TopicSet } from "../../../core/topics/topic-set.js";
-import type { Requests } from "../../requests.js";
+import type { Asked, Requests } from "../../requests.js";
 import type { Schedule } from "../../schedule.js";
 import { contentOf, isOfferList, type OfferList, readControl } from "../control.js";
 
@@ -70,7 +70,7 @@ export class OfferWatch {
       outdate();
     };
     const content = contentOf({ type: "offers", version, isFirst: false });
-    this.#asking = requests.question(this.#id, content, Number.POSITIVE_INFINITY, {
+    const asked: Asked = {
       answered: (payload) => {
         const list = readControl(payload);
         if (isOfferList(list)) this.#told(list);
@@ -85,7 +85,9 @@ export class OfferWatch {
         schedule.soon(() => schedule.after(reason === "failed" ? 0 : againMs, ended));
         if (this.isMute) ended();
       },
-    });
+    };
+    // It tells a peer that drains that the earlier requests have come.
+    this.#asking = requests.question(this.#id, content, Number.POSITIVE_INFINITY, asked, "question");
     return this.#asking;
   }
 
