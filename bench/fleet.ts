@@ -19,6 +19,8 @@ export interface FleetOptions {
   readonly peers: readonly number[];
   readonly rounds: number;
   readonly rates: Rates;
+  /** The processor time that an answer takes. */
+  readonly handlerMs: number;
   readonly contacts: number;
   readonly script: Script;
   /** That of the first round. Each further round takes the next one. */
@@ -96,7 +98,7 @@ async function compare(
   options: FleetOptions,
   signal: AbortSignal,
 ): Promise<FleetRow[]> {
-  const { rounds, rates, contacts, script, progress } = options;
+  const { rounds, rates, handlerMs, contacts, script, progress } = options;
   const onTimeline = options.timeline ? (table: string) => progress(`timeline\n${table}`) : undefined;
   const turns = new Map(setups.map(([system]) => [system, [] as Figures[]]));
   for (let round = 0; round < rounds; round++) {
@@ -106,12 +108,12 @@ async function compare(
       progress(`${scenario}, ${peers} processes, round ${round + 1} of ${rounds}: ${system}`);
       const profileDir = options.profileDir && join(options.profileDir, `${scenario}-${peers}-${system}-${round + 1}`);
       const randomSeed = options.randomSeed + round;
-      const plan = { setup, peers, contacts, rates, randomSeed, profileDir, signal };
+      const plan = { setup, peers, contacts, rates, handlerMs, randomSeed, profileDir, signal };
       const { figures, failures, gaveUp } = await runTurn({ ...plan, scenario, script, onTimeline });
       if (gaveUp !== undefined) progress(`given up: ${gaveUp}`);
       for (const [cause, count] of Object.entries(failures)) progress(`failed: ${count} × ${cause}`);
       turns.get(system)!.push(figures);
     }
   }
-  return rowsOf({ scenario, peers, isDefaultLoad: isDeepStrictEqual(rates, defaultRates) }, turns);
+  return rowsOf({ scenario, peers, isDefaultLoad: handlerMs === 0 && isDeepStrictEqual(rates, defaultRates) }, turns);
 }

@@ -251,6 +251,7 @@ program
   .option("--publish-rate <n>", "broadcasts a second, of the whole fleet", integer(0, 10_000), defaultRates.publish)
   .option("--live-rate <n>", "messages with retain: false a second", integer(0, 10_000), defaultRates.live)
   .option("--request-rate <n>", "requests a second", integer(0, 10_000), defaultRates.request)
+  .option("--handler-ms <n>", "processor time that each answer takes", integer(0, 10_000), 0)
   .option("--contacts <n>", "how many processes all name in their option peers", integer(1, 256), 3)
   .option("--batch <n>", "processes that a rollout restarts at once", integer(1, 128), 1)
   .option("--burst-seconds <n>", "length of the burst", integer(1, 3_600), 10)

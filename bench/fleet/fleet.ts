@@ -18,6 +18,8 @@ export interface FleetPlan {
   /** How many processes all name in `peers`: the first ones. */
   readonly contacts: number;
   readonly rates: Rates;
+  /** The processor time that an answer takes. Default: 0. */
+  readonly handlerMs?: number;
   /** Chooses the moments and readers of the calls, which are the same for all systems. */
   readonly randomSeed: number;
   readonly profileDir?: string | undefined;
@@ -50,7 +52,7 @@ export class Fleet {
 
   /** @param ports - free ones: that of the broker, and one for each process */
   constructor(plan: FleetPlan, [serverPort, ...ports]: readonly number[]) {
-    const { setup, peers, contacts, rates, randomSeed } = plan;
+    const { setup, peers, contacts, rates, handlerMs = 0, randomSeed } = plan;
     this.plan = plan;
     const signal = AbortSignal.any([this.#failure.signal, ...(plan.signal ? [plan.signal] : [])]);
     signal.throwIfAborted();
@@ -59,7 +61,7 @@ export class Fleet {
     this.#aborted.catch(() => {});
     this.#job = {
       ...{ client: setup.client, options: setup.options, serverPort, ports },
-      ...{ contacts, rates, randomSeed, requestTimeoutMs },
+      ...{ contacts, rates, handlerMs, randomSeed, requestTimeoutMs },
       network: `fleet-${randomBytes(4).toString("hex")}`,
       responders: respondersOf(peers),
       topics: topicsOf(peers),

@@ -7,7 +7,7 @@ export async function prepare(job) {
   return (listeners) => connect(createPeer, job, listeners);
 }
 
-async function connect(createPeer, job, { heard, suspected, died }) {
+async function connect(createPeer, job, { heard, respond, suspected, died }) {
   const { index, ports, topics } = job;
   const peer = await createPeer({
     network: job.network,
@@ -19,7 +19,7 @@ async function connect(createPeer, job, { heard, suspected, died }) {
   peer.on("dead", (event) => died(event.peer.id));
   const listener = peer.listen([topics.all, topics.own[index]], ({ payload }) => heard(payload));
   if (job.responders.includes(index)) {
-    peer.answer(topics.service, ({ payload }) => payload);
+    peer.answer(topics.service, ({ payload }) => respond(payload));
   }
   return {
     async ready(atLeast) {

@@ -13,7 +13,7 @@ export function prepare(job) {
   return (listeners) => connect(job, listeners);
 }
 
-async function connect({ index, ports, responders, options }, { heard, random }) {
+async function connect({ index, ports, responders, options }, { heard, respond, random }) {
   const psk = Buffer.from(options.key, "hex");
   const secureContext = createSecureContext(tls);
   const others = [...ports.keys()].filter((other) => other !== index);
@@ -31,7 +31,7 @@ async function connect({ index, ports, responders, options }, { heard, random })
   function receive(link, frame) {
     if (!links.has(frame[senderAt])) links.set(frame[senderAt], link);
     if (frame[typeAt] === types.message) heard(frame);
-    else if (frame[typeAt] === types.request) write(link, types.answer, frame);
+    else if (frame[typeAt] === types.request) write(link, types.answer, respond(frame));
     else waiting.get(link).shift()();
   }
 

@@ -42,6 +42,14 @@ function heard(payload) {
   if (id !== burstId && sender !== job.index) deliveries.push([id, now()]);
 }
 
+/** Counts processor time, so that a process that waits for a core does the same work. */
+function respond(payload) {
+  if (job.handlerMs === 0) return payload;
+  const start = process.cpuUsage();
+  for (let used = { user: 0, system: 0 }; used.user + used.system < 1_000 * job.handlerMs; ) used = process.cpuUsage(start);
+  return payload;
+}
+
 function settle(call, error) {
   if (open.delete(call)) calls.push({ ...call, settledAt: now(), error });
 }
@@ -128,6 +136,7 @@ const orders = {
   async join(atLeast) {
     client = await connect({
       heard,
+      respond,
       suspected: () => counts.suspicions++,
       died: (id) => process.send({ death: { id, at: now() } }),
       random: randomFor(0),

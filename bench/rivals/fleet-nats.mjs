@@ -7,7 +7,7 @@ export async function prepare(job) {
   return (listeners) => connect(job, listeners);
 }
 
-async function connect(job, { heard }) {
+async function connect(job, { heard, respond }) {
   const { index, topics } = job;
   const client = await connectNats({
     servers: `127.0.0.1:${job.serverPort}`,
@@ -23,7 +23,7 @@ async function connect(job, { heard }) {
     client.subscribe(topic, { callback: onMessage(({ data }) => heard(data)) });
   }
   if (job.responders.includes(index)) {
-    const callback = onMessage((request) => request.respond(request.data));
+    const callback = onMessage((request) => request.respond(respond(request.data)));
     client.subscribe(topics.service, { queue: "responders", callback });
   }
   return {
