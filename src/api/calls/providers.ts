@@ -31,6 +31,8 @@ export class Provider {
   wasCalled = false;
   /** Whether it has refused a demand, as a worker of release 0.3 does. */
   hasNoCredits = false;
+  /** Whether it has refused a request as `busy`, and answered none since. */
+  isOverloaded = false;
   readonly failures = new FailureAccrual();
   /** Undefined until they are known. */
   offers: Offers | undefined;

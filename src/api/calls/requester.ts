@@ -32,6 +32,11 @@ export interface RequesterSources extends CallSources {
 
 /** A handshake around the world takes less. After 1 s a relay would carry the request, which then could not move. */
 const handshakeMaxMs = 500;
+/**
+ * After this many refusals, a request skips the responders that have refused earlier ones. If all are overloaded, a
+ * tour of all would multiply their load, and end in a timeout.
+ */
+const refusalsMax = 2;
 
 /** One request, until its answer or the first piece of its stream is here. */
 export class Request extends Call<Answer | AnswerStream> {
@@ -39,6 +44,7 @@ export class Request extends Call<Answer | AnswerStream> {
   declare protected readonly sources: RequesterSources;
   /** Those that have refused it, or have died with it. */
   #tried: Provider[] | undefined;
+  #refusals = 0;
   /** Why the last attempt has failed, if that says more than `no-responder`. */
   #error: HearsayError | undefined;
   /** Before `no-responder`, it waits for the offers that are on their way. */
@@ -95,6 +101,7 @@ export class Request extends Call<Answer | AnswerStream> {
   answered(payload: Bytes, note: Note | undefined): void {
     const { peer, failures } = this.provider!;
     failures.succeeded(this.request.topic);
+    this.provider!.isOverloaded = false;
     const answer = new Answer(peer, payload, note);
     if (note?.state === undefined) this.succeed(answer);
     else this.succeed(new AnswerStream(this.request, this.sources, peer, note.state === "end" ? undefined : answer));
@@ -107,6 +114,10 @@ export class Request extends Call<Answer | AnswerStream> {
     this.provider = undefined;
     if (reason === "no-handler") this.sources.providers.refused(provider, topic);
     else this.#error = errorOf(reason, message, topic, provider.peer, note);
+    if (reason === "busy") {
+      provider.isOverloaded = true;
+      this.#refusals++;
+    }
     const { schedule } = this.sources;
     if (note?.detail !== undefined) provider.failures.succeeded(topic);
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
@@ -158,6 +169,7 @@ export class Request extends Call<Answer | AnswerStream> {
     const { topic, isWanted } = this.request;
     let all = this.sources.providers.responders(topic);
     if (this.#tried !== undefined) all = all.filter((provider) => !this.#tried!.includes(provider));
+    if (this.#refusals >= refusalsMax) all = all.filter(({ isOverloaded }) => !isOverloaded);
     return isWanted === undefined ? all : all.filter(({ peer }) => isWanted(peer));
   }
 
@@ -173,6 +185,7 @@ export class Request extends Call<Answer | AnswerStream> {
       return choices[peers.indexOf(ownerOf(key, peers)!)];
     }
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
+    if (this.#refusals > 0) choices = preferred(choices, ({ isOverloaded }) => !isOverloaded);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
     choices = this.sources.schedule.runner.call((core, at) =>
       core.isBusy || this.#needsLink ? linked(core, at, choices, random) : choices,

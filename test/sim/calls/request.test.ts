@@ -1,6 +1,7 @@
 /** `request`, streams and `drain`, in virtual time. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Question } from "../../../src/api/calls/question.js";
+import { RunQueue } from "../../../src/api/calls/run-queue.js";
 import { deferred } from "../../../src/api/waiting.js";
 import { stateOf } from "../../support/api-world.js";
 import { codeOf, peersOf } from "./scene.js";
@@ -57,6 +58,23 @@ describe("request", () => {
     expect(runs).toEqual({ near: 20, far: 0 });
     await world.until(Promise.all(Array.from({ length: 20 }, () => caller.request("t"))));
     expect(runs.far).toBeGreaterThan(5);
+  });
+
+  test("while all responders are overloaded, a request asks only two of them", async () => {
+    const { world, peers } = await peersOf(9);
+    for (const peer of peers.slice(1)) peer.answer("t", () => "");
+    // In virtual time no handler is slow.
+    const add = vi.spyOn(RunQueue.prototype, "add").mockImplementation((task) => void task.refuse());
+    onTestFinished(() => add.mockRestore());
+    const asked = [];
+    for (let i = 0; i < 4; i++) {
+      add.mockClear();
+      expect(await world.until(codeOf(peers[0].request("t")))).toBe("busy");
+      asked.push(add.mock.calls.length);
+    }
+    expect(asked).toEqual([8, 2, 2, 2]);
+    add.mockRestore();
+    expect(await world.until(codeOf(peers[0].request("t")))).toBe("resolved");
   });
 
   test("a key has the same responder for all callers, and only the keys of a leaver move", async () => {
