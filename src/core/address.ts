@@ -99,52 +99,19 @@ export function canonicalIp(text: string): string | undefined {
   const bare = text.startsWith("[") && text.endsWith("]") ? text.slice(1, -1) : text;
   // One template, such as `[$(POD_IP)]:7946`, then serves both families.
   if (isIPv4(bare)) return bare;
-  if (bare.includes(":")) {
-    const groups = expandIPv6(bare);
-    return groups === undefined ? undefined : compressIPv6(groups);
-  }
+  if (bare.includes(":")) return canonicalIPv6(bare);
   const name = text.toLowerCase();
   return hostNamePattern.test(name) ? name.replace(/\.$/, "") : undefined;
 }
 
-function expandIPv6(text: string): number[] | undefined {
-  if (text.length > 45) return undefined;
-  const halves = text.split("::");
-  if (halves.length > 2) return undefined;
-  const head = readGroups(halves[0]!, halves.length === 1);
-  const tail = halves.length === 2 ? readGroups(halves[1]!, true) : [];
-  if (head === undefined || tail === undefined) return undefined;
-  const missing = 8 - head.length - tail.length;
-  if (halves.length === 1 ? missing !== 0 : missing < 1) return undefined;
-  return [...head, ...new Array<number>(missing).fill(0), ...tail];
-}
-
-/** Reads groups separated by colons. Only the last part of an address may be dotted IPv4. */
-function readGroups(text: string, mayEndInIPv4: boolean): number[] | undefined {
-  if (text === "") return [];
-  const groups: number[] = [];
-  const pieces = text.split(":");
-  for (const [index, piece] of pieces.entries()) {
-    if (/^[0-9a-f]{1,4}$/i.test(piece)) groups.push(Number.parseInt(piece, 16));
-    else if (mayEndInIPv4 && index === pieces.length - 1 && isIPv4(piece)) {
-      const octets = piece.split(".").map(Number);
-      groups.push(octets[0]! * 256 + octets[1]!, octets[2]! * 256 + octets[3]!);
-    } else return undefined;
-  }
-  return groups;
-}
-
-function compressIPv6(groups: number[]): string {
-  const mapped = groups.slice(0, 5).every((group) => group === 0) && groups[5] === 0xffff;
-  if (mapped) return [groups[6]! >> 8, groups[6]! & 255, groups[7]! >> 8, groups[7]! & 255].join(".");
-  let bestStart = -1;
-  let bestLength = 1;
-  for (let start = 0; start < 8; start++) {
-    let length = 0;
-    while (start + length < 8 && groups[start + length] === 0) length++;
-    if (length > bestLength) [bestStart, bestLength] = [start, length];
-  }
-  const hex = (part: number[]) => part.map((group) => group.toString(16)).join(":");
-  if (bestStart < 0) return hex(groups);
-  return `${hex(groups.slice(0, bestStart))}::${hex(groups.slice(bestStart + bestLength))}`;
+/** The URL Standard reads IPv6, and writes it as RFC 5952 does. But it writes a mapped IPv4 address in hex. */
+function canonicalIPv6(text: string): string | undefined {
+  const url = `http://[${text}]`;
+  // A URL may hold more than a host, and its parser skips tabs and line breaks.
+  if (!/^[0-9a-f:.]{2,45}$/i.test(text) || !URL.canParse(url)) return undefined;
+  const ip = new URL(url).hostname.slice(1, -1);
+  const mapped = /^::ffff:(\w+):(\w+)$/.exec(ip);
+  if (mapped === null) return ip;
+  const groups = mapped.slice(1).map((group) => Number.parseInt(group, 16));
+  return groups.flatMap((group) => [group >> 8, group & 255]).join(".");
 }

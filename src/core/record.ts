@@ -131,6 +131,8 @@ export function isNewer(one: PeerRecord, other: PeerRecord): boolean {
   return one.epoch > other.epoch;
 }
 
+const encoder = new TextEncoder();
+
 /** Why these tags are invalid, as the end of a sentence. Undefined if they are valid. */
 export function tagsFault(tags: unknown): string | undefined {
   if (typeof tags !== "object" || tags === null || Array.isArray(tags)) return "tags must be an object of strings";
@@ -143,7 +145,7 @@ export function tagsFault(tags: unknown): string | undefined {
     if (name === "__proto__") return "a tag cannot be called __proto__";
     if (/\p{Surrogate}/u.test(name + value)) return `the tag ${JSON.stringify(name)} holds half of a surrogate pair`;
     for (const text of [name, value]) {
-      const length = utf8Bytes(text);
+      const { length } = encoder.encode(text);
       if (length > tagTextMaxBytes) return `a tag's name or value has ${length} bytes, of at most ${tagTextMaxBytes}`;
       bytes += length;
     }
@@ -159,15 +161,6 @@ export function recordBytes(record: PeerProfile & Pick<PeerRecord, "address" | "
   const { address, tags, secrets, proof } = record;
   let bytes = 38 + address.length + 4 * secrets.length + (proof?.length ?? 0);
   for (const name in tags) bytes += 2 + 3 * (name.length + tags[name]!.length);
-  return bytes;
-}
-
-function utf8Bytes(text: string): number {
-  let bytes = 0;
-  for (const character of text) {
-    const code = character.codePointAt(0)!;
-    bytes += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x1_0000 ? 3 : 4;
-  }
   return bytes;
 }
 

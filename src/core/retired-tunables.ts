@@ -1,5 +1,19 @@
 /** Tunables of version 0.1 that are gone, with the defaults that they had. Programs may still set and read them. */
 
+/** Of a classic peer. They have no effect. */
+export const retiredOfClassicPeer = {
+  probeTimeoutMs: 3_000,
+  silencesMax: 3,
+  exchangeTimeoutMs: 3_000,
+  neighborsMax: 4,
+  neighborsWanted: 2,
+  neighborsInNeedMax: 8,
+  refusalMemoryMs: 30_000,
+  absenceMemoryMs: 8_000,
+  outboxMax: 1_000,
+  listMax: 10_000,
+};
+
 /** Of a peer. They have no effect, except those in {@link renamedTunables}. */
 export const retiredOfPeer = {
   overlay: {
@@ -86,21 +100,12 @@ export const retiredOfPeer = {
     leaseMaxMs: 3_600_000,
   },
   classic: {
+    ...retiredOfClassicPeer,
     probeIntervalMs: 13_000,
-    probeTimeoutMs: 3_000,
-    silencesMax: 3,
-    exchangeTimeoutMs: 3_000,
-    neighborsMax: 4,
-    neighborsWanted: 2,
-    neighborsInNeedMax: 8,
-    refusalMemoryMs: 30_000,
-    absenceMemoryMs: 8_000,
     renewIntervalMs: 10_000,
     retryMinMs: 1_000,
     retryMaxMs: 600_000,
     seenMax: 10_000,
-    outboxMax: 1_000,
-    listMax: 10_000,
   },
 };
 
@@ -115,20 +120,6 @@ export const retiredOfSeed = {
   sampleMax: 64,
   renewalSampleMax: 8,
   classicSampleMax: 32,
-};
-
-/** Of a classic peer. They have no effect. */
-export const retiredOfClassicPeer = {
-  probeTimeoutMs: 3_000,
-  silencesMax: 3,
-  exchangeTimeoutMs: 3_000,
-  neighborsMax: 4,
-  neighborsWanted: 2,
-  neighborsInNeedMax: 8,
-  refusalMemoryMs: 30_000,
-  absenceMemoryMs: 8_000,
-  outboxMax: 1_000,
-  listMax: 10_000,
 };
 
 /** Retired tunables of a peer that set a successor. */
