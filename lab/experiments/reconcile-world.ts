@@ -16,9 +16,9 @@ import {
 } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { Fetch } from "../../src/core/history/fetch.js";
-import { Gaps } from "../../src/core/history/gaps.js";
+import { Gaps, type GapsEvent } from "../../src/core/history/gaps.js";
 import { History } from "../../src/core/history/history.js";
-import { Inventory, type InventoryEvent } from "../../src/core/history/inventory.js";
+import { Inventory } from "../../src/core/history/inventory.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
 import type { Neighbor } from "../../src/core/identity.js";
@@ -49,7 +49,7 @@ function idOf(number: number): PeerId {
   return parsePeerId(number.toString(16).padStart(32, "0"))!;
 }
 
-const nothing = { versions: noVersions, isOver: () => true, tell: () => 0 };
+const nothing = { versionsFor: () => noVersions, isOver: () => true, tell: () => 0 };
 
 /** A peer of this world. */
 export class ReconcilePeer {
@@ -83,7 +83,7 @@ export class ReconcilePeer {
       giveUp: (now, publisher, hole) => this.#gaps.giveUp(now, publisher, hole),
     });
     const config = { ...reconcileDefaults, ...options.reconcile };
-    const io: PartIo<BroadcastEvent | InventoryEvent | ServeEvent | ComparisonEvent> = {
+    const io: PartIo<BroadcastEvent | GapsEvent | ServeEvent | ComparisonEvent> = {
       timers: this.timers,
       random,
       dial: () => 0 as LinkId,
@@ -98,7 +98,7 @@ export class ReconcilePeer {
     this.#broadcast = new Broadcast(self, broadcastDefaults, this.history, this.fetch, pace, io);
     this.#serve = new Serve(this.history, io);
     this.#gaps = new Gaps(config, this.history, this.fetch, neighbors, io);
-    this.#inventory = new Inventory(config, this.history, this.fetch, this.#gaps, io);
+    this.#inventory = new Inventory(this.history, this.fetch, this.#gaps, io);
     const sets = {
       directory: nothing,
       messages: this.#inventory,
@@ -115,7 +115,7 @@ export class ReconcilePeer {
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
     this.#broadcast.neighborUp(neighbor);
     this.#serve.neighborUp(neighbor);
-    this.#comparison.neighborUp(now, neighbor, goesFirst || this.#inventory.isNew);
+    this.#comparison.neighborUp(now, neighbor, goesFirst || this.#gaps.isNew);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
@@ -126,7 +126,7 @@ export class ReconcilePeer {
 
   /** Ends the wait for the past. A real peer does this when it has caught up. */
   pastIsKnown(now: number): void {
-    this.#inventory.known(now);
+    this.#gaps.forgive(now);
   }
 
   congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
@@ -171,7 +171,7 @@ export class ReconcilePeer {
     this.timers.run(now);
   }
 
-  #on(now: number, event: BroadcastEvent | InventoryEvent | ServeEvent | ComparisonEvent): void {
+  #on(now: number, event: BroadcastEvent | GapsEvent | ServeEvent | ComparisonEvent): void {
     if (event.type === "delivered") this.sequencer.arrived(now, event.batch);
     else if (event.type === "duplicate") this.duplicates++;
     else if (event.type === "skipped") this.sequencer.skipped(event.origin, event.epoch);

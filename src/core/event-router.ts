@@ -237,16 +237,14 @@ export class EventRouter {
       case "heard-accusation":
         parts.suspicion.weigh(now, event.accusation, event.from);
         break;
-      case "accused": {
-        const { record, accusation, accusations, from } = event;
-        parts.directory.accused(now, record, accusation, accusations, from);
+      case "accused":
+        parts.directory.accused(now, event);
         break;
-      }
       case "unclear":
         parts.checker.secondOpinion(now, event.record.id, true);
         break;
       case "cleared":
-        parts.directory.cleared(now, event.record);
+        parts.directory.table.clear(now, event.record);
         break;
       case "died":
         this.#died(now, event);
@@ -255,7 +253,7 @@ export class EventRouter {
         parts.flapDamping.returned(now, event.neighbor, event.record, event.wasUnresponsive);
         break;
       case "believed":
-        parts.directory.believed(now, event.neighbor, event.record);
+        parts.directory.accept(now, event.record, event.neighbor);
         // From now on, what it says about others counts too.
         parts.comparison.compare(event.neighbor);
         break;
@@ -296,8 +294,9 @@ export class EventRouter {
         break;
       case "compared": {
         const { record, theirs } = event;
-        parts.directory.compared(now, record, theirs, parts.comparison.isOfNeighbor(theirs, parts.directory.changedAt));
-        if (parts.directory.isSplitLikely) parts.checker.hurry(now, 1);
+        const { directory, comparison } = parts;
+        directory.compared(now, record, theirs, comparison.isOfNeighbor(theirs, directory.table.changedAt));
+        if (directory.partitions.isLikely) parts.checker.hurry(now, 1);
         break;
       }
 
@@ -359,7 +358,7 @@ export class EventRouter {
   #plantTree(now: number): void {
     const { directory, broadcast, straight, self } = this.#parts;
     if (!straight.isSmall || directory.table.present <= smallNetworkMax) return;
-    broadcast.plantTree(now, self.epoch, () => directory.hasLowestId);
+    broadcast.plantTree(now, self.epoch, () => directory.partitions.hasLowestId);
   }
 
   #setRelays(now: number, relays: readonly Address[] | undefined): void {
@@ -412,7 +411,7 @@ export class EventRouter {
     parts.directory.neighborUp(now, neighbor);
     parts.topics.checkNeighbors(now);
     parts.state.neighborUp(now, neighbor);
-    const goesFirst = parts.inventory.isNew || !parts.state.isKnown || parts.self.contact.id < neighbor.contact.id;
+    const goesFirst = parts.gaps.isNew || !parts.state.isKnown || parts.self.contact.id < neighbor.contact.id;
     parts.comparison.neighborUp(now, neighbor, goesFirst);
     parts.catchUp.neighborUp(now, neighbor);
     parts.classic.becameNative(now, neighbor.contact.address);
@@ -460,7 +459,7 @@ export class EventRouter {
   #died(now: number, { record, accusations }: EventOf<"died">): void {
     const parts = this.#parts;
     const { id } = record;
-    parts.directory.died(now, record, accusations);
+    parts.directory.table.bury(now, record, accusations);
     parts.flapDamping.died(now, id, accusations.some(saysUnresponsive));
     // Only peers that noticed the death themselves report it to the seeds.
     if (accusations.some(({ accuser }) => accuser === parts.self.contact.id)) {

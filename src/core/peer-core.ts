@@ -53,19 +53,7 @@ interface LinkUser {
 /** The part of the table of topics that the API uses. */
 export type TopicsOfCore = Pick<
   Topics,
-  | "announce"
-  | "count"
-  | "isBehind"
-  | "isLegacy"
-  | "isMixed"
-  | "knowsPeers"
-  | "of"
-  | "onChange"
-  | "ownEntries"
-  | "poll"
-  | "refreshOnce"
-  | "setWorker"
-  | "withdraw"
+  "announce" | "isBehind" | "isLegacy" | "isMixed" | "knowsPeers" | "of" | "onChange" | "own" | "poll" | "refreshOnce"
 >;
 
 /** Limit for messages that wait for their publisher's record. If it is reached, all are dropped, and repaired later. */

@@ -18,9 +18,9 @@ import { Suspicion, type SuspicionEvent } from "./failure/suspicion.js";
 import { CatchUp, type CatchUpEvent } from "./history/catch-up.js";
 import { Fetch } from "./history/fetch.js";
 import { FinalSync } from "./history/final-sync.js";
-import { Gaps } from "./history/gaps.js";
+import { Gaps, type GapsEvent } from "./history/gaps.js";
 import { History } from "./history/history.js";
-import { Inventory, type InventoryEvent } from "./history/inventory.js";
+import { Inventory } from "./history/inventory.js";
 import { Sequencer } from "./history/sequencer.js";
 import { Serve, type ServeEvent } from "./history/serve.js";
 import { Watermarks } from "./history/watermarks.js";
@@ -87,7 +87,7 @@ export type PartEvent =
   | SessionEvent
   | StateEvent
   | TopicsEvent
-  | InventoryEvent
+  | GapsEvent
   | CatchUpEvent
   | JoinEvent
   | StraightEvent
@@ -196,7 +196,7 @@ export class PeerParts {
     this.serve = new Serve(history, io, this.signatures);
     this.gaps = new Gaps(config.reconcile, history, fetch, neighbors, io);
     const isCaughtUp = () => this.catchUp.isDone;
-    this.inventory = new Inventory(config.reconcile, history, fetch, this.gaps, io, isCaughtUp);
+    this.inventory = new Inventory(history, fetch, this.gaps, io, isCaughtUp);
     const { gaps, inventory, sequencer } = this;
     const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
     const past = { history, fetch, gaps, inventory, sequencer, neighbors, isSearching, isCaughtUp };

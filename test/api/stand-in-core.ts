@@ -29,7 +29,7 @@ export class CoreStandIn implements PeerRequests {
   hasLeft = false;
   isAlone = false;
   alarms = {} as PeerRequests["alarms"];
-  topics = { onChange() {}, announce() {}, withdraw: () => false };
+  topics = { onChange() {}, announce() {}, own: { withdraw: () => false } };
   straight = { subscribed() {}, unsubscribed() {}, tellAll() {}, drain: () => 0 };
   state = { size: 0 } as PeerRequests["state"];
   isCaughtUp = true;

@@ -44,11 +44,11 @@ class Pair {
       const table = this.tables[own];
       const news = new NewsSpreader(50, table, () => [neighbor], io);
       const directory: ComparedSet = {
-        versions: table.versions,
+        versionsFor: () => table.versions,
         isOver: (id: PeerId) => table.get(id) !== undefined,
         tell: (now, to, ids) => news.tellOf(now, to, ids),
       };
-      const messages: ComparedSet = { versions: noVersions, isOver: () => true, tell: () => 0 };
+      const messages: ComparedSet = { versionsFor: () => noVersions, isOver: () => true, tell: () => 0 };
       return new Comparison(
         2_000,
         { directory, messages, entries: messages, topics: { ...messages, versionsFor: () => undefined } },

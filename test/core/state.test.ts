@@ -39,7 +39,7 @@ describe("presence", () => {
     const { state, sent, pass } = stateOf();
     state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);
-    state.tell(2_000, neighbor, state.versions.ids(), false);
+    state.tell(2_000, neighbor, state.replica.store.index.versions.ids(), false);
     state.tell(2_000, neighbor, [], true);
     pass(2_000, 62_000);
     expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);

@@ -75,8 +75,8 @@ export class Server {
     this.#tickets = new RoomTickets(sources.schedule, (ticket, slots) => this.#answer(ticket, slots));
     this.#offers = new OwnOffers(
       () => ({
-        answers: sources.table.ownEntries("answers").map(({ topic }) => topic),
-        works: sources.table.ownEntries("works").map(({ topic, value }) => [topic, value]),
+        answers: sources.table.own.entries(["answers"]).map(({ topic }) => topic),
+        works: sources.table.own.entries(["works"]).map(({ topic, value }) => [topic, value]),
       }),
       (question, list) => this.#answer(question, list),
     );
@@ -133,7 +133,7 @@ export class Server {
     if (schedule.isEnded) return;
     // Later, because a listener of the signal may call `drain` or `close`, which have yet to store their promises.
     schedule.soon(() => this.runs.drain());
-    if (!table.withdraw()) return;
+    if (!table.own.withdraw()) return;
     for (const worker of this.#workers.values()) worker.dismiss((process) => !process.includes(this.#sources.id));
     this.#offers.changed();
     this.#isPolling = phase === "draining";
@@ -199,8 +199,8 @@ export class Server {
     const changed = (step: 1 | -1): void => {
       const { table, schedule } = this.#sources;
       if (schedule.isEnded || kind === "internal") return;
-      if (handler instanceof WorkerSlots) table.setWorker(topic, step === 1 ? handler.concurrency : 0);
-      else table.count("answers", topic, step);
+      if (handler instanceof WorkerSlots) table.own.setWorker(topic, step === 1 ? handler.concurrency : 0);
+      else table.own.count("answers", topic, step);
       schedule.runner.call((_core, now) => table.announce(now));
       if (this.#phase === "open") this.#offers.changed();
       this.#sources.changed();

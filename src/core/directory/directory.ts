@@ -9,28 +9,18 @@
 
 import type { Address } from "../address.js";
 import type { DirectoryConfig } from "../config.js";
-import { accusersMax, isAbout, outweighs, saysUnresponsive } from "../failure/suspicion.js";
+import { accusersMax, isAbout, outweighs, type SuspicionEvent, saysUnresponsive } from "../failure/suspicion.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
-import type { Members } from "../members.js";
 import type { News } from "../message.js";
 import type { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
-import {
-  type Accusation,
-  canBeOutdone,
-  isNewer,
-  type PeerProfile,
-  type PeerRecord,
-  type PeerState,
-  profileOf,
-} from "../record.js";
+import { type Accusation, canBeOutdone, isNewer, type PeerProfile, type PeerRecord } from "../record.js";
 import type { Signatures, Statement } from "../signatures.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Version, type Versions } from "../sync/versions.js";
-import { isUndialable, withRelays } from "../undialable.js";
+import { withRelays } from "../undialable.js";
 import { Introductions } from "./introductions.js";
 import { NewsSpreader } from "./news.js";
-import { applicationTags, isObserver } from "./observer.js";
 import { type DirectorySelf, OwnRecord } from "./own-record.js";
 import { type PartitionEvent, Partitions } from "./partitions.js";
 import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
@@ -65,15 +55,16 @@ const outdatedAfterMs = 300_000;
 
 /** One peer's directory. */
 export class Directory implements ComparedSet {
+  /** The entries. Outside, only the verdicts of failure detection change them. */
+  readonly table: DirectoryTable;
+  readonly news: NewsSpreader;
+  readonly partitions: Partitions;
   readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<DirectoryEvent>;
   readonly #own: OwnRecord;
   readonly #signatures: Signatures;
   /** Whether the message that is being read contains a forged statement. */
   #hasForgery = false;
-  readonly #table: DirectoryTable;
-  readonly #news: NewsSpreader;
-  readonly #partitions: Partitions;
   readonly #introductions = new Introductions();
   readonly #holdsAll: boolean;
   /** Since when this peer has had no neighbor. */
@@ -95,11 +86,11 @@ export class Directory implements ComparedSet {
     this.#own = new OwnRecord(self, io.timers, (now) => this.#say(now, this.#own.refute(now)));
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
-    this.#table = new DirectoryTable(config, io.timers, changed, self.retainedMaxAgeMs);
-    this.#news = new NewsSpreader(config.newsHoldMs, this.#table, neighbors, io);
-    this.#partitions = new Partitions(self.contact.id, this.#table, stillness, io);
+    this.table = new DirectoryTable(config, io.timers, changed, self.retainedMaxAgeMs);
+    this.news = new NewsSpreader(config.newsHoldMs, this.table, neighbors, io);
+    this.partitions = new Partitions(self.contact.id, this.table, stillness, io);
     io.timers.add("send-pulse", (now) => {
-      if (this.#partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));
+      if (this.partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));
     });
   }
 
@@ -107,53 +98,33 @@ export class Directory implements ComparedSet {
     return this.#own.record;
   }
 
-  /** The entries. Read only. */
-  get table(): Members & Pick<DirectoryTable, "isRelearning" | "records" | "sinceOf" | "statusOf"> {
-    return this.#table;
-  }
-
-  /** When an entry last changed. A new incarnation without other changes does not count. */
-  get changedAt(): number {
-    return this.#table.changedAt;
-  }
-
   /** See {@link ComparedSet}. Directories that hold neighbors only have nothing in common to compare. */
-  get versions(): Versions {
-    return this.#holdsAll ? this.#table.versions : noVersions;
+  versionsFor(): Versions {
+    return this.#holdsAll ? this.table.versions : noVersions;
   }
 
   /** See {@link ComparedSet}. Other peers may still tell of a peer that ended long ago. */
   isOver(id: PeerId): boolean {
-    return this.#table.get(id) !== undefined;
+    return this.table.get(id) !== undefined;
   }
 
   /** See {@link ComparedSet}. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
-    return this.#news.tellOf(now, neighbor, ids);
-  }
-
-  /** See {@link NewsSpreader.holdMs}. */
-  get holdMs(): number {
-    return this.#news.holdMs;
-  }
-
-  /** Sends the news that is being collected. */
-  flushNews(now: number): void {
-    this.#news.flush(now);
+    return this.news.tellOf(now, neighbor, ids);
   }
 
   start(now: number): void {
     this.#isOver = false;
     this.#aloneSince = now;
-    this.#table.put(now, this.#own.record);
-    if (this.#holdsAll) this.#partitions.start(now);
+    this.table.put(now, this.#own.record);
+    if (this.#holdsAll) this.partitions.start(now);
   }
 
   /** Tells all neighbors that this peer leaves. The directory does nothing afterwards. */
   leave(now: number): void {
     if (this.#isOver) return;
     this.#say(now, this.#own.change({ hasLeft: true }));
-    this.#news.flush(now);
+    this.news.flush(now);
     this.#isOver = true;
   }
 
@@ -169,35 +140,11 @@ export class Directory implements ComparedSet {
     this.change(now, {});
   }
 
-  /** A peer's state for the application. `seenAt` and `rttMs` are this peer's own observations. */
-  stateOf(record: PeerRecord, seenAt: number | undefined, rttMs: number | undefined): PeerState {
-    const { id, address, epoch, incarnation } = record;
-    const status = this.#table.statusOf(id) ?? "dead";
-    const since = this.#table.sinceOf(record);
-    const isSelf = id === this.own.id;
-    return {
-      id,
-      address,
-      dialect: "native",
-      status,
-      epoch,
-      incarnation,
-      ...profileOf(record),
-      tags: applicationTags(record),
-      since,
-      seenAt,
-      rttMs,
-      isSelf,
-      isObserver: isObserver(record),
-      isDialable: !isUndialable(record),
-    };
-  }
-
   /** Up to `count` other peers that may be alive, for a peer that has lost all neighbors. */
   some(count: number): Contact[] {
     const found = new Map<PeerId, Contact>();
     for (let tries = 0; tries < 4 * count && found.size < count; tries++) {
-      const record = this.#table.next();
+      const record = this.table.next();
       if (record === undefined) break;
       const { id, address, hasLeft } = record;
       if (id !== this.own.id && !hasLeft) found.set(id, { id, address });
@@ -218,41 +165,44 @@ export class Directory implements ComparedSet {
     const { id } = neighbor.contact;
     this.#introductions.neighborDown(neighbor);
     if (this.#neighbors().length === 0) this.#aloneSince = now;
-    if (hasEnded && !this.#holdsAll && !this.#isOver && this.#table.isPresent(id)) this.#table.remove(id);
+    if (hasEnded && !this.#holdsAll && !this.#isOver && this.table.isPresent(id)) this.table.remove(id);
   }
 
   /** Reads news from a neighbor. @returns false if the news contains a forged statement */
-  receive(now: number, neighbor: Neighbor, message: News): boolean {
+  receive(now: number, neighbor: Neighbor, { records, ended, accusations }: News): boolean {
     this.#hasForgery = false;
-    this.#hear(now, neighbor, message);
+    const endedIds = new Set(ended.map(({ record }) => record.id));
+    const isCredible = ({ epoch, incarnation }: PeerRecord) => canBeOutdone(now, Math.max(epoch, incarnation));
+    for (const record of records) {
+      if (!isCredible(record)) continue;
+      this.table.forgetHearsay(record);
+      this.#record(now, neighbor, record);
+    }
+    for (const { record, agoMs } of ended) {
+      if (!isCredible(record)) continue;
+      if (this.table.get(record.id) !== undefined) this.#record(now, neighbor, record, agoMs);
+      else if (this.#holdsAll && agoMs < this.table.endedMaxAgeMs && this.#isIntroduced(now, neighbor, record)) {
+        if (!this.#isSaid(record)) continue;
+        if (record.hasLeft) this.table.put(now, record, agoMs);
+        else {
+          const some = accusations.filter((accusation) => isAbout(accusation, record)).slice(0, accusersMax + 1);
+          const its = some.filter((accusation) => this.#isSaid(accusation));
+          this.table.putDead(now, record, its, agoMs);
+        }
+      }
+    }
+    for (const accusation of accusations) {
+      this.#accusation(now, neighbor, accusation, endedIds.has(accusation.subject));
+    }
     return !this.#hasForgery;
   }
 
   // Results of failure detection
 
-  /** A peer is accused. `all` holds all accusations of it, and may grow while the peer is suspect. */
-  accused(
-    now: number,
-    record: PeerRecord,
-    accusation: Accusation,
-    all: readonly Accusation[],
-    from: Neighbor | undefined,
-  ): void {
-    this.#table.accuse(now, record, all);
-    if (this.#holdsAll) this.#news.tellAccusation(now, accusation, from);
-  }
-
-  cleared(now: number, record: PeerRecord): void {
-    this.#table.clear(now, record);
-  }
-
-  died(now: number, record: PeerRecord, accusations: readonly Accusation[]): void {
-    this.#table.bury(now, record, accusations);
-  }
-
-  /** A neighbor that was declared dead counts as alive again. */
-  believed(now: number, neighbor: Neighbor, record: PeerRecord): void {
-    this.#accept(now, record, neighbor);
+  /** A peer is accused. Its list of accusations may grow while it is suspect. */
+  accused(now: number, { record, accusation, accusations, from }: Extract<SuspicionEvent, { type: "accused" }>): void {
+    this.table.accuse(now, record, accusations);
+    if (this.#holdsAll) this.news.tellAccusation(now, accusation, from);
   }
 
   /** This process was stopped or blocked for `forMs`. */
@@ -264,23 +214,14 @@ export class Directory implements ComparedSet {
 
   /** A seed has named these peers. */
   met(now: number, contacts: readonly Contact[]): void {
-    if (this.#holdsAll && !this.#isOver) this.#partitions.named(now, contacts);
+    if (this.#holdsAll && !this.#isOver) this.partitions.named(now, contacts);
   }
 
   /** A random peer has sent its summary. `isOfNeighbor`: a neighbor has sent the same one since the last change. */
   compared(now: number, record: PeerRecord, { lower, upper }: Version, isOfNeighbor: boolean): void {
-    const isSame = lower === this.versions.lower && upper === this.versions.upper;
-    this.#partitions.compared(now, record, isSame || isOfNeighbor);
-  }
-
-  /** Whether no present peer has a lower id than this one. */
-  get hasLowestId(): boolean {
-    return this.#partitions.hasLowestId;
-  }
-
-  /** See {@link Partitions.isLikely}. */
-  get isSplitLikely(): boolean {
-    return this.#partitions.isLikely;
+    const own = this.versionsFor();
+    const isSame = lower === own.lower && upper === own.upper;
+    this.partitions.compared(now, record, isSame || isOfNeighbor);
   }
 
   // Statements of other peers
@@ -290,32 +231,6 @@ export class Directory implements ComparedSet {
     const verdict = this.#signatures.judge(statement);
     if (verdict === "forged") this.#hasForgery = true;
     return verdict === "believed";
-  }
-
-  #hear(now: number, neighbor: Neighbor, { records, ended, accusations }: News): void {
-    const endedIds = new Set(ended.map(({ record }) => record.id));
-    const isCredible = ({ epoch, incarnation }: PeerRecord) => canBeOutdone(now, Math.max(epoch, incarnation));
-    for (const record of records) {
-      if (!isCredible(record)) continue;
-      this.#table.forgetHearsay(record);
-      this.#record(now, neighbor, record);
-    }
-    for (const { record, agoMs } of ended) {
-      if (!isCredible(record)) continue;
-      if (this.#table.get(record.id) !== undefined) this.#record(now, neighbor, record, agoMs);
-      else if (this.#holdsAll && agoMs < this.#table.endedMaxAgeMs && this.#isIntroduced(now, neighbor, record)) {
-        if (!this.#isSaid(record)) continue;
-        if (record.hasLeft) this.#table.put(now, record, agoMs);
-        else {
-          const some = accusations.filter((accusation) => isAbout(accusation, record)).slice(0, accusersMax + 1);
-          const its = some.filter((accusation) => this.#isSaid(accusation));
-          this.#table.putDead(now, record, its, agoMs);
-        }
-      }
-    }
-    for (const accusation of accusations) {
-      this.#accusation(now, neighbor, accusation, endedIds.has(accusation.subject));
-    }
   }
 
   #record(now: number, neighbor: Neighbor, record: PeerRecord, agoMs = 0): void {
@@ -329,7 +244,7 @@ export class Directory implements ComparedSet {
     }
     const isItself = id === neighbor.contact.id;
     if (!this.#holdsAll && !isItself) return;
-    const known = this.#table.get(id);
+    const known = this.table.get(id);
     if (known !== undefined && !isNewer(record, known)) {
       if (isItself) this.#correct(neighbor, known, record);
       return;
@@ -338,42 +253,42 @@ export class Directory implements ComparedSet {
     if (!this.#isSaid(record)) return;
     if (this.#isBack(record)) {
       if (isItself) {
-        const wasUnresponsive = this.#table.accusationsOf(id).some(saysUnresponsive);
+        const wasUnresponsive = this.table.accusationsOf(id).some(saysUnresponsive);
         this.#io.emit(now, { type: "returned", neighbor, record, wasUnresponsive });
         return;
       }
       // A neighbor that counts as dead itself can't bring others back.
-      if (!this.#table.isPresent(neighbor.contact.id)) return;
+      if (!this.table.isPresent(neighbor.contact.id)) return;
     }
-    this.#accept(now, record, neighbor, agoMs);
+    this.accept(now, record, neighbor, agoMs);
   }
 
   /** Whether a neighbor may add this peer to the directory. It may always add itself, and others within its budget. */
   #isIntroduced(now: number, neighbor: Neighbor, { id }: PeerRecord): boolean {
-    return this.#introductions.take(now, neighbor, this.#table.present) || id === neighbor.contact.id;
+    return this.#introductions.take(now, neighbor, this.table.present) || id === neighbor.contact.id;
   }
 
   /** Whether a peer that was declared dead says that it is alive, in the same epoch. */
   #isBack({ id, epoch, hasLeft }: PeerRecord): boolean {
-    return !hasLeft && this.#table.statusOf(id) === "dead" && this.#table.get(id)!.epoch === epoch;
+    return !hasLeft && this.table.statusOf(id) === "dead" && this.table.get(id)!.epoch === epoch;
   }
 
   /** Sends a neighbor what others say about it: a newer record, or accusations. It refutes, and is then believed. */
   #correct({ link }: Neighbor, known: PeerRecord, record: PeerRecord): void {
     if (isNewer(known, record)) this.#io.send(link, { type: "news", records: [known], ended: [], accusations: [] });
     else {
-      const accusations = this.#table.accusationsOf(known.id);
+      const accusations = this.table.accusationsOf(known.id);
       if (accusations.length > 0) this.#io.send(link, { type: "news", records: [], ended: [], accusations });
     }
   }
 
   /** Stores a record if it is newer than the known one, and passes it on. */
-  #accept(now: number, record: PeerRecord, from: Neighbor, agoMs = 0): void {
-    const before = this.#table.get(record.id);
+  accept(now: number, record: PeerRecord, from: Neighbor, agoMs = 0): void {
+    const before = this.table.get(record.id);
     const hasRestarted = before?.epoch !== record.epoch;
-    if (!this.#table.put(now, record, agoMs)) return;
+    if (!this.table.put(now, record, agoMs)) return;
     this.#io.emit(now, { type: "renewed", record, hasRestarted, before });
-    if (this.#holdsAll) this.#news.tellRecord(now, record, from);
+    if (this.#holdsAll) this.news.tellRecord(now, record, from);
   }
 
   /** `isOver`: the accused is already dead. Its accuser may have died since. */
@@ -384,15 +299,15 @@ export class Directory implements ComparedSet {
       if (!isAbout(accusation, this.own)) return;
       this.#isSaid(accusation);
       this.#own.accused(now);
-      const record = this.#table.get(accuser);
+      const record = this.table.get(accuser);
       if (record !== undefined) this.#io.emit(now, { type: "accused-by", accuser: record });
     }
     // This peer knows best whom it has accused itself.
     else if (!this.#holdsAll || accuser === ownId || accuser === subject) return;
-    else if (isOver ? this.#table.get(accuser) !== undefined : this.#table.isPresent(accuser)) {
-      const record = this.#table.get(subject);
+    else if (isOver ? this.table.get(accuser) !== undefined : this.table.isPresent(accuser)) {
+      const record = this.table.get(subject);
       if (record === undefined || !isAbout(accusation, record)) return;
-      const isKnown = this.#table
+      const isKnown = this.table
         .accusationsOf(subject)
         .some((one) => one.accuser === accuser && !outweighs(accusation, one));
       if (!isKnown && this.#isSaid(accusation)) this.#io.emit(now, { type: "heard-accusation", accusation, from });
@@ -400,13 +315,13 @@ export class Directory implements ComparedSet {
   }
 
   #say(now: number, record: PeerRecord): void {
-    this.#table.put(now, record);
-    this.#news.tellRecord(now, record);
+    this.table.put(now, record);
+    this.news.tellRecord(now, record);
   }
 
   /** Forgets the other peers: these entries are too old to be passed on. Neighbors know better. */
   #distrust(now: number): void {
     this.#io.emit(now, { type: "distrusted" });
-    this.#table.distrust(now, this.own.id);
+    this.table.distrust(now, this.own.id);
   }
 }

@@ -4,8 +4,10 @@ import type { Checker } from "../failure/checker.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { Message } from "../message.js";
-import type { PeerRecord, PeerState } from "../record.js";
+import { type PeerRecord, type PeerState, profileOf } from "../record.js";
+import { isUndialable } from "../undialable.js";
 import type { Directory } from "./directory.js";
+import { applicationTags, isObserver } from "./observer.js";
 import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
 
 interface Sources {
@@ -50,10 +52,25 @@ export class PeerStates {
   }
 
   stateOf(record: PeerRecord): PeerState {
-    const neighbor = this.#sources.neighbors.find(({ contact }) => contact.id === record.id);
-    const sighting = this.#sources.checker.sightingOf(record.id);
-    if (neighbor === undefined) return this.#sources.directory.stateOf(record, sighting?.seenAt, sighting?.rttMs);
-    const { rttMs = sighting?.rttMs } = this.#sources.keepalive.stateOf(neighbor);
-    return this.#sources.directory.stateOf(record, this.#sources.keepalive.heardAt(neighbor), rttMs);
+    const { directory, neighbors, checker, keepalive } = this.#sources;
+    const { id, address, epoch, incarnation } = record;
+    const neighbor = neighbors.find(({ contact }) => contact.id === id);
+    const sighting = checker.sightingOf(id);
+    return {
+      id,
+      address,
+      dialect: "native",
+      status: directory.table.statusOf(id) ?? "dead",
+      epoch,
+      incarnation,
+      ...profileOf(record),
+      tags: applicationTags(record),
+      since: directory.table.sinceOf(record),
+      seenAt: neighbor === undefined ? sighting?.seenAt : keepalive.heardAt(neighbor),
+      rttMs: (neighbor && keepalive.stateOf(neighbor).rttMs) ?? sighting?.rttMs,
+      isSelf: id === directory.own.id,
+      isObserver: isObserver(record),
+      isDialable: !isUndialable(record),
+    };
   }
 }

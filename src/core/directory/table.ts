@@ -176,10 +176,10 @@ export class DirectoryTable implements Members {
     this.#changed(now, "alive", record);
   }
 
-  bury(now: number, record: PeerRecord, accusations: readonly Accusation[], agoMs = 0): void {
+  bury(now: number, record: PeerRecord, accusations: readonly Accusation[]): void {
     if (!this.isPresent(record.id)) return;
     this.#take(record);
-    this.#note(now, record, { status: "dead", since: now - agoMs, accusations, isTold: true });
+    this.#note(now, record, { status: "dead", since: now, accusations, isTold: true });
     this.#give(record);
     this.#changed(now, "dead", record);
   }

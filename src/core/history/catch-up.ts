@@ -126,7 +126,7 @@ export class CatchUp extends InitialSync {
 
   protected ended(now: number): void {
     this.#past.clear();
-    this.#parts.inventory.known(now);
+    this.#parts.gaps.forgive(now);
     for (const [neighbor, { distance }] of this.sources) if (distance !== undefined) this.#list(now, neighbor);
     this.#io.emit(now, { type: "caught-up" });
   }

@@ -58,6 +58,8 @@ type Epoch = Pick<EpochView, "origin" | "epoch">;
 
 /** Gives up one peer's missing messages. */
 export class Gaps {
+  /** Whether this peer wants no past messages, and does not know yet where the past ends. Read-only outside. */
+  isNew: boolean;
   readonly #config: ReconcileConfig;
   readonly #history: History;
   readonly #fetch: Fetch;
@@ -67,8 +69,6 @@ export class Gaps {
   readonly #holes = new Map<EpochView, Hole>();
   /** By epoch: numbers that were not given up, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
-  /** Whether this peer wants no past messages, and does not know yet where the past ends. */
-  #isNew: boolean;
 
   constructor(
     config: ReconcileConfig,
@@ -82,7 +82,7 @@ export class Gaps {
     this.#fetch = fetch;
     this.#neighbors = neighbors;
     this.#io = io;
-    this.#isNew = config.history === "none";
+    this.isNew = config.history === "none";
     this.#timer = io.timers.add("give-up-holes", (now) => this.timeout(now));
   }
 
@@ -165,9 +165,10 @@ export class Gaps {
     }
   }
 
-  /** Skips all holes without `gap` events, for a peer that wants no past messages. */
+  /** The end of the past is known. A peer that wants no past messages skips its holes without `gap` events. */
   forgive(now: number): void {
-    this.#isNew = false;
+    if (!this.isNew) return;
+    this.isNew = false;
     for (const { origin, epoch, seen } of [...this.#history.holed]) {
       this.#history.skip(now, origin, epoch, holesOf(seen.bounds));
       this.#io.emit(now, { type: "skipped", origin, epoch });
@@ -222,7 +223,7 @@ export class Gaps {
   /** Emits the events for numbers that were given up. */
   tell(now: number, gap: Gap): void {
     const { origin, epoch, first, last } = gap;
-    if (!this.#isNew || first !== 1) this.#emitUnsettled(now, gap, [first, last]);
+    if (!this.isNew || first !== 1) this.#emitUnsettled(now, gap, [first, last]);
     this.#io.emit(now, { type: "skipped", origin, epoch, frontier: this.#history.frontier(origin, epoch) });
   }
 }

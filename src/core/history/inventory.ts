@@ -3,7 +3,6 @@
  * to fetch, and what nobody has any more.
  */
 
-import type { ReconcileConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -23,45 +22,21 @@ const quietMs = 1_000;
 /** Size limit for a message. The wire allows 65,536 bytes. */
 const messageMaxBytes = 32_768;
 
-/** Events of the inventory. */
-export type InventoryEvent = GapsEvent;
-
 /** One peer's messages, as its neighbors see them. */
 export class Inventory implements ComparedSet {
   readonly #history: History;
   readonly #fetch: Fetch;
   readonly #gaps: Gaps;
-  readonly #io: PartIo<InventoryEvent>;
-  #isNew: boolean;
+  readonly #io: PartIo<GapsEvent>;
   readonly #isCaughtUp: () => boolean;
 
   /** @param isCaughtUp - whether this peer has the past */
-  constructor(
-    config: ReconcileConfig,
-    history: History,
-    fetch: Fetch,
-    gaps: Gaps,
-    io: PartIo<InventoryEvent>,
-    isCaughtUp = () => true,
-  ) {
+  constructor(history: History, fetch: Fetch, gaps: Gaps, io: PartIo<GapsEvent>, isCaughtUp = () => true) {
     this.#isCaughtUp = isCaughtUp;
     this.#history = history;
     this.#fetch = fetch;
     this.#gaps = gaps;
     this.#io = io;
-    this.#isNew = config.history === "none";
-  }
-
-  /** Whether this peer wants no past messages, but no neighbor has told yet where the past ends. */
-  get isNew(): boolean {
-    return this.#isNew;
-  }
-
-  /** The end of the past is known. With `history: "none"`, missing messages are fetched from now on. */
-  known(now: number): void {
-    if (!this.#isNew) return;
-    this.#isNew = false;
-    this.#gaps.forgive(now);
   }
 
   /** Sends a newcomer the whole list, which ends its past. */
@@ -70,13 +45,8 @@ export class Inventory implements ComparedSet {
   }
 
   /** See {@link ComparedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
-  get versions(): Versions {
-    return this.#isNew ? noVersions : this.#history.versions;
-  }
-
-  /** See {@link ComparedSet}. */
-  isOver(): boolean {
-    return false;
+  versionsFor(): Versions {
+    return this.#gaps.isNew ? noVersions : this.#history.versions;
   }
 
   /** See {@link ComparedSet}. */
@@ -106,7 +76,7 @@ export class Inventory implements ComparedSet {
       told += itsBytes;
     }
     // A peer that does not have the past can't tell where it ends.
-    const isEnd = isAll && mayEnd && !this.#isNew && this.#isCaughtUp();
+    const isEnd = isAll && mayEnd && !this.#gaps.isNew && this.#isCaughtUp();
     if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
     return told;
   }
@@ -124,13 +94,13 @@ export class Inventory implements ComparedSet {
       for (const item of its) this.#learn(now, neighbor, item);
       this.#gaps.told(now, neighbor, origin, its);
     }
-    if (isAll) this.known(now);
+    if (isAll) this.#gaps.forgive(now);
     return true;
   }
 
   #learn(now: number, neighbor: Neighbor, item: EpochInventory): void {
     const { origin, epoch, seen, kept } = item;
-    if (this.#isNew) {
+    if (this.#gaps.isNew) {
       if (seen.length > 0) this.#history.skip(now, origin, epoch, [1, lastOf(seen)]);
       this.#io.emit(now, { type: "skipped", origin, epoch });
       return;

@@ -257,21 +257,11 @@ export class SharedState implements ComparedSet {
   // Comparisons
 
   /** See {@link ComparedSet}. */
-  get versions(): ComparedVersions {
-    return this.replica.store.index.versions;
-  }
-
-  /** See {@link ComparedSet}. */
   versionsFor(neighbor: Neighbor): ComparedVersions | undefined {
     const feed = this.#feeds.get(neighbor)!;
     if (!this.#firstCopy.isDone) return this.#legacyCopies.get(neighbor)?.versions;
     if (feed.isBusy || this.#arrivals.early > 0 || this.#arrivals.size > arrivalsBusyMin) return undefined;
-    return feed.isLegacy ? this.replica.store.index.unsalted : this.versions;
-  }
-
-  /** See {@link ComparedSet}. */
-  isOver(): boolean {
-    return false;
+    return this.replica.store.index[feed.isLegacy ? "unsalted" : "versions"];
   }
 
   /** See {@link ComparedSet}. The feed limits the bytes, so none count here. */

@@ -234,14 +234,14 @@ export class StraightWay {
   /** A subscription has begun. `*` stands for all topics. `isExact`: it reads all that `topic` stands for. */
   subscribed(now: number, topic: string, isExact = true): void {
     const { topics, ownInterest } = this.#context;
-    topics.count("subscribes", topic, 1, isExact);
+    topics.own.count("subscribes", topic, 1, isExact);
     topics.announce(now);
     if (ownInterest.count(topic, 1)) this.#rounds.timer.setBy(now);
   }
 
   /** A subscription has ended. Sets no timer: others are told when the next batch comes. */
   unsubscribed(topic: string, isExact = true): void {
-    this.#context.topics.count("subscribes", topic, -1, isExact);
+    this.#context.topics.own.count("subscribes", topic, -1, isExact);
     this.#context.ownInterest.count(topic, -1);
   }
 

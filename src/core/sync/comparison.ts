@@ -27,13 +27,12 @@ import type { ComparedVersions, Version } from "./versions.js";
 
 /** A set that neighbors compare. */
 export interface ComparedSet {
-  readonly versions: ComparedVersions;
-  /** Takes the place of `versions`, if they depend on the neighbor. Undefined while a comparison is of no use. */
-  versionsFor?(neighbor: Neighbor): ComparedVersions | undefined;
+  /** Undefined while a comparison with this neighbor is of no use. */
+  versionsFor(neighbor: Neighbor): ComparedVersions | undefined;
   /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
   askForAll?(neighbor: Neighbor): boolean;
   /** Whether an id that only the neighbor has is known here, and has ended: then there is no need to ask for it. */
-  isOver(id: PeerId): boolean;
+  isOver?(id: PeerId): boolean;
   /**
    * Sends a neighbor everything that is known of these ids.
    *
@@ -154,7 +153,7 @@ export class Comparison {
   receive(now: number, neighbor: Neighbor, message: Summary | Sums | VersionsOf | Ask): boolean {
     const side = this.#sides.get(neighbor);
     if (side === undefined || side.answersLeft <= 0) return true;
-    if (this.#versionsOf(message.set, neighbor) === undefined) return true;
+    if (this.#sets[message.set].versionsFor(neighbor) === undefined) return true;
     side.answersLeft--;
     switch (message.type) {
       case "summary":
@@ -175,13 +174,8 @@ export class Comparison {
     return now + nearly(this.#io.random, this.#intervalMs * factor);
   }
 
-  #versionsOf(name: SetName, neighbor: Neighbor): ComparedVersions | undefined {
-    const set = this.#sets[name];
-    return set.versionsFor === undefined ? set.versions : set.versionsFor(neighbor);
-  }
-
   #tellSum(neighbor: Neighbor, set: SetName): void {
-    const versions = this.#versionsOf(set, neighbor);
+    const versions = this.#sets[set].versionsFor(neighbor);
     if (versions === undefined) return;
     const { lower, upper, count } = versions;
     this.#io.send(neighbor.link, { type: "summary", set, lower, upper, count });
@@ -192,7 +186,7 @@ export class Comparison {
   }
 
   #summary(now: number, neighbor: Neighbor, side: Side, { set, lower, upper, count }: Summary): void {
-    const versions = this.#versionsOf(set, neighbor)!;
+    const versions = this.#sets[set].versionsFor(neighbor)!;
     if (set === "directory") {
       side.last = { lower, upper };
       side.lastAt = now;
@@ -221,7 +215,7 @@ export class Comparison {
     const { link } = neighbor;
     const prefixes = parts.map(({ prefix }) => prefix);
     if (!areAlike(prefixes) || prefixes[0]!.length >= prefixMax) return false;
-    const versions = this.#versionsOf(set, neighbor)!;
+    const versions = this.#sets[set].versionsFor(neighbor)!;
     const own = versions.sums(prefixes);
     const differing = parts.flatMap(({ prefix, sums }, part) =>
       sums.flatMap((sum, digit) => (sum === own[part]!.sums[digit] ? [] : [prefix + digit.toString(16)])),
@@ -261,7 +255,7 @@ export class Comparison {
   #versions(now: number, neighbor: Neighbor, side: Side, { set, prefixes, versions: told }: VersionsOf): boolean {
     if (!areAlike(prefixes)) return false;
     const theirs = new Map(told.map(({ id, version }) => [id, version]));
-    const versions = this.#versionsOf(set, neighbor)!;
+    const versions = this.#sets[set].versionsFor(neighbor)!;
     const given: PeerId[] = [];
     const lacking: PeerId[] = [];
     for (const ids of versions.under(prefixes).values()) {
@@ -273,7 +267,7 @@ export class Comparison {
         if (version !== undefined) lacking.push(id);
       }
     }
-    for (const id of theirs.keys()) if (!this.#sets[set].isOver(id)) lacking.push(id);
+    for (const id of theirs.keys()) if (!this.#sets[set].isOver?.(id)) lacking.push(id);
     if (given.length > 0) this.#tell(now, neighbor, side, set, given);
     for (let i = 0; i < lacking.length; i += listMax) {
       this.#io.send(neighbor.link, { type: "ask", set, ids: lacking.slice(i, i + listMax) });

@@ -109,7 +109,7 @@ export class OwnTopics {
   }
 
   /** A subscription or responder has begun (1) or ended (-1). */
-  count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact: boolean): void {
+  count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact = true): void {
     this.#hasServed ||= role === "answers";
     const told = this.#patterns[role].count(topic, step, isExact);
     if (told !== undefined && this.#isTold(role)) this.#changed[role].add(told);

@@ -57,16 +57,14 @@ function pageBytes({ entries }: TopicPage): number {
 export class TopicFeed {
   readonly #table: TopicTable;
   readonly #io: PartIo<never>;
-  readonly #holdMs: () => number;
   readonly #timer: Timer;
   readonly #throttle = new Throttle(burst);
   /** Only neighbors that know the table. */
   readonly #due = new Map<Neighbor, Due>();
 
-  /** @param holdMs - the pause between sends while changes keep coming. The owner handles the timer `send-topics` */
-  constructor(table: TopicTable, holdMs: () => number, io: PartIo<never>) {
+  /** The owner handles the timer `send-topics` */
+  constructor(table: TopicTable, io: PartIo<never>) {
     this.#table = table;
-    this.#holdMs = holdMs;
     this.#io = io;
     this.#timer = io.timers.get("send-topics");
   }
@@ -140,9 +138,10 @@ export class TopicFeed {
     return this.#send(now, neighbor, due);
   }
 
-  flush(now: number): void {
+  /** @param holdMs - the pause between sends while changes keep coming */
+  flush(now: number, holdMs: number): void {
     this.#timer.clear();
-    this.#throttle.passed(now, this.#holdMs());
+    this.#throttle.passed(now, holdMs);
     for (const [neighbor, due] of this.#due) this.#send(now, neighbor, due);
   }
 

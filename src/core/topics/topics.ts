@@ -15,7 +15,6 @@ import {
   type TopicHead,
   type TopicNews,
   type TopicPage,
-  type TopicRole,
   topicsCapability,
 } from "../message.js";
 import { type Pace, smallNetworkMax, Throttle } from "../pace.js";
@@ -40,7 +39,7 @@ export type TopicsEvent =
 
 /** What the table needs of the other parts. */
 export interface TopicsSources {
-  readonly directory: Pick<Directory, "table" | "flushNews" | "holdMs">;
+  readonly directory: Pick<Directory, "table" | "news">;
   readonly signatures: Signatures;
   /** Round trips to the neighbors. */
   readonly pace: Pace;
@@ -68,13 +67,14 @@ export class Topics implements ComparedSet {
   onChange: (isOfPeers: boolean) => void = () => {};
   /** Whether {@link refreshOnce} has ended. */
   isFresh = false;
+  /** The topics of this process. A change of them is no input: see {@link announce}. */
+  readonly own = new OwnTopics();
   #firstUsers: ((now: number) => void)[] | undefined;
   readonly #self: PeerSelf;
   readonly #config: DirectoryConfig;
   readonly #sources: TopicsSources;
   readonly #members: Directory["table"];
   readonly #io: PartIo<TopicsEvent>;
-  readonly #own = new OwnTopics();
   readonly #table: TopicTable;
   readonly #feed: TopicFeed;
   readonly #fetch: TopicFetch;
@@ -97,14 +97,14 @@ export class Topics implements ComparedSet {
     this.#members = sources.directory.table;
     this.#io = io;
     this.#table = new TopicTable(this.#members);
-    this.#feed = new TopicFeed(this.#table, () => sources.directory.holdMs, io);
+    this.#feed = new TopicFeed(this.#table, io);
     this.#fetch = new TopicFetch(this.#table, this.#feed, (now, id) => this.#logChanged(now, id), io);
     this.#wasMixed = this.isMixed;
     this.#writeTimer = io.timers.add("write-topics", (now) => this.#write(now));
     io.timers.add("send-topics", (now) => {
       // A page counts only behind the record of its process.
-      sources.directory.flushNews(now);
-      this.#feed.flush(now);
+      sources.directory.news.flush(now);
+      this.#feed.flush(now, sources.directory.news.holdMs);
     });
     this.#polls = new Polls(
       {
@@ -182,30 +182,10 @@ export class Topics implements ComparedSet {
 
   // Writing
 
-  /** A subscription or responder has begun (1) or ended (-1). This is no input: see {@link announce}. */
-  count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact = true): void {
-    this.#own.count(role, topic, step, isExact);
-  }
-
-  /** A worker has begun, or (0) ended. This is no input: see {@link announce}. */
-  setWorker(topic: string, concurrency: number): void {
-    this.#own.setWorker(topic, concurrency);
-  }
-
-  /** See {@link OwnTopics.withdraw}. This is no input: see {@link announce}. */
-  withdraw(): boolean {
-    return this.#own.withdraw();
-  }
-
-  /** The entries of this process, as others are told them. */
-  ownEntries(role: TopicRole): TopicEntry[] {
-    return this.#own.entries([role]);
-  }
-
   /** Tells the network soon what has changed here. */
   announce(now: number): void {
-    if (this.#config.directory !== "full") this.#own.takeChanges();
-    else if (this.#own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
+    if (this.#config.directory !== "full") this.own.takeChanges();
+    else if (this.own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
   }
 
   // Inputs
@@ -282,10 +262,6 @@ export class Topics implements ComparedSet {
 
   // Comparisons
 
-  get versions(): ComparedVersions {
-    return this.#table.versions;
-  }
-
   /** See {@link ComparedSet}. */
   versionsFor(neighbor: Neighbor): ComparedVersions | undefined {
     const isShared = this.#config.directory === "full" && isCapable(neighbor, topicsCapability);
@@ -337,15 +313,15 @@ export class Topics implements ComparedSet {
     const hasLegacyNeighbor = now < this.#legacyUntil;
     this.#writeTimer.set(hasLegacyNeighbor ? this.#legacyUntil : never);
     if (this.#config.directory !== "full") return;
-    if (!this.#own.hasChanged && hasLegacyNeighbor === this.#ownLast?.hasLegacyNeighbor) return;
+    if (!this.own.hasChanged && hasLegacyNeighbor === this.#ownLast?.hasLegacyNeighbor) return;
     this.#throttle.passed(now, this.#pauseMs);
-    const changes = this.#own.takeChanges();
-    const { size } = this.#own;
+    const changes = this.own.takeChanges();
+    const { size } = this.own;
     const bytes = (this.#table.get(contact.id)?.bytes ?? 0) + memoryOf(changes ?? []);
     // Each snapshot is paid for by as many changes, so the cost of a change stays constant.
     const isOutweighed = bytes > this.#ownMaxBytes || 2 * size < this.#snapshotSize;
     const isSnapshot = changes === undefined || size <= scannedMax || isOutweighed;
-    const told = isSnapshot ? this.#own.entries() : changes;
+    const told = isSnapshot ? this.own.entries() : changes;
     if (isSnapshot) [this.#ownMaxBytes, this.#snapshotSize] = [2 * memoryOf(told), size];
     const chunks = chunksOf(told);
     const before = this.#ownLast?.version ?? 0;

@@ -60,7 +60,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "holes are given up in silence",
     file: "core/history/gaps.js",
-    from: "if (!this.#isNew || first !== 1)",
+    from: "if (!this.isNew || first !== 1)",
     to: "if (now < 0)",
     promise: "all of it, or told",
     foundBy: 2_758,
@@ -100,9 +100,9 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "nobody is ever buried",
-    file: "core/directory/directory.js",
-    from: "this.#table.bury(now, record, accusations);",
-    to: "this.#table.clear(now, record);",
+    file: "core/event-router.js",
+    from: "parts.directory.table.bury(now, record, accusations);",
+    to: "parts.directory.table.clear(now, record);",
     promise: "everyone agrees",
     foundBy: 1_920,
   },
@@ -173,7 +173,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "a comparison repairs no record",
     file: "core/directory/directory.js",
-    from: "return this.#news.tellOf(now, neighbor, ids);",
+    from: "return this.news.tellOf(now, neighbor, ids);",
     to: "return 0;",
     promise: "any",
     foundBy: 4,
