@@ -116,6 +116,9 @@ export type PeerEvent =
   /** A connection was refused: its bytes were invalid or unexpected, or there were too many. Emitted once for each. */
   | { readonly type: "turned-away"; readonly remote: string; readonly reason: string; readonly message: string };
 
+/** Some kinds of {@link PeerEvent}, for the parts that emit them. */
+export type PeerEventOf<Type extends PeerEvent["type"]> = Extract<PeerEvent, { readonly type: Type }>;
+
 /** The events that listeners get. The others end in promises, responders and maps. `observe/events.ts` says how each is shown. */
 export const listenedEvents = {
   join: true,

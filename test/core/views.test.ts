@@ -11,7 +11,7 @@ function expendable(ips: readonly string[], ip: string): string {
   const views = new Views(self, overlayDefaults, seededRandom(1));
   for (const [index, one] of ips.entries()) {
     const contact = { id: parsePeerId(`${index}`.repeat(32))!, address: "10.0.0.1:5000" as Address };
-    views.addNeighbor(0, contact, index, 0, one, 0);
+    views.addNeighbor({ contact, link: index, epoch: 0, since: 0, ip: one, rttMs: 0 });
   }
   return views
     .expendable(ip)

@@ -4,7 +4,7 @@
  */
 import { backoffMs } from "../../core/backoff.js";
 import { setRecent } from "../../core/recent.js";
-import { isBroad } from "../topic.js";
+import { isWantedTopic } from "../topic.js";
 
 /** Failures in a row that eject a responder, as in both models. */
 const failuresMax = 5;
@@ -62,7 +62,7 @@ export class FailureAccrual {
 
   #responderOf(topic: string): string {
     if (this.#failures.has(topic)) return topic;
-    for (const name of this.#failures.keys()) if (isBroad(name) && topic.startsWith(name.slice(0, -1))) return name;
+    for (const name of this.#failures.keys()) if (isWantedTopic(name, topic)) return name;
     return topic;
   }
 }

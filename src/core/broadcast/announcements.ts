@@ -94,7 +94,7 @@ export class Announcements {
     const run = seq === 1 ? undefined : this.#runBefore(neighbors, { origin, epoch, seq, tree });
     if (run !== undefined) run.count += count;
     else {
-      if (this.#runs.length >= announcementsMax) this.#dropOldest();
+      if (this.#runs.length >= announcementsMax) this.#runs.splice(0, announcementsMax / 4);
       this.#runs.push({ origin, epoch, seq, count, tree, untold: neighbors, since: now });
     }
     for (const neighbor of neighbors) {
@@ -155,8 +155,8 @@ export class Announcements {
     return this.#waiting.filter(({ flushAt }) => flushAt <= now).map(({ neighbor }) => neighbor);
   }
 
-  /** Removes the announcements for a neighbor. @returns the newest of them, at most `most` entries */
-  take(neighbor: Neighbor, most = entriesMax): Announcement[] {
+  /** Removes the announcements for a neighbor. @returns the newest of them, at most {@link entriesMax} */
+  take(neighbor: Neighbor): Announcement[] {
     const entries: Entry[] = [];
     for (const run of this.#runs) {
       if (!run.untold.includes(neighbor)) continue;
@@ -168,7 +168,7 @@ export class Announcements {
     waiting.isNew = false;
     waiting.count = 0;
     waiting.flushAt = never;
-    return entries.length > most ? entries.slice(-most) : entries;
+    return entries.slice(-entriesMax);
   }
 
   /**
@@ -220,20 +220,11 @@ export class Announcements {
       if (end <= run.seq || seq >= runEnd) continue;
       // The messages before and after the removed ones must still be announced.
       if (run.seq < seq) this.#runs.splice(i++, 0, { ...run, count: seq - run.seq });
-      if (end < runEnd) {
-        this.#runs.splice(i + 1, 0, { ...run, seq: end, count: runEnd - end });
-        run.count = end - run.seq;
-      }
-      if (run.seq < seq) {
-        run.count -= seq - run.seq;
-        run.seq = seq;
-      }
+      if (end < runEnd) this.#runs.splice(i + 1, 0, { ...run, seq: end, count: runEnd - end });
+      run.seq = Math.max(run.seq, seq);
+      run.count = Math.min(runEnd, end) - run.seq;
       run.untold = without(run.untold, neighbor);
     }
-  }
-
-  #dropOldest(): void {
-    this.#runs.splice(0, announcementsMax / 4);
   }
 }
 

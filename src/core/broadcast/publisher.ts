@@ -14,7 +14,7 @@ import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
 import type { PartIo } from "../part.js";
-import type { PeerSelf, PublishFailure } from "../peer-events.js";
+import type { PeerEventOf, PeerSelf, PublishFailure } from "../peer-events.js";
 import { Queue } from "../queue.js";
 import type { Signatures } from "../signatures.js";
 import type { StraightWay } from "../straight/straight.js";
@@ -46,15 +46,7 @@ export interface PublishRequest {
 }
 
 /** The result of a request, with its token. */
-export type PublisherEvent =
-  /** `neighbors`: how many neighbors the batch was sent to. 0: none is known to have it. */
-  | { readonly type: "published"; readonly token: number; readonly batch: Batch; readonly neighbors: number }
-  | {
-      readonly type: "publish-failed";
-      readonly token: number;
-      readonly code: PublishFailure;
-      readonly message: string;
-    };
+export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 
 /** The parts that the publisher uses. */
 export interface PublisherParts {

@@ -141,7 +141,8 @@ export class Trees {
     this.#share += (1 - this.#share) / 64;
     let tree = this.#trees.get(this.#self);
     if (tree === undefined || tree.readyAt > now) {
-      tree = this.#nearest(now, true) ?? tree ?? this.#planted(now) ?? this.#root(now, true, now);
+      // Peers that do not know a young tree yet flood the batch, which is still less than a flood by all.
+      tree = this.#nearest(now, true) ?? tree ?? this.#nearest(now, false) ?? this.#root(now, true, now);
       const isGrowing = this.#growTimer.isOn;
       // The budget runs out only for a peer that keeps publishing.
       const isWorthIt = mayGrow && tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
@@ -457,11 +458,6 @@ export class Trees {
     return nearest;
   }
 
-  /** A tree that some peers may not know yet. They flood the batch, which is still less than a flood by all. */
-  #planted(now: number): Tree | undefined {
-    return this.#nearest(now, false);
-  }
-
   #isOld(now: number, tree: Tree): boolean {
     return now - tree.heardAt >= lifeMs;
   }
@@ -477,43 +473,33 @@ export class Trees {
     return own;
   }
 
+  /** Adds a tree that this peer has just heard of. Its root counts as heard when the tree is ready. */
   #add(id: PeerId, epoch: number, isEager: boolean, readyAt: number): Tree {
-    if (this.#trees.size >= treesMax) this.#forgetOne();
-    const tree = newTree(id, epoch, this.#neighbors, isEager, readyAt);
-    tree.usedAt = ++this.#uses;
+    if (this.#trees.size >= treesMax) {
+      const oldest = [...this.#trees.values()].reduce((one, other) => (other.usedAt < one.usedAt ? other : one));
+      this.#trees.delete(oldest.id);
+    }
+    const tree: Tree = {
+      id,
+      epoch,
+      edges: this.#neighbors.map((neighbor) => newEdge(neighbor, isEager)),
+      distance: Number.POSITIVE_INFINITY,
+      parent: undefined,
+      readyAt,
+      activeAt: never,
+      publishedAt: never,
+      missedAt: never,
+      heardAt: readyAt,
+      usedAt: ++this.#uses,
+    };
     this.#trees.set(id, tree);
     return tree;
-  }
-
-  #forgetOne(): void {
-    let oldest: Tree | undefined;
-    for (const tree of this.#trees.values()) {
-      if (oldest === undefined || tree.usedAt < oldest.usedAt) oldest = tree;
-    }
-    if (oldest !== undefined) this.#trees.delete(oldest.id);
   }
 }
 
 /** The delay to a neighbor in whole milliseconds, at least one, so that each hop counts. */
 function latencyMs({ rttMs }: Neighbor): number {
   return Math.max(1, Math.round(rttMs / 2));
-}
-
-/** A tree that this peer has just heard of. Its root counts as heard when the tree is ready. */
-function newTree(id: PeerId, epoch: number, neighbors: readonly Neighbor[], isEager: boolean, readyAt: number): Tree {
-  return {
-    id,
-    epoch,
-    edges: neighbors.map((neighbor) => newEdge(neighbor, isEager)),
-    distance: Number.POSITIVE_INFINITY,
-    parent: undefined,
-    readyAt,
-    activeAt: never,
-    publishedAt: never,
-    missedAt: never,
-    heardAt: readyAt,
-    usedAt: 0,
-  };
 }
 
 function newEdge(neighbor: Neighbor, isEager: boolean): Edge {

@@ -5,6 +5,7 @@
  * network busy until others take it for dead. So a budget limits the number of entries that are read.
  */
 import type { Address } from "../address.js";
+import { countWhile } from "../binary-search.js";
 import type { PeerId } from "../identity.js";
 import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../message.js";
 import { Budget } from "../pace.js";
@@ -50,7 +51,8 @@ export function pageAfter<T extends { readonly id: PeerId | undefined; readonly 
   for (const one of all) {
     const key = entryKey(one);
     if (key <= after || (lowest.length > pageMax && key >= lowest[pageMax]!.key)) continue;
-    lowest.splice(placeOf(lowest, key), 0, { key, one });
+    const place = countWhile(lowest.length, (index) => lowest[index]!.key < key);
+    lowest.splice(place, 0, { key, one });
     if (lowest.length > pageMax + 1) lowest.pop();
   }
   const entries: DirectoryEntry[] = [];
@@ -63,17 +65,6 @@ export function pageAfter<T extends { readonly id: PeerId | undefined; readonly 
     entries.push(entry);
   }
   return { type: "directory-page", isLast: entries.length === lowest.length, entries };
-}
-
-function placeOf(sorted: readonly { readonly key: string }[], key: string): number {
-  let from = 0;
-  let to = sorted.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if (sorted[middle]!.key < key) from = middle + 1;
-    else to = middle;
-  }
-  return from;
 }
 
 /** The state of a neighbor without a record: a classic peer. */

@@ -149,12 +149,12 @@ export class DirectoryTable implements Members {
     const doubtful = this.#doubtful.get(id);
     this.#doubtful.delete(id);
     const before = doubtful === undefined ? this.statusOf(id) : "alive";
-    this.#take(known);
+    if (known !== undefined) this.#tally(known, -1);
     this.#notes.delete(id);
     this.#records.set(id, record);
     if (record.hasLeft)
       this.#note(now, record, { status: "left", since: now - agoMs, accusations: none, isTold: true });
-    this.#give(record);
+    this.#tally(record, 1);
     this.#tellPut(now, known ?? doubtful, before, record);
     return true;
   }
@@ -178,9 +178,9 @@ export class DirectoryTable implements Members {
 
   bury(now: number, record: PeerRecord, accusations: readonly Accusation[]): void {
     if (!this.isPresent(record.id)) return;
-    this.#take(record);
+    this.#tally(record, -1);
     this.#note(now, record, { status: "dead", since: now, accusations, isTold: true });
-    this.#give(record);
+    this.#tally(record, 1);
     this.#changed(now, "dead", record);
   }
 
@@ -189,7 +189,7 @@ export class DirectoryTable implements Members {
     if (this.#records.has(record.id) || this.#isFull()) return;
     this.#records.set(record.id, record);
     this.#note(now, record, { status: "dead", since: now - agoMs, accusations, isTold: true, isHearsay: true });
-    this.#give(record);
+    this.#tally(record, 1);
   }
 
   /** Others know this record as that of a present peer. If the death was hearsay, it is forgotten. */
@@ -218,7 +218,7 @@ export class DirectoryTable implements Members {
   remove(id: PeerId): void {
     const record = this.#records.get(id);
     if (record === undefined) return;
-    this.#take(record);
+    this.#tally(record, -1);
     this.#records.delete(id);
     this.#notes.delete(id);
   }
@@ -260,20 +260,12 @@ export class DirectoryTable implements Members {
     note.isTold = false;
   }
 
-  /** Removes an entry from the counters and versions. */
-  #take(record: PeerRecord | undefined): void {
-    if (record === undefined) return;
+  /** Adds an entry to the counters and versions (1), or removes it from them (-1). */
+  #tally(record: PeerRecord, sign: 1 | -1): void {
     const note = this.#notes.get(record.id);
-    const isEnded = note !== undefined && note.status !== "suspect";
-    if (isEnded) this.#ended--;
-    if (note?.isTold !== false) this.versions.remove(record.id, versionOf(record, note?.status === "dead"));
-  }
-
-  /** Adds an entry to the counters and versions. */
-  #give(record: PeerRecord): void {
-    const note = this.#notes.get(record.id);
-    if (note !== undefined && note.status !== "suspect") this.#ended++;
-    if (note?.isTold !== false) this.versions.add(record.id, versionOf(record, note?.status === "dead"));
+    if (note !== undefined && note.status !== "suspect") this.#ended += sign;
+    if (note?.isTold === false) return;
+    this.versions[sign === 1 ? "add" : "remove"](record.id, versionOf(record, note?.status === "dead"));
   }
 
   #tellPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {

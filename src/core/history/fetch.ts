@@ -194,11 +194,7 @@ export class Fetch {
   /** This peer will leave, so it no longer waits for slow trees. */
   hurry(now: number): void {
     this.#isHurried = true;
-    for (const missing of this.#missing.values()) {
-      for (const source of missing.sources) if (source.askedAt === undefined) source.dueAt = now;
-      missing.dueAt = now;
-      this.#timer.setBy(now);
-    }
+    for (const missing of this.#missing.values()) this.#askNow(now, missing);
   }
 
   /** A neighbor is gone. Others are asked at once for what it had not sent. */
@@ -218,7 +214,10 @@ export class Fetch {
   #lose(now: number, missing: Missing, isLost: (source: Source) => boolean): void {
     const wasAsked = missing.sources.some((source) => source.askedAt !== undefined && isLost(source));
     this.#keep(missing, (source) => !isLost(source));
-    if (!wasAsked) return;
+    if (wasAsked) this.#askNow(now, missing);
+  }
+
+  #askNow(now: number, missing: Missing): void {
     for (const source of missing.sources) if (source.askedAt === undefined) source.dueAt = now;
     missing.dueAt = now;
     this.#timer.setBy(now);

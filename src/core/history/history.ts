@@ -11,6 +11,7 @@
  */
 
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
+import { countWhile } from "../binary-search.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
@@ -517,13 +518,7 @@ export function gapOf(origin: PeerId, epoch: number, first: number, last: number
 
 /** The index of the first batch that begins with this number or a higher one. Mostly that is the end. */
 function placeOf(batches: readonly Kept[], seq: number): number {
-  let low = 0;
-  let high = batches.length;
-  if (high === 0 || batches[high - 1]!.batch.seq < seq) return high;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (batches[middle]!.batch.seq < seq) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  const { length } = batches;
+  if (length === 0 || batches[length - 1]!.batch.seq < seq) return length;
+  return countWhile(length, (index) => batches[index]!.batch.seq < seq);
 }

@@ -1,5 +1,7 @@
 /** Finds kept batches by topic, so that a subscription does not pay for the history of other topics. */
 
+import { countWhile } from "../binary-search.js";
+
 /** A page of sorted topics is split above this length. */
 const pageMax = 512;
 
@@ -82,15 +84,4 @@ class SortedTexts {
     const page = pages[number]!;
     return [number, countWhile(page.length, (i) => page[i]! < text)];
   }
-}
-
-/** The first index below `length` that fails the test, or else `length`: a binary search. */
-function countWhile(length: number, isBefore: (index: number) => boolean): number {
-  let [low, high] = [0, length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

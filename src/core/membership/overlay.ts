@@ -380,8 +380,7 @@ export class Overlay {
   #isStranger({ contact, address }: Handshake, expected: Contact): boolean {
     const { id } = contact!;
     if (id === expected.id || this.#views.addresses.includes(address)) return false;
-    for (const one of this.#ask.known()) if (one.id === id) return false;
-    return true;
+    return !this.#reconnect.isKnown((one) => one.id === id);
   }
 
   #hangUp(now: number, handshake: Handshake): void {
@@ -514,7 +513,8 @@ export class Overlay {
     const contact = handshake.contact!;
     this.#handshakes.remove(handshake);
     const { link, epoch, rttMs, capabilities } = handshake;
-    const neighbor = this.#views.addNeighbor(now, contact, link, epoch, ipOf(handshake), rttMs, capabilities);
+    const ip = ipOf(handshake);
+    const neighbor = this.#views.addNeighbor({ contact, link, epoch, since: now, ip, rttMs, capabilities });
     this.#isAlone = false;
     this.#io.emit(now, { type: "neighbor-up", neighbor });
     this.#joined(now);

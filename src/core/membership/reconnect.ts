@@ -119,7 +119,7 @@ export class Reconnect {
     const isCutOff =
       lost === undefined || (isVacated && (lost.contact.id !== contact!.id || lost.epoch !== epoch))
         ? // Without full directories nearly all peers are unknown. Thousands of them must not link to the same three.
-          (calls > 1 || this.#ask.knowsAll) && !this.#isKnown(({ id }) => id === contact!.id)
+          (calls > 1 || this.#ask.knowsAll) && !this.isKnown(({ id }) => id === contact!.id)
         : // A restarted process has joined by itself.
           lost.contact.id === contact!.id && lost.epoch === epoch;
     if (!isCutOff) this.#places.delete(address);
@@ -138,7 +138,7 @@ export class Reconnect {
       const pauseMs = Math.min(pauseMaxMs, Math.max(pauseMinMs, Math.ceil((now - since) * pauseShare)));
       place.callAt = now + jittered(this.#io.random, isVacated ? this.#startPauseMs : pauseMs);
       const isSuccessor = (one: Contact): boolean => one.address === address && one.id !== lost?.contact.id;
-      if (now - since > forgetMs || ((lost === undefined || isVacated) && this.#isKnown(isSuccessor))) {
+      if (now - since > forgetMs || ((lost === undefined || isVacated) && this.isKnown(isSuccessor))) {
         this.#places.delete(address);
       } else if (lost === undefined && !isVacated && this.#io.timers.isOverloaded) {
         // The record of the peer there is most likely on its way.
@@ -159,7 +159,8 @@ export class Reconnect {
     return Math.min(pauseMaxMs, Math.max(pauseMinMs, startPausePerPeerMs * [...this.#ask.known()].length));
   }
 
-  #isKnown(isIt: (one: Contact) => boolean): boolean {
+  /** Whether a living peer fits this test. */
+  isKnown(isIt: (one: Contact) => boolean): boolean {
     for (const one of this.#ask.known()) if (isIt(one)) return true;
     return false;
   }

@@ -81,20 +81,12 @@ export class Views {
   }
 
   /** Adds a neighbor, in the lowest free slot. */
-  addNeighbor(
-    now: number,
-    contact: Contact,
-    link: LinkId,
-    epoch: number,
-    ip: string,
-    rttMs: number,
-    capabilities = 0,
-  ): Neighbor {
+  addNeighbor(linked: Omit<Neighbor, "slot">): Neighbor {
     let slot = 0;
     while (this.neighbors[slot]?.slot === slot) slot++;
-    const neighbor = { contact, link, slot, epoch, since: now, ip, rttMs, capabilities };
+    const neighbor = { ...linked, slot };
     this.neighbors.splice(slot, 0, neighbor);
-    this.forget(contact.id);
+    this.forget(linked.contact.id);
     return neighbor;
   }
 
@@ -217,17 +209,13 @@ export class Views {
    */
   tryNext(preferred?: Contact): Contact | Address | undefined {
     const isUntried = (one: Contact | Address) => !this.#tried.has(keyOf(one));
-    const addresses =
-      this.isShort || this.passive.length === 0 ? this.addresses.filter((one) => !this.#isNeighbor(one)) : [];
+    const isUnlinked = (one: Address) => this.neighbors.every(({ contact }) => contact.address !== one);
+    const addresses = this.isShort || this.passive.length === 0 ? this.addresses.filter(isUnlinked) : [];
     const untried = this.passive.filter(isUntried);
     const isOffered = preferred !== undefined && untried.includes(preferred);
     const next = isOffered ? preferred : (this.#anyOf(untried) ?? this.#anyOf(addresses.filter(isUntried)));
     if (next !== undefined) this.#tried.add(keyOf(next));
     return next;
-  }
-
-  #isNeighbor(address: Address): boolean {
-    return this.neighbors.some(({ contact }) => contact.address === address);
   }
 
   markTried(id: PeerId): void {

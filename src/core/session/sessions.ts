@@ -9,7 +9,7 @@ import type { StandingLink } from "../links/standing-links.js";
 import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
 import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
-import type { DirectFailure, PeerSelf, UnansweredReason } from "../peer-events.js";
+import type { DirectFailure, PeerEventOf, PeerSelf, UnansweredReason } from "../peer-events.js";
 import { never, type Timer } from "../timers.js";
 import { Dialer, type DialerEvent } from "./dialer.js";
 import { reliableLimits } from "./lane.js";
@@ -30,15 +30,7 @@ export interface DirectRequest extends ReliableMessages {
 }
 
 /** Events of the sessions. */
-export type SessionEvent =
-  | { readonly type: "direct"; readonly message: Direct }
-  /** A question has its answer, or the reason why it was refused. */
-  | { readonly type: "answered"; readonly token: number; readonly message: Direct }
-  | { readonly type: "unanswered"; readonly token: number; readonly reason: UnansweredReason }
-  /** The receiver has acknowledged the messages. */
-  | { readonly type: "sent"; readonly token: number }
-  | { readonly type: "send-failed"; readonly token: number; readonly code: DirectFailure }
-  | DialerEvent;
+export type SessionEvent = PeerEventOf<"direct" | "answered" | "unanswered" | "sent" | "send-failed"> | DialerEvent;
 
 /** The budget for {@link Sessions.prepareLink}. With it, 64 peers spend a tenth of a core on handshakes. */
 const preparationsPerSecond = 0.2;

@@ -5,6 +5,7 @@
  * The invariant: an entry under that prefix that is not later than the roster, and not listed in it, was untracked. The
  * owner signs a roster like any entry. So every peer can drop such entries, however long it was away.
  */
+import { countWhile } from "../binary-search.js";
 import { type Entry, valueMaxBytes } from "../message.js";
 import { wordOfText } from "../sync/versions.js";
 import { nameOf, rosterMap } from "./entry.js";
@@ -65,12 +66,7 @@ function markOf(entry: Entry): number {
 
 function lists(marks: Uint8Array, mark: number): boolean {
   const view = new DataView(marks.buffer, marks.byteOffset, marks.length);
-  for (let low = 0, high = Math.floor(marks.length / markBytes); low < high; ) {
-    const middle = (low + high) >>> 1;
-    const found = view.getUint32(middle * markBytes);
-    if (found === mark) return true;
-    if (found < mark) low = middle + 1;
-    else high = middle;
-  }
-  return false;
+  const count = Math.floor(marks.length / markBytes);
+  const place = countWhile(count, (index) => view.getUint32(index * markBytes) < mark);
+  return place < count && view.getUint32(place * markBytes) === mark;
 }

@@ -8,7 +8,7 @@
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../message.js";
 import type { PartIo } from "../part.js";
-import type { PeerSelf } from "../peer-events.js";
+import type { PeerEventOf, PeerSelf } from "../peer-events.js";
 import { costs, type Job, Slices } from "../slices.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import type { ComparedVersions } from "../sync/versions.js";
@@ -25,9 +25,7 @@ import type { StoreLimit } from "./store.js";
 
 /** Events of the shared state. */
 export type StateEvent =
-  | { readonly type: "entry"; readonly entry: Entry }
-  /** This peer has received all entries that existed when it joined. Emitted once. */
-  | { readonly type: "state-known" }
+  | PeerEventOf<"entry" | "state-known">
   /** A neighbor that should have checked an entry has passed on a forged one. */
   | { readonly type: "forged-entry"; readonly neighbor: Neighbor };
 

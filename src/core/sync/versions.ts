@@ -29,23 +29,14 @@ export type ComparedVersions = Pick<Versions, "count" | "lower" | "upper" | "of"
 
 /** The versions of one set. */
 export class Versions {
+  /** The two halves of the sum over all versions. Read-only outside. */
+  lower = 0;
+  upper = 0;
   readonly #entries = new Map<PeerId, Entry>();
-  #lower = 0;
-  #upper = 0;
 
   /** How many ids have a version. */
   get count(): number {
     return this.#entries.size;
-  }
-
-  /** The lower 32 bits of the sum over all versions. */
-  get lower(): number {
-    return this.#lower;
-  }
-
-  /** The upper 32 bits of the sum over all versions. */
-  get upper(): number {
-    return this.#upper;
   }
 
   /** Adds to the version of an id. */
@@ -57,8 +48,8 @@ export class Versions {
       entry.upper = (entry.upper + upper) >>> 0;
       entry.parts++;
     }
-    this.#lower = (this.#lower + lower) >>> 0;
-    this.#upper = (this.#upper + upper) >>> 0;
+    this.lower = (this.lower + lower) >>> 0;
+    this.upper = (this.upper + upper) >>> 0;
   }
 
   /** Subtracts what was added. When all is subtracted, the id has no version. */
@@ -67,8 +58,8 @@ export class Versions {
     if (--entry.parts === 0) this.#entries.delete(id);
     entry.lower = (entry.lower - lower) >>> 0;
     entry.upper = (entry.upper - upper) >>> 0;
-    this.#lower = (this.#lower - lower) >>> 0;
-    this.#upper = (this.#upper - upper) >>> 0;
+    this.lower = (this.lower - lower) >>> 0;
+    this.upper = (this.upper - upper) >>> 0;
   }
 
   /** The lower half of an id's version; undefined if it has none. */
