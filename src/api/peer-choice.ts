@@ -14,6 +14,9 @@ export interface NativePeerState extends PeerState {
   readonly id: PeerId;
 }
 
+/** The options of `owner`. */
+export type OwnerOptions = { readonly where?: PeersWhere | undefined };
+
 /** Traits that a peer must have, all of them. */
 export interface PeerTraitsWanted {
   /** One status, or a list of accepted ones. */

@@ -54,7 +54,7 @@ import { checkNames, choice } from "./option-names.js";
 import { ownerOf } from "./ownership.js";
 import { withWholes } from "./parts.js";
 import { PayloadCopies } from "./payload.js";
-import { isWanted, type NativePeerState, ownTags, type PeersWhere } from "./peer-choice.js";
+import { isWanted, type NativePeerState, type OwnerOptions, ownTags, type PeersWhere } from "./peer-choice.js";
 import type { Published } from "./publications.js";
 import type { Answer, Answers } from "./requests.js";
 import type { PeerRunner } from "./runner.js";
@@ -421,7 +421,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @param options - `where`: only peers with these traits can own the key. Must be the same at all peers
    * @throws HearsayError `bad-option`, also if peers know only their neighbors; `closed`
    */
-  owner(key: string, { where }: { readonly where?: PeersWhere | undefined } = {}): NativePeerState | undefined {
+  owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
+  // Twice: the compiler ignores the type parameters of overloads when it compares them, so a test double of release 0.2
+  // may return a `PeerState`.
+  owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
+  owner(key: string, { where }: OwnerOptions = {}): NativePeerState | undefined {
     this.#mustKnowAll("owner");
     return ownerOf(key, this.#candidates().filter(isWanted(where)));
   }
@@ -434,7 +438,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   follow(
     key: string,
-    listener: (owner: NativePeerState | undefined) => void,
+    listener: ((owner: NativePeerState | undefined) => void) & Bivariant,
     { where }: { readonly where?: PeersWhere | undefined } = {},
   ): () => void {
     this.#mustKnowAll("follow");

@@ -10,7 +10,7 @@ export const change: Change<SharedValue> = { map: "settings", key: "mode", value
 export const settings: Pick<Latest, "get" | "entries"> = { get: () => value, entries: () => [value] };
 export const room: Pick<Presence, "list"> = { list: () => [present] };
 
-type Used = Pick<Peer, "answer">;
+type Used = Pick<Peer, "answer" | "owner" | "follow">;
 const responders = new Map<string, Responder>();
 
 export class FakePeer implements Used {
@@ -18,8 +18,17 @@ export class FakePeer implements Used {
     responders.set(topic, responder);
     return () => responders.delete(topic);
   }
+  owner(): PeerState | undefined {
+    return state;
+  }
+  follow(_key: string, listener: (owner: PeerState | undefined) => void): () => void {
+    listener(state);
+    return () => {};
+  }
 }
 
 export const literal: Used = {
   answer: (topic: string, responder: Responder) => () => responders.set(topic, responder),
+  owner: () => state,
+  follow: (_key, listener: (owner: PeerState | undefined) => void) => () => listener(state),
 };

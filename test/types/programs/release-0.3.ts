@@ -137,3 +137,21 @@ await peer
   .then((nothing) => nothing);
 // @ts-expect-error
 message.headers.traceparent = "";
+
+// An owner has an id, also in a wrapper and in a double.
+export const ownerIds: (string[] | undefined)[] = ["a"].map((key) =>
+  peer
+    .owner(key)
+    ?.id.split("")
+    .map((one) => one),
+);
+export const idOfOwner = (owner: NonNullable<ReturnType<Peer["owner"]>>): string => owner.id;
+peer.follow("a", (owner) => owner?.id.split("").map((one) => one));
+export const owning: Pick<Peer, "owner" | "follow">[] = [
+  { owner: (...all) => peer.owner(...all), follow: (...all) => peer.follow(...all) },
+  {
+    owner: (key, options) => peer.owner(key, { where: options?.where }),
+    follow: (key, listener) => () => listener(peer.owner(key)),
+  },
+  { owner: peer.owner.bind(peer), follow: peer.follow.bind(peer) },
+];
