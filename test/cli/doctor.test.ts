@@ -1,11 +1,11 @@
 import { createPrivateKey } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { pathToFileURL } from "node:url";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { createSeed, type PeerOptions, type TlsOptions } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { TestAuthority } from "../net/security/test-authority.js";
@@ -70,6 +70,25 @@ test("with an env file, the shell's secret does not hide that the service has no
   const found = await doctor(withSecret, "--env-file", "open.env");
   expect(found.causes).toEqual(["problem reach secret-only-there"]);
   expect(found.text).toMatch(/not used: the shell's .*HEARSAY_SECRET/);
+});
+
+test("a config.txt of the folder does not hide that the service has no seeds", async () => {
+  const { address, network } = await startPeer({});
+  const list = join(workshop.folder, "config.txt");
+  writeFileSync(list, `${address}\n`);
+  onTestFinished(() => rmSync(list));
+  writeFileSync(join(workshop.folder, "bare.env"), `HEARSAY_NETWORK=${network}\n`);
+
+  const withFile = await doctor({}, "--env-file", "bare.env");
+  expect(withFile.causes).toEqual(["warning settings no-contacts"]);
+  expect(withFile.text).toContain("not used: this folder's config.txt");
+  expect(withFile.text).not.toContain(address);
+
+  const inShell = await doctor({});
+  expect(inShell).toMatchObject({ exitCode: 0, causes: ["warning settings no-contacts"] });
+  expect(inShell.text).toContain(`${address} is a peer of this network`);
+
+  expect((await doctor({}, "--env-file", "bare.env", "--config", "config.txt")).causes).toEqual([]);
 });
 
 test("it names misspelt variables, and lines that programs read differently", async () => {

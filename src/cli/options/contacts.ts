@@ -29,12 +29,17 @@ export async function readContacts(options: ContactOptions): Promise<Contacts> {
   const { config, seed, peer } = options;
   const seeds = seed ?? (config === undefined ? environment.seeds : undefined);
   const peers = peer ?? environment.peers;
-  const isNamed = seeds !== undefined || peers !== undefined;
-  const path = config ?? (!isNamed && existsSync(usualConfig) ? usualConfig : undefined);
+  const path = config ?? impliedConfig(options);
   // Not at the top: the help loads this file, and what it shares with the library also goes into `hearsay/sim`.
   const { readSeedsFile } = await import("../../storage/seeds-file.js");
   const listed = path === undefined ? [] : await readSeedsFile(path);
   return { seeds: [...new Set([...listed, ...(seeds ?? [])])], peers: peers ?? [] };
+}
+
+/** `config.txt`, if it exists and no option or variable names a seed, a peer or another file. */
+export function impliedConfig({ config, seed, peer }: ContactOptions): string | undefined {
+  const named = config ?? seed ?? peer ?? environment.seeds ?? environment.peers;
+  return named === undefined && existsSync(usualConfig) ? usualConfig : undefined;
 }
 
 /** Like {@link readContacts}, but throws a {@link Failure} if no seed or peer is named. */

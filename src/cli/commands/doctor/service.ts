@@ -13,7 +13,7 @@ import { isLocalIp } from "../../../net/socket-address.js";
 import { environment, listenPlace, reachableAddress } from "../../../runtime/environment.js";
 import { loadIdentity } from "../../../storage/identity-file.js";
 import { failureOf } from "../../failure.js";
-import { type Contacts, readContacts } from "../../options/contacts.js";
+import { type Contacts, impliedConfig, readContacts } from "../../options/contacts.js";
 import { secretOf } from "../../options/security.js";
 import type { VisitOptions } from "../../visit.js";
 import type { Findings } from "./findings.js";
@@ -62,7 +62,7 @@ async function readSettings(options: DoctorOptions, findings: Findings): Promise
     const ports = port === 0 ? [] : Array.from({ length: lastPort - port + 1 }, (_none, index) => port + index);
     const isOneInterface = host !== undefined && !isWildcard(joinAddress(host, 1)!);
     const listen = { ports, host: isOneInterface ? host : undefined };
-    settings = { ...(await readContacts(options)), network, advertise, ...listen };
+    settings = { ...(await contactsOf(options, findings)), network, advertise, ...listen };
   } catch (error) {
     const remedy = "correct this setting. The service does not start with it";
     findings.problem("settings", { cause: "bad-setting", text: failureOf(error).message, remedy });
@@ -86,6 +86,22 @@ async function readSettings(options: DoctorOptions, findings: Findings): Promise
     remedy: "put only the port into HEARSAY_LISTEN, and an outer address into HEARSAY_ADVERTISE",
   });
   return { ...settings, host: undefined };
+}
+
+/** A list in this folder may be unknown to the service: only commands read it unasked. */
+async function contactsOf(options: DoctorOptions, findings: Findings): Promise<Contacts> {
+  const implied = impliedConfig(options);
+  if (implied === undefined) return readContacts(options);
+  if (options.envFile !== undefined) {
+    findings.ok("settings", `not used: this folder's ${implied}. If the service reads it, add --config ${implied}`);
+    return { seeds: [], peers: [] };
+  }
+  findings.warning("settings", {
+    cause: "no-contacts",
+    text: `only this folder's ${implied} names seeds: commands read that file, but createPeer does not`,
+    remedy: `set HEARSAY_SEEDS for the service. If it reads the file, add --config ${implied} here`,
+  });
+  return readContacts(options);
 }
 
 function settingsText({ network, seeds, peers, ports, host, advertise }: Settings): string {
