@@ -18,6 +18,7 @@ import { columns } from "./figures.js";
 const loads = {
   message: { action: "publish", roles: { publisher: [0], reader: [1, 2, 3, 4, 5, 6, 7] } },
   request: { action: "request", roles: { caller: [0], responder: [1] } },
+  bystander: { action: "publishToOne", roles: { "publisher to one": [0], bystander: [2, 3, 4, 5, 6, 7] } },
   idle: { action: undefined, roles: { idle: [0, 1, 2, 3, 4, 5, 6, 7] } },
 } as const;
 

@@ -11,10 +11,12 @@ export async function connect({ options, place, ports }) {
     peers: place === 0 ? [] : [`127.0.0.1:${ports[0]}`],
   });
   if (place > 0) peer.listen("all", () => {});
+  if (place === 1) peer.listen("one", () => {});
   if (place === 1) peer.answer("echo", ({ payload }) => payload);
   return {
     ready: () => peer.ready({ atLeast: ports.length }),
     publish: (payload) => peer.publish("all", payload),
+    publishToOne: (payload) => peer.publish("one", payload),
     request: (payload) => peer.request("echo", payload),
   };
 }
