@@ -12,6 +12,7 @@ import { type Address, canonicalIp } from "../core/address.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
 import type { Message } from "../core/message.js";
+import { onBytes } from "./direct-reads.js";
 import type { Turned } from "./refusals.js";
 import type { Proof } from "./security/security.js";
 import { downReasonOf } from "./socket-address.js";
@@ -63,7 +64,7 @@ export abstract class Connection {
     this.remote = remote;
     this.isInbound = isInbound;
     this.socket = socket;
-    socket.on("data", (bytes) => this.take(bytes));
+    onBytes(socket, this.take.bind(this));
     socket.on("end", () => this.remoteEnded());
     socket.on("error", (error) => {
       this.#failure ??= downReasonOf(error);

@@ -156,13 +156,15 @@ export class Security {
     const server = createServer({
       ...optionsOf(this.#trust),
       allowHalfOpen: true,
+      // No timer: the socket would keep it after the handshake, and refresh it at each read and write. 0 means 2 minutes.
+      handshakeTimeout: -1,
       requestCert: true,
       rejectUnauthorized: false,
     });
     server.on("secureConnection", secured);
     server.on("tlsClientError", (error, socket) => {
       failed(socket, error);
-      // Node.js never closes the socket after a timeout.
+      // Node.js does not close the socket after every error.
       socket.destroy();
     });
     this.#server = server;
