@@ -17,7 +17,7 @@ export interface MessageId {
 export interface Content {
   readonly topic: string;
   readonly payload: Uint8Array;
-  /** One line of ASCII that travels beside the payload, such as headers. Release 0.2 passes it on unread. */
+  /** One line of ASCII that travels beside the payload, such as headers. */
   readonly note?: string | undefined;
 }
 
@@ -73,12 +73,12 @@ export const batchMax = 4_096;
 export const batchMaxBytes = 65_536;
 /** The most topics in one batch. */
 export const batchTopicsMax = 64;
-/** Notes travel in the unused places of a batch's list of topics. Each place holds this many bytes. */
-export const notePlaceBytes = 255;
+/** Limits for several messages with notes in one batch. Every release reads that much. */
+const notedMax = { topics: 32, noteBytes: 8_160 } as const;
 
 /** Whether a batch of so many messages and topics has room for notes of this length in all. */
 export function hasRoomForNotes(count: number, topics: number, noteBytes: number): boolean {
-  return noteBytes === 0 || noteBytes + count <= (batchTopicsMax - topics) * notePlaceBytes;
+  return noteBytes === 0 || (topics <= notedMax.topics && noteBytes + count <= notedMax.noteBytes);
 }
 
 /** The number of a batch's last message. */
@@ -97,6 +97,7 @@ export class NewBatch implements Batch {
   readonly topics: readonly string[];
   readonly notes: readonly string[] | undefined;
   readonly payloadBytes: number;
+  /** Its encoded form, once it is made. A `WeakMap` for that would slow down each collection of garbage. */
   #bytes: Uint8Array | undefined;
 
   /** @param contents - at least one; must not change afterwards */
@@ -121,7 +122,6 @@ export class NewBatch implements Batch {
     this.payloadBytes = payloadBytes + noteBytes;
   }
 
-  /** Its encoded form, once it is made. A `WeakMap` for that would slow down each collection of garbage. */
   get bytes(): Uint8Array | undefined {
     return this.#bytes;
   }

@@ -669,7 +669,10 @@ export const relayCapability = 64;
 export const undialableBit = 128;
 /** The capability bit of a peer that understands {@link TopicNews} and {@link Forward}, and compares the set `topics`. */
 export const topicsCapability = 256;
-/** The capability bit of a peer that takes {@link Direct} and {@link Receipt} on a standing link without a channel. */
+/**
+ * The capability bit of a peer that takes {@link Direct} and {@link Receipt} on a standing link without a channel, and
+ * reads notes as fields.
+ */
 export const sessionCapability = 512;
 /** The capability bits that a peer names to its neighbors. */
 export const peerCapabilities =

@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
 import type { Batch } from "../core/batch.js";
 import { type LinkId, progressBytes } from "../core/effects.js";
-import type { Message } from "../core/message.js";
+import { type Message, sessionCapability } from "../core/message.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 import type { ReadSlices } from "./read-slices.js";
@@ -148,6 +148,7 @@ export class NativeConnection extends Connection {
     const { proof } = this;
     const first = messages[0]!;
     this.#isIntroduced = true;
+    this.#writer.hasNoteFields = first.type === "hello" && (first.capabilities & sessionCapability) !== 0;
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {
       if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };

@@ -64,7 +64,11 @@ let lastFrame: Uint8Array;
 export class FrameWriter {
   /** Number of bytes that {@link take} will return. Only this class changes it. */
   bytes = 0;
+  /** Whether the reader takes notes as fields. Releases up to 0.3 do not. */
+  hasNoteFields = false;
   readonly #to = new ByteWriter();
+  /** A frame of another writer that is all that waits here. It is copied only if another one follows. */
+  #shared: Uint8Array | undefined;
 
   /**
    * Appends a message. A large batch is not copied, so the caller must hold it until its bytes are sent.
@@ -74,8 +78,11 @@ export class FrameWriter {
    */
   add(message: Message): void {
     const to = this.#to;
+    if (this.#shared !== undefined) to.copyFrame(this.#shared);
+    this.#shared = undefined;
     if (message === lastMessage) {
-      to.copyFrame(lastFrame);
+      if (this.bytes === 0) this.#shared = lastFrame;
+      else to.copyFrame(lastFrame);
       this.bytes += lastFrame.length;
       return;
     }
@@ -85,7 +92,9 @@ export class FrameWriter {
     try {
       codec.write(to, message);
       if ("batch" in message) {
-        const bytes = encodeBatch(message.batch);
+        // Broadcasts and signed frames travel on as they are, maybe to an older release.
+        const isForReader = message.type === "direct" && message.proof === undefined;
+        const bytes = encodeBatch(message.batch, isForReader && this.hasNoteFields);
         if (bytes.length >= referencedBytes) tail = bytes;
         else to.raw(bytes);
       } else if (to.bodyBytes > maxPlainBodyBytes) {
@@ -103,8 +112,10 @@ export class FrameWriter {
 
   /** Everything added since the last call, to be sent in this order. These bytes will not change. */
   take(): Uint8Array[] {
+    const shared = this.#shared;
+    this.#shared = undefined;
     this.bytes = 0;
-    return this.#to.take();
+    return shared === undefined ? this.#to.take() : [shared];
   }
 }
 

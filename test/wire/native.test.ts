@@ -160,6 +160,18 @@ describe("a writer", () => {
     }
   });
 
+  test("hands over the frame of another link without a copy, and only once", () => {
+    const message = gossip(10);
+    const writers = [new FrameWriter(), new FrameWriter()];
+    const [[first], [second]] = writers.map((writer) => {
+      writer.add(message);
+      return writer.take();
+    });
+    expect(second).toEqual(first);
+    expect(second.buffer).toBe(first.buffer);
+    expect(writers[1].take()).toEqual([]);
+  });
+
   test("puts many small messages into one buffer, and sends a large batch as it is", () => {
     const writer = new FrameWriter();
     const large = gossip(50_000);

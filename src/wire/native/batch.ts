@@ -2,8 +2,7 @@
  * A batch as bytes. Its publisher encodes it once, and all others keep these bytes and pass them on. The messages are
  * checked when the batch arrives, and read only when they are needed.
  *
- * The notes of the messages follow the topics, as further topics that no message names. So a peer of release 0.2 checks
- * the signature of such a batch, passes it on whole, and delivers the payloads as they are.
+ * A note is a field of its message. For older releases there is a second form: see `legacy/notes-in-topics.ts`.
  */
 import type { Address } from "../../core/address.js";
 import {
@@ -13,7 +12,6 @@ import {
   batchTopicsMax,
   type Envelope,
   NewBatch,
-  notePlaceBytes,
   type Opener,
 } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
@@ -22,6 +20,7 @@ import { address as addressField } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";
 import { ByteWriter, putVarint } from "./byte-writer.js";
 import { seq as seqField } from "./fields.js";
+import { lengthWithNotes, notesIn, withNotes } from "./legacy/notes-in-topics.js";
 import { keptMemory, recycle, sharedMaxBytes } from "./memory.js";
 
 /**
@@ -32,20 +31,28 @@ const batchRoomBytes = 40_960;
 /** Room in a frame beside its batch: an id, a signature, and numbers that may grow each time a peer passes it on. */
 const frameRoomBytes = 160;
 
+/** Added to the number of topics if each message has a field for its note. */
+const noteFieldsFlag = 0x80;
+/** One line of ASCII. */
+const notePattern = /^[ -~]*$/;
+const noteDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
 /** Maximum size of a frame with a batch, in a network with this largest payload. */
 export function batchFrameMaxBytes(maxPayloadBytes: number): number {
   return Math.max(maxPayloadBytes, batchMaxBytes) + batchRoomBytes + frameRoomBytes;
 }
 
 /**
- * The bytes of a batch, the same at each call. Neither they nor the batch may change afterwards.
+ * The bytes of a batch. Neither they nor the batch may change afterwards.
  *
+ * @param mayHaveNoteFields - whether only peers that know this form will read them. If not, they are the same at each call
  * @throws RangeError for a batch that every reader would refuse
  */
-export function encodeBatch(batch: Batch): Uint8Array {
-  if (batch instanceof ReceivedBatch) return batch.bytes;
-  if (!(batch instanceof NewBatch)) return encoded(batch, contentBytes(batch));
-  batch.bytes ??= encoded(batch, contentBytes(batch));
+export function encodeBatch(batch: Batch, mayHaveNoteFields = false): Uint8Array {
+  if (batch instanceof ReceivedBatch && (mayHaveNoteFields || !batch.hasNoteFields)) return batch.bytes;
+  if (mayHaveNoteFields && batch.notes !== undefined) return encoded(batch, true).bytes;
+  if (!(batch instanceof NewBatch)) return encoded(batch, false).bytes;
+  batch.bytes ??= encoded(batch, false).bytes;
   return batch.bytes;
 }
 
@@ -56,21 +63,28 @@ export function encodeBatch(batch: Batch): Uint8Array {
  */
 export function sealedBatch(batch: Batch, proofOf?: (bytes: Uint8Array) => Uint8Array): Batch {
   const isSigned = proofOf !== undefined;
-  const messageBytes = contentBytes(batch);
-  const bytes = encoded(batch, messageBytes, isSigned ? proofBytes : 0);
-  const end = bytes.length - (isSigned ? proofBytes : 0);
+  const { bytes, layout } = encoded(batch, false, isSigned ? proofBytes : 0);
+  const end = bytes.length - proofBytes;
   if (isSigned) bytes.set(proofOf(bytes.subarray(0, end)), end);
-  return new ReceivedBatch(batch, bytes, end - messageBytes, isSigned);
+  return new ReceivedBatch(batch, bytes, layout, isSigned);
+}
+
+/** Where the messages are in the bytes of a batch, and which fields they have beside their payloads. */
+interface Layout {
+  readonly messagesAt: number;
+  readonly hasIndexes: boolean;
+  readonly hasNoteFields: boolean;
 }
 
 const heads = new ByteWriter();
 
 /** @param spareBytes - room after the messages */
-function encoded(batch: Batch, messageBytes: number, spareBytes = 0): Uint8Array {
+function encoded(batch: Batch, hasNoteFields: boolean, spareBytes = 0): { bytes: Uint8Array; layout: Layout } {
   const { messages, notes } = batch;
-  const topics = notes === undefined ? batch.topics : [...batch.topics, ...placesOf(notes)];
-  if (messages.length > batchMax || topics.length > batchTopicsMax) {
-    throw new RangeError(`a batch of ${messages.length} messages on ${topics.length} topics`);
+  const topics = notes === undefined || hasNoteFields ? batch.topics : withNotes(batch.topics, notes);
+  const listed = notes === undefined ? topics.length : lengthWithNotes(batch.topics, notes);
+  if (messages.length > batchMax || listed > batchTopicsMax) {
+    throw new RangeError(`a batch of ${messages.length} messages on ${listed} topics`);
   }
   const head = heads.alone((to) => {
     to.peerId(batch.origin);
@@ -78,64 +92,76 @@ function encoded(batch: Batch, messageBytes: number, spareBytes = 0): Uint8Array
     seqField.write(to, batch.seq);
     to.varint(batch.publishedAt);
     addressField.write(to, batch.address);
-    to.u8(topics.length);
+    to.u8(topics.length + (hasNoteFields ? noteFieldsFlag : 0));
     for (let i = 0; i < topics.length; i++) to.text(topics[i]!);
     seqField.write(to, messages.length);
   });
+  const hasIndexes = topics.length > 1;
+  let messageBytes = hasIndexes ? messages.length : 0;
+  for (let i = 0; i < messages.length; i++) {
+    const { payload, note = "" } = messages[i]!;
+    messageBytes += varintBytes(payload.length) + payload.length;
+    if (hasNoteFields) messageBytes += varintBytes(note.length) + note.length;
+  }
   const bytes = keptMemory(head.length + messageBytes + spareBytes);
   bytes.set(head);
   let at = head.length;
   for (let i = 0; i < messages.length; i++) {
-    const { topic, payload } = messages[i]!;
-    if (topics.length > 1) bytes[at++] = topics.indexOf(topic);
+    const { topic, payload, note = "" } = messages[i]!;
+    if (hasIndexes) bytes[at++] = topics.indexOf(topic);
+    if (hasNoteFields) {
+      at = putVarint(bytes, at, note.length);
+      for (let place = 0; place < note.length; place++) bytes[at++] = note.charCodeAt(place);
+    }
     at = putVarint(bytes, at, payload.length);
     bytes.set(payload, at);
     at += payload.length;
   }
-  return bytes;
-}
-
-/** The notes as lines of one text, cut into pieces that fit the list of topics. */
-function placesOf(notes: readonly string[]): string[] {
-  const text = notes.join("\n");
-  const places: string[] = [];
-  for (let at = 0; at < text.length; at += notePlaceBytes) places.push(text.slice(at, at + notePlaceBytes));
-  return places;
-}
-
-function contentBytes({ topics, notes, messages }: Batch): number {
-  let bytes = topics.length > 1 || notes !== undefined ? messages.length : 0;
-  for (let i = 0; i < messages.length; i++) {
-    const { length } = messages[i]!.payload;
-    bytes += varintBytes(length) + length;
-  }
-  return bytes;
+  return { bytes, layout: { messagesAt: head.length, hasIndexes, hasNoteFields } };
 }
 
 function varintBytes(value: number): number {
   return value < 0x80 ? 1 : value < 0x4000 ? 2 : value < 0x20_0000 ? 3 : value < 0x1000_0000 ? 4 : 5;
 }
 
+function readProcess(from: ByteReader): Pick<Batch, "origin" | "epoch"> {
+  return { origin: from.peerId(), epoch: from.varint() };
+}
+
+function readAddressAndTopics(from: ByteReader): { address: Address; list: readonly string[]; hasNoteFields: boolean } {
+  const address = addressField.read(from);
+  const counted = from.u8();
+  const count = counted & ~noteFieldsFlag;
+  const list: string[] = [];
+  while (list.length < count) list.push(from.text());
+  if (count === 0 || count > batchTopicsMax) from.fail("too-many", `${count} topics`);
+  return { address, list, hasNoteFields: counted >= noteFieldsFlag };
+}
+
+function readNote(from: ByteReader): string {
+  const length = from.varint();
+  const note = length === 0 ? "" : noteDecoder.decode(from.view(length));
+  return notePattern.test(note) ? note : from.fail("bad-text", "a note that is not one line of ASCII");
+}
+
 /** Reads a batch that fills the rest of the body. */
 export function readBatch(from: ByteReader): ReceivedBatch {
   const start = from.at;
-  const origin = from.peerId();
-  const epoch = from.varint();
+  const { origin, epoch } = from.repeated(readProcess);
   const seq = seqField.read(from);
   const publishedAt = from.varint();
-  const address = addressField.read(from);
-  const topics: string[] = [];
-  for (let left = from.u8(); left > 0; left--) topics.push(from.text());
-  if (topics.length === 0 || topics.length > batchTopicsMax) from.fail("too-many", `${topics.length} topics`);
+  const { address, list, hasNoteFields } = from.repeated(readAddressAndTopics);
   const count = seqField.read(from);
   if (count > batchMax) from.fail("too-many", `${count} messages, of at most ${batchMax}`);
   if (!Number.isSafeInteger(seq + count)) from.fail("bad-number", "a sequence number beyond the last");
-  const messagesAt = from.at - start;
+  const layout = { messagesAt: from.at - start, hasIndexes: list.length > 1, hasNoteFields };
+  let notes: string[] | undefined = hasNoteFields ? [] : undefined;
   let payloadBytes = 0;
   let lastTopic = 0;
   for (let i = 0; i < count; i++) {
-    if (topics.length > 1) lastTopic = Math.max(lastTopic, from.u8());
-    if (lastTopic >= topics.length) from.fail("bad-value", "a topic that is not there");
+    if (layout.hasIndexes) lastTopic = Math.max(lastTopic, from.u8());
+    if (lastTopic >= list.length) from.fail("bad-value", "a topic that is not there");
+    notes?.push(readNote(from));
     const length = from.varint();
     if (length > from.maxPayloadBytes) {
       from.fail("too-long", `a payload of ${length} bytes, of at most ${from.maxPayloadBytes}`);
@@ -143,22 +169,20 @@ export function readBatch(from: ByteReader): ReceivedBatch {
     from.skip(length);
     payloadBytes += length;
   }
-  const isSigned = from.left > 0;
+  const isSigned = !hasNoteFields && from.left > 0;
   if (isSigned) from.skip(proofBytes);
   from.finish();
-  if (from.at - start > Math.max(from.maxPayloadBytes, batchMaxBytes) + batchRoomBytes) {
-    from.fail("too-long", `a batch of ${from.at - start} bytes`);
-  }
-  let notes: string[] | undefined;
-  if (lastTopic + 1 < topics.length) {
-    notes = topics
-      .splice(lastTopic + 1)
-      .join("")
-      .split("\n", count);
-    for (const { length } of notes) payloadBytes += length;
-  }
+  const payloadsMaxBytes = Math.max(from.maxPayloadBytes, batchMaxBytes);
+  if (from.at - start > payloadsMaxBytes + batchRoomBytes) from.fail("too-long", `a batch of ${from.at - start} bytes`);
+  const topics = lastTopic + 1 === list.length ? list : list.slice(0, lastTopic + 1);
+  if (notes !== undefined) {
+    // A relay may have to write the batch for an older release.
+    if (lengthWithNotes(list, notes) > batchTopicsMax) from.fail("too-long", "notes that do not fit into a batch");
+    if (payloadBytes > payloadsMaxBytes) from.fail("too-long", `payloads of ${payloadBytes} bytes`);
+  } else if (topics !== list) notes = notesIn(list, topics.length, count);
+  if (notes !== undefined) for (const { length } of notes) payloadBytes += length;
   const head = { origin, epoch, seq, count, publishedAt, address, topics, notes, payloadBytes };
-  return new ReceivedBatch(head, from.keep(start), messagesAt, isSigned);
+  return new ReceivedBatch(head, from.keep(start), layout, isSigned);
 }
 
 /** A batch in its encoded form. */
@@ -174,13 +198,14 @@ export class ReceivedBatch implements Batch {
   readonly payloadBytes: number;
   /** Whether the bytes end with a signature of all bytes before it. */
   readonly isSigned: boolean;
+  readonly hasNoteFields: boolean;
+  readonly #hasIndexes: boolean;
   readonly #messagesAt: number;
   /** Undefined after the memory was given back. */
   #bytes: Uint8Array | undefined;
   #holds = 1;
 
-  /** @param messagesAt - index of the first message in the bytes */
-  constructor(head: Omit<Batch, "messages" | "open">, bytes: Uint8Array, messagesAt: number, isSigned = false) {
+  constructor(head: Omit<Batch, "messages" | "open">, bytes: Uint8Array, layout: Layout, isSigned: boolean) {
     this.origin = head.origin;
     this.epoch = head.epoch;
     this.seq = head.seq;
@@ -192,7 +217,9 @@ export class ReceivedBatch implements Batch {
     this.payloadBytes = head.payloadBytes;
     this.#bytes = bytes;
     this.isSigned = isSigned;
-    this.#messagesAt = messagesAt;
+    this.hasNoteFields = layout.hasNoteFields;
+    this.#hasIndexes = layout.hasIndexes;
+    this.#messagesAt = layout.messagesAt;
   }
 
   /** The whole batch, as it travels. */
@@ -232,12 +259,12 @@ export class ReceivedBatch implements Batch {
 
   #read<Opened>(bytes: Uint8Array, opener: Opener<Opened>): Opened[] {
     const { seq, count, topics, notes } = this;
-    const hasIndexes = topics.length > 1 || notes !== undefined;
     const { buffer, byteOffset } = bytes;
     const messages: Opened[] = [];
     let at = this.#messagesAt;
     for (let i = 0; i < count; i++) {
-      const topic = topics[hasIndexes ? bytes[at++]! : 0]!;
+      const topic = topics[this.#hasIndexes ? bytes[at++]! : 0]!;
+      if (this.hasNoteFields) at += varintBytes(notes![i]!.length) + notes![i]!.length;
       let length = 0;
       // The length was checked when the batch arrived.
       for (let weight = 1; ; weight *= 0x80) {

@@ -17,6 +17,16 @@ const recentIds = new RecentTexts((bytes) => {
 });
 const recentTexts = new RecentTexts((bytes) => decoder.decode(bytes));
 
+/** Room for an address and some topics. */
+const repeatedMaxBytes = 128;
+
+/** What was last read at one place of a frame. `length` is 0 if its bytes are not remembered. */
+interface Repeated {
+  readonly bytes: Uint8Array;
+  length: number;
+  value: unknown;
+}
+
 /** Reads the body of a frame. One reader serves all frames of a connection. */
 export class ByteReader {
   /** Largest payload in bytes. It is checked where a payload is read. */
@@ -27,6 +37,7 @@ export class ByteReader {
   #start = 0;
   #end = 0;
   #isAlone = false;
+  readonly #repeated = new Map<unknown, Repeated>();
 
   constructor(maxPayloadBytes: number) {
     this.maxPayloadBytes = maxPayloadBytes;
@@ -98,6 +109,27 @@ export class ByteReader {
   /** Reads bytes as a text of this table. An error of the table is passed on. */
   known(table: RecentTexts, length: number): string {
     return table.read(this.#bytes, this.skip(length), this.at);
+  }
+
+  /**
+   * Reads fields that mostly have the bytes that they had last time on this connection, and then returns the same value.
+   *
+   * @param read - its result must depend on the bytes only, and must not be changed
+   */
+  repeated<Value>(read: (from: ByteReader) => Value): Value {
+    const bytes = this.#bytes;
+    const start = this.at;
+    const last = this.#repeated.get(read) ?? { bytes: new Uint8Array(repeatedMaxBytes), length: 0, value: undefined };
+    let same = 0;
+    while (same < last.length && last.bytes[same] === bytes[start + same]) same++;
+    if (same > 0 && same === last.length && start + same <= this.#end) this.at += same;
+    else {
+      last.value = read(this);
+      last.length = this.at - start > repeatedMaxBytes ? 0 : this.at - start;
+      for (let i = same; i < last.length; i++) last.bytes[i] = bytes[start + i]!;
+      this.#repeated.set(read, last);
+    }
+    return last.value as Value;
   }
 
   /** The next bytes, without a copy: read them at once, and don't keep them. */

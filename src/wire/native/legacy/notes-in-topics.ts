@@ -1,0 +1,25 @@
+/**
+ * Notes as further entries of a batch's list of topics, which no message names. Release 0.3 reads only this form, and
+ * it is the only one that release 0.2 verifies and passes on. So every batch that may reach such a peer as it is has it.
+ */
+import { maxTextBytes } from "../byte-writer.js";
+
+/** The topics, then the notes as lines of one text, cut into pieces that fit the list. */
+export function withNotes(topics: readonly string[], notes: readonly string[]): string[] {
+  const text = notes.join("\n");
+  const list = [...topics];
+  for (let at = 0; at < text.length; at += maxTextBytes) list.push(text.slice(at, at + maxTextBytes));
+  return list;
+}
+
+/** The length of the list that {@link withNotes} makes. */
+export function lengthWithNotes(topics: readonly string[], notes: readonly string[]): number {
+  let bytes = notes.length - 1;
+  for (let i = 0; i < notes.length; i++) bytes += notes[i]!.length;
+  return topics.length + Math.ceil(bytes / maxTextBytes);
+}
+
+/** The notes of `count` messages, in a list of which the first `topicCount` entries are topics. */
+export function notesIn(list: readonly string[], topicCount: number, count: number): string[] {
+  return list.slice(topicCount).join("").split("\n", count);
+}
