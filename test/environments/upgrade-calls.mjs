@@ -10,6 +10,7 @@ export async function startCalls(peer, name, faults) {
   const held = [];
 
   async function handle(call) {
+    if (call.headers.text !== call.text()) faults.push(`the call ${call.text()} came without its header`);
     if (call.text() === "hold") await new Promise((resolve) => held.push(resolve));
     // So that calls are under way when a peer drains.
     if (call.text() === "load") await sleep(10);
@@ -44,8 +45,8 @@ export async function startCalls(peer, name, faults) {
       ({ code }) => code,
     );
   // Neither is repeated, so no loss is hidden.
-  const request = (topic, text) => outcome(peer.request(topic, text));
-  const dispatch = (topic, text) => outcome(peer.dispatch(topic, text, { attempts: 1 }));
+  const request = (topic, text) => outcome(peer.request(topic, text, { headers: { text } }));
+  const dispatch = (topic, text) => outcome(peer.dispatch(topic, text, { attempts: 1, headers: { text } }));
 
   /** The last number of each name on `ticks`. */
   const ticks = {};

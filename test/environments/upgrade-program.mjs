@@ -26,11 +26,15 @@ async function peer({ name, file, hasCalls, ...options }) {
   peer.answer("echo", (question) => `${name}: ${question.text()}`);
   peer.setTags({ name });
 
+  /** Release 0.2 has none, but must deliver and pass on the messages that have some. */
+  const hasHeaders = "intercept" in peer;
   /** How many messages were heard of each name. */
   const heard = {};
   const listening = (async () => {
     for await (const message of peer.subscribe("load")) {
-      const [by, number] = message.text().split(" ");
+      const [by, number, kind] = message.text().split(" ");
+      const lacksHeader = kind === "with-headers" && hasHeaders && message.headers.number !== number;
+      if (lacksHeader) faults.push(`${number} of ${by} came without its header`);
       heard[by] = (heard[by] ?? 0) + 1;
       if (Number(number) !== heard[by]) faults.push(`${number} of ${by} came as number ${heard[by]}`);
     }
@@ -40,7 +44,8 @@ async function peer({ name, file, hasCalls, ...options }) {
   const publishing = (async () => {
     let count = 0;
     while (isPublishing) {
-      await peer.publish("load", `${name} ${++count} ${"x".repeat(100)}`, { allowAlone: true });
+      const text = `${name} ${++count} ${hasHeaders ? "with-headers" : "plain"} ${"x".repeat(100)}`;
+      await peer.publish("load", text, { allowAlone: true, ...(hasHeaders && { headers: { number: `${count}` } }) });
       await sleep(20);
     }
     return count;
