@@ -130,9 +130,10 @@ export class ReconcilePeer {
   }
 
   congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
-    this.#broadcast.congested(neighbor, isCongested);
-    this.#serve.congested(now, neighbor, isCongested);
-    this.#comparison.congested(neighbor, isCongested);
+    neighbor.isCongested = isCongested;
+    if (isCongested) return;
+    this.#serve.timeout(now);
+    this.#comparison.compare(neighbor);
   }
 
   confirmed(now: number, neighbor: Neighbor, askedAt: number): void {

@@ -154,7 +154,7 @@ export class SharedMaps implements MapSource, StateWatcher {
     return this.#schedule.wait(signal, ({ resolve, reject }) => {
       const { runner } = this.#schedule;
       const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
-      const sent = new Promise<FlushOutcome>((end) => runner.call(({ state }, now) => state.flush(now, end)));
+      const sent = new Promise<FlushOutcome>((end) => runner.call(({ state }, now) => state.flushes.begin(now, end)));
       Promise.all([sent, saved]).then(([outcome]) => {
         if (outcome !== "timeout") resolve();
         else reject(new HearsayError("timeout", `no other peer has confirmed the writes within ${flushTimeoutMs} ms`));
@@ -198,7 +198,7 @@ export class SharedMaps implements MapSource, StateWatcher {
       outcome = how;
     };
     if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
-    else runner.call(({ state }, now) => state.flush(now, end));
+    else runner.call(({ state }, now) => state.flushes.begin(now, end));
     // The files come first too, because a process that closes slowly is often killed. `close` reports their failures.
     const firstSaves = Promise.allSettled(Array.from(this.#kept.values(), ({ snapshot }) => snapshot.flush()));
     const feedsUntil = this.#schedule.now + feedingMaxMs;
@@ -234,7 +234,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   /** The unconfirmed keys of `latest` maps, by map. It stops at the first key of map number `mapsMax`. */
   #unconfirmedKeys(mapsMax = Number.POSITIVE_INFINITY): Map<string, string[]> {
     const found = new Map<string, string[]>();
-    for (const { entry } of this.#state.unconfirmed) {
+    for (const { entry } of this.#state.flushes.unconfirmed) {
       if (entry.kind !== "latest") continue;
       if (!found.has(entry.map)) found.set(entry.map, []);
       found.get(entry.map)!.push(entry.key);

@@ -16,7 +16,7 @@ import { isExpired } from "./message-note.js";
 import type { ReceivedMessage } from "./received-message.js";
 import { onlookers, type Reader as TopicReader } from "./routes.js";
 import type { TopicFilter, TopicMatch } from "./topic-filter.js";
-import { onAbort } from "./waiting.js";
+import { onAbort, type Wait } from "./waiting.js";
 
 /** Options of `peer.subscribe`. */
 export interface SubscribeOptions {
@@ -123,10 +123,7 @@ export interface SubscriptionOwner {
 
 type Next = IteratorResult<ReceivedMessage, undefined>;
 
-interface Reader {
-  resolve(result: Next | Promise<Next>): void;
-  reject(error: unknown): void;
-}
+type Reader = Wait<Next | Promise<Next>>;
 
 /** A {@link Subscription}, with the methods that the peer calls. */
 export class LiveSubscription implements Subscription, TopicReader {

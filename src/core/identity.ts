@@ -49,6 +49,8 @@ export interface Neighbor {
   readonly ip: string;
   /** The fastest recent round trip, in milliseconds. `keepalive.ts` measures it. */
   rttMs: number;
+  /** Whether it reads more slowly than this peer sends. Only `peer-core.ts` sets it. Default: false. */
+  isCongested?: boolean;
 }
 
 /** Whether a neighbor has named this capability bit in its hello. */

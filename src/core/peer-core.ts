@@ -413,17 +413,16 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   #congested(now: number, link: LinkId, isCongested: boolean): void {
     const neighbor = this.#parts.overlay.neighborOn(link);
     if (neighbor === undefined) return;
-    this.#parts.keepalive.congested(now, neighbor, isCongested);
-    this.#parts.broadcast.congested(neighbor, isCongested);
-    this.#parts.serve.congested(now, neighbor, isCongested);
-    this.#parts.comparison.congested(neighbor, isCongested);
-    this.#parts.topics.congested(now, neighbor, isCongested);
-    this.#parts.effects.notify({
-      type: "slow",
-      neighbor: this.#parts.keepalive.stateOf(neighbor),
-      isSlow: isCongested,
-    });
-    if (!isCongested) this.#parts.publisher.roomMade(now);
+    const { keepalive, serve, comparison, topics, effects, publisher } = this.#parts;
+    neighbor.isCongested = isCongested;
+    keepalive.congested(now, neighbor, isCongested);
+    if (!isCongested) {
+      serve.timeout(now);
+      comparison.compare(neighbor);
+      topics.roomMade(now);
+    }
+    effects.notify({ type: "slow", neighbor: keepalive.stateOf(neighbor), isSlow: isCongested });
+    if (!isCongested) publisher.roomMade(now);
   }
 
   renew(now: number, link: LinkId): boolean {

@@ -208,17 +208,17 @@ describe("what came by reconciliation", () => {
 
 describe("a congested neighbor", () => {
   test("gets announcements instead of messages, until it has caught up", () => {
-    const { broadcast, neighbors, publish, take } = peerWith(2);
-    broadcast.congested(neighbors[0]!, true);
+    const { neighbors, publish, take } = peerWith(2);
+    neighbors[0]!.isCongested = true;
     expect(publish(2, batch(0, 1))).toEqual([1]);
     expect(take().map(({ slot, message }) => [slot, message.type])).toEqual([[1, "gossip"]]);
-    broadcast.congested(neighbors[0]!, false);
+    neighbors[0]!.isCongested = false;
     expect(publish(4, batch(0, 2))).toEqual([0, 1]);
   });
 
   test("costs a bounded number of announcements, whatever is published", () => {
-    const { broadcast, neighbors, receive, runTo } = peerWith(2);
-    broadcast.congested(neighbors[0]!, true);
+    const { neighbors, receive, runTo } = peerWith(2);
+    neighbors[0]!.isCongested = true;
     for (let origin = 1; origin <= 5_000; origin++) {
       receive(2, 1, { type: "gossip", tree: idOf(1), round: 1, batch: batch(origin, 1) });
     }

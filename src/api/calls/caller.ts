@@ -39,8 +39,7 @@ type Payload = Uint8Array | string;
 /** The requests and jobs of one peer. */
 export class Caller {
   readonly providers: Providers;
-  readonly #sources: RequesterSources & JobSources;
-  readonly #counts: TopicCounts;
+  readonly #sources: CallerSources & RequesterSources & JobSources;
   readonly #copies: PayloadCopies;
   /** By topic. Each has unfinished jobs. */
   readonly #queues = new Map<string, JobQueues & { jobs: number }>();
@@ -49,7 +48,6 @@ export class Caller {
   #lastCall = 0;
 
   constructor(sources: CallerSources) {
-    const { id, schedule, requests, clockMs, report } = sources;
     this.providers = new Providers({
       ...sources,
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
@@ -59,18 +57,8 @@ export class Caller {
           call instanceof DispatchedJob && call.workerReturned(worker) ? call.number : [],
         ),
     });
-    const random = seededRandom(Number.parseInt(id.slice(-8), 16));
-    this.#sources = {
-      schedule,
-      requests,
-      clockMs,
-      providers: this.providers,
-      random,
-      report,
-      open: new BusyMap(),
-      parked: new Set(),
-    };
-    this.#counts = sources.counts;
+    const random = seededRandom(Number.parseInt(sources.id.slice(-8), 16));
+    this.#sources = { ...sources, providers: this.providers, random, open: new BusyMap(), parked: new Set() };
     this.#copies = new PayloadCopies(sources.maxPayloadBytes);
   }
 
@@ -154,7 +142,7 @@ export class Caller {
     const note = { ...noteOf(options, this.#sources.clockMs), call: ++this.#lastCall };
     const bytes = this.#copies.copy(payload);
     if (signal?.aborted) throw abortError(signal);
-    this.#counts.of(topic).requested++;
+    this.#sources.counts.of(topic).requested++;
     return { topic, payload: bytes, note, timeoutMs: timeLimit(timeoutMs), signal };
   }
 

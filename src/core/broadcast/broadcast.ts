@@ -36,7 +36,6 @@ export class Broadcast {
   readonly #io: PartIo<BroadcastEvent>;
   readonly #inquiryTimer: Timer;
   readonly #neighbors: Neighbor[] = [];
-  readonly #congested = new Set<Neighbor>();
   readonly #trees: Trees;
   readonly #announcements: Announcements;
   readonly #fetch: Fetch;
@@ -71,7 +70,8 @@ export class Broadcast {
 
   /** Whether any neighbor's link is free for a message. */
   get hasRoom(): boolean {
-    return this.#congested.size < this.#neighbors.length;
+    for (const neighbor of this.#neighbors) if (!neighbor.isCongested) return true;
+    return false;
   }
 
   /** All trees that this peer knows, in no particular order. */
@@ -92,7 +92,6 @@ export class Broadcast {
    */
   neighborDown(now: number, neighbor: Neighbor): void {
     this.#neighbors.splice(this.#neighbors.indexOf(neighbor), 1);
-    this.#congested.delete(neighbor);
     this.#announcements.neighborDown(neighbor);
     this.#fetch.neighborDown(now, neighbor);
     this.#trees.neighborDown(now, neighbor);
@@ -119,12 +118,6 @@ export class Broadcast {
   /** How many trees in use would need a repair without this neighbor. */
   usesOf(now: number, neighbor: Neighbor): number {
     return this.#trees.usesOf(now, neighbor);
-  }
-
-  /** A congested neighbor gets announcements only. */
-  congested(neighbor: Neighbor, isCongested: boolean): void {
-    if (isCongested) this.#congested.add(neighbor);
-    else this.#congested.delete(neighbor);
   }
 
   /** Spreads a batch of this peer. @returns the neighbors that it was sent to */
@@ -259,7 +252,7 @@ export class Broadcast {
     const lazy: Neighbor[] = [];
     for (const { neighbor, isEager } of tree.edges) {
       if (neighbor === from || expected?.holders.includes(neighbor)) continue;
-      if (isEager && !this.#congested.has(neighbor)) eager.push(neighbor);
+      if (isEager && !neighbor.isCongested) eager.push(neighbor);
       else lazy.push(neighbor);
     }
     if (eager.length > 0) {

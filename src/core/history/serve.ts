@@ -26,7 +26,6 @@ interface Asker {
   readonly wants: Map<string, Want>;
   /** Numbers sent since the neighbor last confirmed everything, by epoch. It may ask again for those under way. */
   readonly sent: Map<string, Ranges>;
-  isCongested: boolean;
   /** Limit for the bytes under way to this neighbor. */
   windowBytes: number;
   /** The fastest ack so far: about the round-trip time of the link. */
@@ -85,7 +84,6 @@ export class Serve {
     this.#askers.set(neighbor, {
       wants: new Map(),
       sent: new Map(),
-      isCongested: false,
       windowBytes: windowStartBytes,
       quickestMs: farthestMs,
       openBytes: 0,
@@ -95,12 +93,6 @@ export class Serve {
 
   neighborDown(neighbor: Neighbor): void {
     this.#askers.delete(neighbor);
-  }
-
-  /** A neighbor is sent nothing while its link is congested. */
-  congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
-    this.#askers.get(neighbor)!.isCongested = isCongested;
-    if (!isCongested) this.timeout(now);
   }
 
   /** A neighbor has received all that was sent before `askedAt`. */
@@ -134,7 +126,7 @@ export class Serve {
     if (!this.#timer.isOn) this.timeout(now);
   }
 
-  /** Sends as much as this millisecond allows. */
+  /** Sends as much as this millisecond allows. A congested neighbor gets nothing: call it again when that ends. */
   timeout(now: number): void {
     if (now > this.#at) this.#sentBytes = 0;
     this.#at = now;
@@ -142,7 +134,7 @@ export class Serve {
     for (let isDone = false; !isDone; ) {
       isDone = true;
       for (const [neighbor, asker] of [...this.#askers]) {
-        if (asker.wants.size === 0 || asker.isCongested || asker.openBytes >= asker.windowBytes) continue;
+        if (asker.wants.size === 0 || neighbor.isCongested || asker.openBytes >= asker.windowBytes) continue;
         if (this.#sentBytes >= sentMaxBytes) {
           this.#timer.set(now + 1);
           return;

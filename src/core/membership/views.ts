@@ -84,7 +84,7 @@ export class Views {
   addNeighbor(linked: Omit<Neighbor, "slot">): Neighbor {
     let slot = 0;
     while (this.neighbors[slot]?.slot === slot) slot++;
-    const neighbor = { ...linked, slot };
+    const neighbor = { ...linked, slot, isCongested: false };
     this.neighbors.splice(slot, 0, neighbor);
     this.forget(linked.contact.id);
     return neighbor;

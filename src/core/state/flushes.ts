@@ -30,6 +30,7 @@ interface Flush {
 
 /** One peer's unconfirmed writes, and the flushes that wait for them. */
 export class Flushes {
+  /** This peer's writes that no other peer has confirmed. */
   readonly unconfirmed = new Set<Held>();
   readonly #sources: FlushSources;
   /** The oldest comes first. */
@@ -51,12 +52,6 @@ export class Flushes {
       for (const feed of positions.keys()) feed.send(now);
       this.#sources.timer.setBy(now + flushTimeoutMs);
     }
-  }
-
-  /** A new neighbor gets the unconfirmed writes, and may complete the open flushes. */
-  neighborUp(now: number, feed: Feed): void {
-    this.extend(feed);
-    feed.send(now);
   }
 
   /** Lets the open flushes wait for all writes that this feed has now. */

@@ -17,7 +17,7 @@ import { type Arrival, Arrivals } from "./arrivals.js";
 import { type Held, rosterMap } from "./entry.js";
 import { type CopySource, Feed } from "./feed.js";
 import { FirstCopy } from "./first-copy.js";
-import { Flushes, type FlushOutcome } from "./flushes.js";
+import { Flushes } from "./flushes.js";
 import { LegacyCopy } from "./legacy-copy.js";
 import { unknownMaxMs } from "./owners.js";
 import { type Cause, type EntryRequest, Replica, type ReplicaSources } from "./replica.js";
@@ -62,6 +62,7 @@ const lastCostMax = 8_000;
 /** One peer's copy of the shared state. */
 export class SharedState implements ComparedSet {
   readonly replica: Replica;
+  readonly flushes: Flushes;
   watcher: StateWatcher | undefined;
   readonly #id: PeerId;
   readonly #sources: StateSources;
@@ -73,7 +74,6 @@ export class SharedState implements ComparedSet {
   readonly #arrivals = new Arrivals();
   readonly #firstCopy: FirstCopy;
   readonly #legacyCopies = new Map<Neighbor, LegacyCopy>();
-  readonly #flushes: Flushes;
   /** Copies that wait until the files are read. */
   readonly #postponed = new Map<Feed, CopyRequest["scope"]>();
   #filesUnread = 0;
@@ -96,7 +96,7 @@ export class SharedState implements ComparedSet {
       workTimer.clear();
       this.#slices.work(now);
     });
-    const flushTimer = addTimer("expire-flushes", (now) => this.#flushes.timeout(now));
+    const flushTimer = addTimer("expire-flushes", (now) => this.flushes.timeout(now));
     this.#slices = new Slices(sources.workLater ?? ((now) => workTimer.set(now + 1)));
     this.replica = new Replica({
       ...sources,
@@ -104,7 +104,7 @@ export class SharedState implements ComparedSet {
       epoch,
       slices: this.#slices,
       stored: (now, held, cause) => this.#stored(now, held, cause),
-      removed: (held) => this.#flushes.unconfirmed.delete(held),
+      removed: (held) => this.flushes.unconfirmed.delete(held),
       showing: (held, next, peer) => this.watcher?.showing(held, next, peer),
     });
     const count = (): number => this.size + this.#arrivals.size;
@@ -114,7 +114,7 @@ export class SharedState implements ComparedSet {
     const keeps = ({ neighbor }: Feed): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
     const hasKeeper = (): boolean | undefined =>
       [...feeds()].some(keeps) || sources.hasOthers() || (this.#firstCopy.isDone ? false : undefined);
-    this.#flushes = new Flushes({ timer: flushTimer, feeds, keeps, hasKeeper });
+    this.flushes = new Flushes({ timer: flushTimer, feeds, keeps, hasKeeper });
   }
 
   /** Number of entries, deleted keys included. */
@@ -165,16 +165,6 @@ export class SharedState implements ComparedSet {
     }
   }
 
-  /** See {@link Flushes.begin}. */
-  flush(now: number, end: (outcome: FlushOutcome) => void): void {
-    this.#flushes.begin(now, end);
-  }
-
-  /** This peer's writes that no other peer has confirmed. */
-  get unconfirmed(): ReadonlySet<Held> {
-    return this.#flushes.unconfirmed;
-  }
-
   /** Whether a neighbor is in the middle of reading many entries. */
   isFeeding(now: number): boolean {
     return [...this.#feeds.values()].some((feed) => feed.isRead(now));
@@ -190,7 +180,7 @@ export class SharedState implements ComparedSet {
 
   /** There is no other peer, so there is nothing to wait for. */
   alone(now: number): void {
-    this.#flushes.alone();
+    this.flushes.alone();
     this.#firstCopy.alone(now);
   }
 
@@ -199,10 +189,12 @@ export class SharedState implements ComparedSet {
       slices: this.#slices,
       send: this.#io.send,
       prove: (held, mustBeValid) => this.replica.prove(held, mustBeValid),
-      unconfirmed: this.unconfirmed,
+      unconfirmed: this.flushes.unconfirmed,
     });
     this.#feeds.set(neighbor, feed);
-    this.#flushes.neighborUp(now, feed);
+    // It gets the unconfirmed writes, and may complete the open flushes.
+    this.flushes.extend(feed);
+    feed.send(now);
     this.#firstCopy.neighborUp(now, neighbor);
     if (!feed.isLegacy || this.#firstCopy.isDone) return;
     this.#legacyCopies.set(neighbor, new LegacyCopy((message) => this.#io.send(neighbor.link, message)));
@@ -228,7 +220,7 @@ export class SharedState implements ComparedSet {
 
   /** A neighbor has answered the probe of its feed. */
   acked(now: number, neighbor: Neighbor, nonce: number): void {
-    this.#flushes.acked(now, this.#feeds.get(neighbor)!, nonce);
+    this.flushes.acked(now, this.#feeds.get(neighbor)!, nonce);
   }
 
   receive(now: number, neighbor: Neighbor, message: Entries | Copy | CopyOffer | CopyRequest): void {
@@ -324,7 +316,7 @@ export class SharedState implements ComparedSet {
     const held = this.replica.store.get(entry);
     if (!this.replica.matters(now, entry, held)) {
       const hasIt = held?.entry.time === entry.time && held.entry.origin === entry.origin;
-      if (hasIt && !this.unconfirmed.has(held)) feed.skip(held);
+      if (hasIt && !this.flushes.unconfirmed.has(held)) feed.skip(held);
     } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#judge(now, arrival, held);
     // The link proves who the neighbor is.
     else if (entry.origin === feed.neighbor.contact.id) this.replica.take(now, arrival, held, "unchecked");
@@ -356,15 +348,15 @@ export class SharedState implements ComparedSet {
   #stored(now: number, held: Held, cause: Cause): void {
     const { entry } = held;
     const arrival = typeof cause === "object" ? cause : undefined;
-    if (cause === "write") this.#flushes.unconfirmed.add(held);
-    else this.#flushes.unconfirmed.delete(held);
+    if (cause === "write") this.flushes.unconfirmed.add(held);
+    else this.flushes.unconfirmed.delete(held);
     for (const feed of this.#feeds.values()) {
       const { neighbor } = feed;
       const isWriter = neighbor.contact.id === entry.origin && neighbor.epoch === entry.epoch;
       if (arrival?.isNews === false || neighbor === arrival?.from || isWriter) continue;
       feed.add(held, cause === "write");
       // A roster stands in for tombstones that a flush waits for.
-      if (cause === "write" && entry.map === rosterMap) this.#flushes.extend(feed);
+      if (cause === "write" && entry.map === rosterMap) this.flushes.extend(feed);
     }
     if (this.#feeds.size > 0) this.#sendTimer.setBy(Math.max(now, this.#toldAt + holdMs));
     this.#tidyLater(now);

@@ -51,7 +51,6 @@ export interface ComparisonEvent {
 /** The state of one neighbor. */
 interface Side {
   readonly upAt: number;
-  isCongested: boolean;
   /** Answers that the neighbor may still get in this interval: a question of a few bytes can ask for everything. */
   answersLeft: number;
   readonly toldAllAt: Map<SetName, number>;
@@ -102,7 +101,7 @@ export class Comparison {
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
     const answersLeft = answersMax;
     const toldAllAt = new Map<SetName, number>();
-    this.#sides.set(neighbor, { upAt: now, isCongested: false, answersLeft, toldAllAt, last: undefined, lastAt: 0 });
+    this.#sides.set(neighbor, { upAt: now, answersLeft, toldAllAt, last: undefined, lastAt: 0 });
     this.stir(now);
     if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
     if (goesFirst) this.compare(neighbor);
@@ -111,12 +110,6 @@ export class Comparison {
   neighborDown(neighbor: Neighbor): void {
     this.#sides.delete(neighbor);
     if (this.#sides.size === 0) this.#timer.clear();
-  }
-
-  /** A congested neighbor is not compared with. When it has room again, a comparison follows at once. */
-  congested(neighbor: Neighbor, isCongested: boolean): void {
-    this.#sides.get(neighbor)!.isCongested = isCongested;
-    if (!isCongested) this.compare(neighbor);
   }
 
   /** Something has changed here, or is different elsewhere. After a quiet time the next comparison comes sooner. */
@@ -136,12 +129,12 @@ export class Comparison {
     for (const set of sets) this.#tellSum(neighbor, set);
   }
 
-  /** Compares with the next neighbor. */
+  /** Compares with the next neighbor that is not congested. */
   timeout(now: number): void {
     this.#timer.set(this.#nextTurn(now));
     for (const side of this.#sides.values()) side.answersLeft = answersMax;
     for (const [neighbor, side] of this.#sides) {
-      if (side.isCongested) continue;
+      if (neighbor.isCongested) continue;
       this.#sides.delete(neighbor);
       this.#sides.set(neighbor, side);
       this.compare(neighbor);

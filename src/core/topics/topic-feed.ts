@@ -34,7 +34,6 @@ interface Due {
   readonly wants: Map<PeerId, TopicHead>;
   readonly polls: Poll[];
   readonly acks: PollAck[];
-  isCongested: boolean;
 }
 
 /** The part of a frame that comes from the table. */
@@ -72,17 +71,11 @@ export class TopicFeed {
   neighborUp(neighbor: Neighbor): void {
     if (!isCapable(neighbor, topicsCapability)) return;
     const logs = { pushed: new Map(), wanted: new Map(), wants: new Map() };
-    this.#due.set(neighbor, { ...logs, polls: [], acks: [], isCongested: false });
+    this.#due.set(neighbor, { ...logs, polls: [], acks: [] });
   }
 
   neighborDown(neighbor: Neighbor): void {
     this.#due.delete(neighbor);
-  }
-
-  congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
-    const due = this.#due.get(neighbor);
-    if (due !== undefined) due.isCongested = isCongested;
-    if (!isCongested) this.#sendSoon(now);
   }
 
   /** Passes a new page on to all neighbors but `from`. */
@@ -104,7 +97,7 @@ export class TopicFeed {
   /** Asks a neighbor for the pages after this one. */
   want(now: number, neighbor: Neighbor, head: TopicHead): void {
     this.#due.get(neighbor)?.wants.set(head.id, head);
-    this.#sendSoon(now);
+    this.sendSoon(now);
   }
 
   /** A neighbor asks for the pages after this one. */
@@ -113,13 +106,13 @@ export class TopicFeed {
     if (due === undefined || this.#table.get(id)?.epoch !== epoch) return;
     due.pushed.delete(id);
     due.wanted.set(id, version + 1);
-    this.#sendSoon(now);
+    this.sendSoon(now);
   }
 
   /** Passes a poll on to all neighbors but `from`. */
   spreadPoll(now: number, poll: Poll, from?: Neighbor): void {
     for (const [neighbor, { polls }] of this.#due) if (neighbor !== from && polls.length < listMax) polls.push(poll);
-    this.#sendSoon(now);
+    this.sendSoon(now);
   }
 
   sendAck(now: number, neighbor: Neighbor, ack: PollAck): void {
@@ -127,7 +120,7 @@ export class TopicFeed {
     // The poller asks again for what is dropped here.
     if (due === undefined || due.acks.length >= listMax * listMax) return;
     due.acks.push(ack);
-    this.#sendSoon(now);
+    this.sendSoon(now);
   }
 
   /** Pushes whole logs, and begins at once. @returns the bytes that have gone out */
@@ -145,13 +138,14 @@ export class TopicFeed {
     for (const [neighbor, due] of this.#due) this.#send(now, neighbor, due);
   }
 
-  #sendSoon(now: number): void {
+  sendSoon(now: number): void {
     this.#timer.setBy(this.#throttle.nextAt(now));
   }
 
-  #send(now: number, { link }: Neighbor, due: Due): number {
+  #send(now: number, { link, isCongested }: Neighbor, due: Due): number {
+    if (isCongested) return 0;
     let sentBytes = 0;
-    while (!due.isCongested && sentBytes < turnMaxBytes) {
+    while (sentBytes < turnMaxBytes) {
       const load: Load = { pages: [], heads: [], bytes: 0 };
       this.#addPushed(load, due.pushed);
       this.#addWanted(load, due.wanted);
@@ -162,7 +156,7 @@ export class TopicFeed {
       this.#io.send(link, { type: "topics", pages, heads, wants, polls, acks });
       sentBytes += load.bytes;
     }
-    if (!due.isCongested) this.#timer.setBy(now + 1);
+    this.#timer.setBy(now + 1);
     return sentBytes;
   }
 

@@ -24,22 +24,15 @@ const tableMaxBytes = 536_870_912;
 const smallLogBytes = 16_384;
 
 /** The log of one process. */
-export interface TopicLog {
+interface Log {
   readonly epoch: number;
   /** With consecutive versions. The first one begins a snapshot. */
-  readonly pages: readonly TopicPage[];
-  /** An estimate of its memory. */
-  readonly bytes: number;
-  /** The entries up to the last complete change. Undefined until the first snapshot is whole. */
-  readonly topics: TopicSet | undefined;
-  /** The version that `topics` has; 0 before that. */
-  readonly version: number;
-}
-
-interface Log extends TopicLog {
   pages: TopicPage[];
+  /** An estimate of its memory. */
   bytes: number;
+  /** The entries up to the last complete change. Undefined until the first snapshot is whole. */
   topics: TopicSet | undefined;
+  /** The version that `topics` has; 0 before that. */
   version: number;
   /** Whether it counts in comparisons: its process is present. */
   isCompared: boolean;
@@ -64,7 +57,7 @@ export class TopicTable {
     return this.#besideLegacy.size > 0;
   }
 
-  get(id: PeerId): TopicLog | undefined {
+  get(id: PeerId): Readonly<Log> | undefined {
     return this.#logs.get(id);
   }
 
@@ -170,7 +163,7 @@ export function memoryOf(entries: TopicPage["entries"]): number {
 }
 
 /** The pages of a log from this version on, or all if the log begins later. */
-export function* pagesFrom({ pages }: TopicLog, version: number): Generator<TopicPage> {
+export function* pagesFrom({ pages }: Readonly<Log>, version: number): Generator<TopicPage> {
   for (let i = Math.max(0, version - pages[0]!.version); i < pages.length; i++) yield pages[i]!;
 }
 

@@ -208,8 +208,9 @@ export class Topics implements ComparedSet {
     this.#polls.review(now);
   }
 
-  congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
-    this.#feed.congested(now, neighbor, isCongested);
+  /** The link to a neighbor is no longer congested. */
+  roomMade(now: number): void {
+    this.#feed.sendSoon(now);
   }
 
   /** The neighbors have changed, or one of their records has. */
