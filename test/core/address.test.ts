@@ -47,6 +47,9 @@ describe("an address", () => {
     "a b:80",
     "-:80",
     "[12345::]:80",
+    "[::\t1]:80",
+    "[::1]/[]:80",
+    "[fe80::1%eth0]:80",
   ])("neither is %j", (text) => {
     expect(parseAddress(text)).toBeUndefined();
   });
