@@ -97,5 +97,21 @@ describe.skipIf(!hasBrowser())("six peers, of which one was killed, and two were
     await impostor.and(page.locator(":focus")).waitFor();
   });
 
+  test("publishes on the topic that is typed, and lists that topic whole", async () => {
+    const topic = "orders/europe/germany/berlin/customer-created";
+    const messages = one("p1").peer.subscribe(topic);
+    await page.getByPlaceholder("Topic", { exact: true }).fill(topic);
+    await page.getByLabel("Message to all peers").fill("tea");
+    expect(await page.locator("button:disabled").allInnerTexts()).toEqual([]);
+    await page.getByRole("button", { name: "Publish" }).click();
+    expect((await messages.next()).value?.text()).toBe("tea");
+    const listed = page.locator("li", { hasText: topic });
+    await listed.waitFor();
+    const clipped = await listed
+      .locator("*")
+      .evaluateAll((all) => all.filter((part) => part.scrollWidth > part.clientWidth).map((part) => part.textContent));
+    expect(clipped).toEqual([]);
+  });
+
   test("had no errors", () => expect(complaints).toEqual([]));
 });
