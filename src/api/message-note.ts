@@ -30,6 +30,8 @@ export interface Note {
    * `busy`: the question would have waited too long. Of a job: `credited` or `isolated`, the kind of its credit.
    */
   readonly state?: string | undefined;
+  /** Of a piece: the bytes of its stream up to its end, as credits count them. Release 0.3 has none. */
+  readonly position?: number | undefined;
   /** Of a question: how long its asker waits from now on. */
   readonly timeoutMs?: number | undefined;
   /** Of a failure: the topic or pattern of the handler that has thrown, unless there is a `detail`. */
@@ -108,6 +110,7 @@ export function readNote(text: string | undefined): Note | undefined {
     call: numberOf(fields.call),
     attempt: numberOf(fields.attempt),
     state: typeof state === "string" ? state : undefined,
+    position: numberOf(fields.position),
     timeoutMs: numberOf(fields.timeoutMs),
     handler: typeof handler === "string" ? handler : undefined,
     detail: typeof detail?.code === "string" ? (detail as ErrorDetail) : undefined,

@@ -15,7 +15,7 @@ import type { PeerId } from "../core/identity.js";
 import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
-import type { Flow } from "../core/session/reliable-lane.js";
+import type { Flow, ReliableMessages } from "../core/session/reliable-lane.js";
 import { controlTopic } from "./calls/control.js";
 import type { LiveQuestion } from "./calls/question.js";
 import { closedError, type ErrorDetail, HearsayError } from "./errors.js";
@@ -83,6 +83,8 @@ export type Miss = UnansweredReason | "no-handler" | "failed" | "expired";
 
 /** Waits for the reply to one question. The core calls it, so it must not call the core. */
 export interface Asked {
+  /** Whether it takes further replies, until it is forgotten. */
+  readonly staysOpen?: boolean;
   answered(payload: Bytes, note: Note | undefined): void;
   /** @param message - for people: what went wrong */
   missing(reason: Miss, message: string, note: Note | undefined): void;
@@ -91,6 +93,11 @@ export interface Asked {
 interface HowToAsk {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
+}
+
+interface HowToReply extends Pick<ReliableMessages, "flow" | "isBulk"> {
+  /** Ends when the reply has arrived. Without one (false), `close` does not wait for that either. */
+  readonly wait?: Wait<undefined> | false;
 }
 
 const ignored: Wait<undefined> = { resolve() {}, reject() {} };
@@ -137,6 +144,7 @@ export class Requests {
         publishedAt,
         answerWithinMs,
         isControl,
+        staysOpen: asked.staysOpen,
         flow,
       }),
     );
@@ -153,28 +161,19 @@ export class Requests {
     return this.#schedule.runner.call((core) => core.withdraw(token)) && this.#asked.delete(token);
   }
 
-  /**
-   * Replies to a question. The core tells the asker of a failure.
-   *
-   * @param wait - ends when the reply has arrived. Without one (false), `close` does not wait for that either
-   */
-  reply(
-    question: LiveQuestion,
-    kind: DirectKind,
-    payload: Uint8Array,
-    note?: string,
-    wait: Wait<undefined> | false = ignored,
-    // The refusal of an `ask` tells a peer that closes that the earlier questions have come.
-    flow: Flow | undefined = question.call ?? (kind === "no-handler" ? "question" : undefined),
-  ): void {
+  /** Replies to a question. The core tells the asker of a failure. */
+  reply(question: LiveQuestion, kind: DirectKind, payload: Uint8Array, note?: string, how?: HowToReply): void {
     // The asker learns that this peer has left or died.
     if (this.#schedule.isEnded) return;
     const { origin: to, epoch, address, seq: about, topic } = question;
     const token = ++this.#lastToken;
-    if (wait) this.#sending.set(token, wait);
+    if (how?.wait !== false) this.#sending.set(token, how?.wait ?? ignored);
+    // The refusal of an `ask` tells a peer that closes that the earlier questions have come.
+    const flow = how?.flow ?? question.call ?? (kind === "no-handler" ? "question" : undefined);
+    const contents = [{ topic, payload, note }];
     const asker = { id: to, epoch, address };
     this.#schedule.runner.call((core, now, publishedAt) =>
-      core.send(now, { token, to, kind, about, contents: [{ topic, payload, note }], publishedAt, asker, flow }),
+      core.send(now, { token, to, kind, about, contents, publishedAt, asker, flow, isBulk: how?.isBulk }),
     );
   }
 
@@ -243,8 +242,9 @@ export class Requests {
   }
 
   #answered(token: number, { kind, batch }: Direct): void {
-    const asked = this.#take(token);
+    const asked = this.#asked.get(token);
     if (asked === undefined) return;
+    if (!asked.staysOpen) this.#asked.delete(token);
     const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
     const note = readNote(batch.notes?.[0]);
     if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not begun the call", note);

@@ -19,6 +19,8 @@ export async function startCalls(peer, name, faults) {
 
   async function* pieces() {
     yield* [name, "and more"];
+    // More than a first credit, and large enough for slices.
+    for (let i = 0; i < 40; i++) yield `${i}`.padEnd(i * 1_000);
   }
 
   /** Resolves when all peers know of the subscriptions. */
@@ -88,6 +90,9 @@ export async function startCalls(peer, name, faults) {
     async stream(topic) {
       const texts = [];
       for await (const piece of peer.requestStream(`${topic}/pieces/all`)) texts.push(piece.text());
+      const rest = texts.splice(2);
+      const isWhole = rest.length === 40 && rest.every((text, i) => text === `${i}`.padEnd(i * 1_000));
+      if (!isWhole) faults.push(`the stream of ${topic} has wrong pieces`);
       return texts;
     },
     /** Returns how many peers it went to. */

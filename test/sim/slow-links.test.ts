@@ -91,6 +91,23 @@ for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
   });
 }
 
+seededRuns("small requests and a trickling stream pass a stream of small pieces", 3, async (randomSeed) => {
+  const { world, store, others } = await withNarrowUplink(randomSeed, 2, 60_000);
+  store.answer("ping", async function* () {
+    yield* ["po", "ng"];
+  });
+  store.answer("rows", async function* () {
+    for (let i = 0; i < 600; i++) yield new Uint8Array(1_000);
+  });
+  await world.run(1_000);
+  const rows = others[0].request("rows");
+  for (let i = 0; i < 8; i++) {
+    await world.until(world.sleep(300));
+    expect((await world.until(others[0].request("ping", "", { timeoutMs: 2_000 }))).text()).toBe("pong");
+  }
+  expect((await world.until(rows)).payload.length).toBe(600_000);
+});
+
 const uploads = {
   request: (from, _to, payload) => from.request("upload", payload),
   ask: (from, to, payload) => from.ask("upload", payload, { to: to.id }),

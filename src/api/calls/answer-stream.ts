@@ -1,24 +1,27 @@
-/** Reads the answer of a responder that streams. Each piece is the answer to a question, so the reader sets the pace. */
+/** Reads the answer of a responder that streams. The responder pushes pieces against this reader's credit in bytes. */
+import { Queue } from "../../core/queue.js";
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
-import { writeNote } from "../message-note.js";
+import { type Note, writeNote } from "../message-note.js";
 import { checkWhole } from "../parts.js";
-import { joined } from "../payload.js";
+import { type Bytes, joined } from "../payload.js";
 import type { NativePeerState } from "../peer-choice.js";
 import { Answer } from "../requests.js";
 import { onAbort } from "../waiting.js";
 import { type CallRequest, type CallSources, cancel, errorOf } from "./call.js";
 import { contentOf } from "./control.js";
+import { pullsAheadOf } from "./legacy/pulled-pieces.js";
 
-/** The responder runs at most this many pieces ahead of the reader, and this many bytes if they keep their size. */
-const aheadMax = 16;
-const creditBytes = 2_097_152;
+/** The window begins with room for so many pieces like the first. It doubles whenever the reader has to wait. */
+const firstWindowPieces = 16;
+/** Two of the largest pieces: one is on its way while the other is read. */
+const windowMaxBytes = 2_097_152;
+/** One credit is on its way while the other is used. Each may exceed the window by one piece. */
+const creditsMax = 2;
 
-type End = "end" | { readonly error: unknown };
-
-/** A question for the next piece. */
-interface Pull {
-  token: number;
-  reply: Answer | End | undefined;
+/** A `next` question. */
+interface Credit {
+  readonly token: number;
+  isUsed: boolean;
 }
 
 /** The pieces of one answer. It must be read once, at once. */
@@ -26,21 +29,27 @@ export class AnswerStream {
   readonly #request: CallRequest;
   readonly #sources: CallSources;
   readonly #peer: NativePeerState;
-  readonly #pieces: Answer[] = [];
-  readonly #pulls: Pull[] = [];
-  /** The size of the recent pieces, leaning to the largest. */
-  #pieceBytes = 0;
+  readonly #pieces = new Queue<{ readonly answer: Answer; readonly position: number }>();
+  readonly #credits = new Queue<Credit>();
+  /** 0, unless the responder runs release 0.3. */
+  readonly #pullsAhead: number;
+  #windowBytes: number;
+  /** Positions in the stream. */
+  #readUpTo = 0;
+  #receivedUpTo = 0;
+  #grantedUpTo = 0;
   /** What follows the pieces. */
-  #end: End | undefined;
+  #end: "end" | { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  /** @param first - undefined if the stream is empty */
-  constructor(request: CallRequest, sources: CallSources, peer: NativePeerState, first: Answer | undefined) {
+  /** Begins with the reply to the request itself. */
+  constructor(request: CallRequest, sources: CallSources, peer: NativePeerState, payload: Bytes, note: Note) {
     this.#request = request;
     this.#sources = sources;
     this.#peer = peer;
-    if (first === undefined) this.#end = "end";
-    else this.#take(first);
+    this.#pullsAhead = note.position === undefined ? pullsAheadOf(payload.length) : 0;
+    this.#windowBytes = Math.min(windowMaxBytes, firstWindowPieces * (note.position ?? 0));
+    this.#take(payload, note);
   }
 
   /** The reader gets this error after the pieces that are here. */
@@ -55,7 +64,7 @@ export class AnswerStream {
     const { signal } = this.#request;
     open.set(this.#request.note.call, this);
     const stopWatching = onAbort(signal, () => {
-      this.#pieces.length = 0;
+      this.#pieces.takeAll();
       this.#end = undefined;
       this.fail(abortError(signal!));
       this.#stop();
@@ -63,9 +72,13 @@ export class AnswerStream {
     try {
       for (;;) {
         if (schedule.isEnded) this.fail(errorOf("closed", "", "", this.#peer));
-        this.#pullAhead();
-        if (this.#pieces.length > 0) yield this.#pieces.shift()!;
-        else if (this.#end === "end") return;
+        if (this.#pieces.size === 0) this.#windowBytes = Math.min(windowMaxBytes, 2 * this.#windowBytes);
+        while (this.#end === undefined && this.#needsCredit()) this.#grant(this.#readUpTo + this.#windowBytes);
+        const piece = this.#pieces.shift();
+        if (piece !== undefined) {
+          this.#readUpTo = piece.position;
+          yield piece.answer;
+        } else if (this.#end === "end") return;
         else if (this.#end !== undefined) throw withCurrentStack(this.#end.error);
         else {
           const stopTimer = schedule.after(pieceMaxMs, () => this.#timeOut());
@@ -98,38 +111,41 @@ export class AnswerStream {
     return new Answer(this.#peer, joined(pieces.map(({ payload }) => payload)), pieces[0]);
   }
 
-  #pullAhead(): void {
-    const ahead = Math.max(2, Math.min(aheadMax, creditBytes / this.#pieceBytes));
-    while (this.#end === undefined && this.#pieces.length + this.#pulls.length < ahead) this.#pull();
+  #needsCredit(): boolean {
+    const credits = this.#credits;
+    while (credits.first?.isUsed) this.#sources.requests.forget(credits.shift()!.token);
+    if (this.#pullsAhead > 0) return this.#pieces.size + credits.size < this.#pullsAhead;
+    const aheadBytes = Math.max(this.#grantedUpTo, this.#receivedUpTo) - this.#readUpTo;
+    // Not for each piece: a credit costs as much as a small one.
+    return credits.size < creditsMax && aheadBytes <= 0.75 * this.#windowBytes;
   }
 
-  #pull(): void {
+  #grant(upTo: number): void {
     const { topic, note } = this.#request;
-    const pull: Pull = { token: 0, reply: undefined };
-    this.#pulls.push(pull);
-    const content = { ...contentOf({ type: "next", call: note.call }), note: writeNote({ call: note.call }) };
-    pull.token = this.#sources.requests.question(this.#peer.id, content, Number.POSITIVE_INFINITY, {
-      answered: (payload, itsNote) =>
-        this.#replied(pull, itsNote?.state === "end" ? "end" : new Answer(this.#peer, payload, itsNote)),
-      missing: (reason, message, itsNote) =>
-        this.#replied(pull, { error: errorOf(reason, message, topic, this.#peer, itsNote) }),
+    const { call } = note;
+    // The number in the note keeps the replies to all credits in order.
+    const content = { ...contentOf({ type: "next", call, upTo }), note: writeNote({ call }) };
+    const token = this.#sources.requests.question(this.#peer.id, content, Number.POSITIVE_INFINITY, {
+      staysOpen: this.#pullsAhead === 0,
+      answered: (payload, itsNote) => {
+        credit.isUsed ||= (itsNote?.position ?? upTo) >= upTo;
+        this.#take(payload, itsNote);
+      },
+      missing: (reason, message, itsNote) => this.fail(errorOf(reason, message, topic, this.#peer, itsNote)),
     });
+    const credit: Credit = { token, isUsed: false };
+    this.#credits.push(credit);
+    this.#grantedUpTo = upTo;
   }
 
-  /** A small reply may pass a large one, so replies count in the order of their pulls. */
-  #replied(pull: Pull, reply: Answer | End): void {
-    pull.reply = reply;
-    for (let next = this.#pulls[0]?.reply; next !== undefined; next = this.#pulls[0]?.reply) {
-      this.#pulls.shift();
-      if (!(next instanceof Answer)) this.#end ??= next;
-      else if (this.#end === undefined) this.#take(next);
+  #take(payload: Bytes, note: Note | undefined): void {
+    if (note?.state === "end") this.#end ??= "end";
+    // A responder that has taken this peer for dead sends its unconfirmed pieces again.
+    else if (this.#end === undefined && (note?.position ?? Number.POSITIVE_INFINITY) > this.#receivedUpTo) {
+      this.#receivedUpTo = note?.position ?? 0;
+      this.#pieces.push({ answer: new Answer(this.#peer, payload, note), position: this.#receivedUpTo });
     }
     this.#wake?.();
-  }
-
-  #take(piece: Answer): void {
-    this.#pieces.push(piece);
-    this.#pieceBytes = Math.max(piece.payload.length, this.#pieceBytes / 2);
   }
 
   #timeOut(): void {
@@ -141,7 +157,7 @@ export class AnswerStream {
   #stop(): void {
     const { open, requests } = this.#sources;
     if (!open.delete(this.#request.note.call)) return;
-    for (const { token } of this.#pulls) requests.forget(token);
+    for (const { token } of this.#credits.takeAll()) requests.forget(token);
     if (this.#end !== "end") cancel(this.#sources, this.#peer.id, this.#request.note.call);
   }
 }

@@ -20,8 +20,8 @@ export type Control =
   | { readonly type: "result"; readonly call: number }
   /** Only from release 0.3. Answered with a number as soon as the worker has room for so many jobs of the asker. */
   | { readonly type: "room"; readonly topic: string }
-  /** Answered with the next piece of a stream. */
-  | { readonly type: "next"; readonly call: number }
+  /** A credit for a stream. Answered with each piece up to the first that reaches this position, so with one at least. */
+  | { readonly type: "next"; readonly call: number; readonly upTo?: number }
   /** The asker has given up a request or job; without a number, all but the jobs in `except`. */
   | { readonly type: "cancel"; readonly call?: number; readonly except?: readonly number[] }
   /** Answered with whether the peer subscribes to, answers or works on all of the given topics. */

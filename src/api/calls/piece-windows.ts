@@ -4,9 +4,6 @@ import type { Schedule } from "../schedule.js";
 /** The core has this much under way to one process, and drops no answer while less waits. */
 const windowBytes = 786_432;
 
-/** A piece of this size costs no more than the question that has asked for it, so it passes larger ones. */
-const smallMaxBytes = 1_024;
-
 interface Window {
   /** Of the pieces that the reader has not confirmed. */
   bytes: number;
@@ -29,7 +26,6 @@ export class PieceWindows {
    * @returns a function to call once, when the piece is confirmed or given up. The core may call it
    */
   enter(reader: string, bytes: number): Promise<() => void> {
-    if (bytes <= smallMaxBytes) return Promise.resolve(() => {});
     const window = this.#windows.get(reader) ?? { bytes: 0, waiting: [] };
     this.#windows.set(reader, window);
     const leave = (): void => {

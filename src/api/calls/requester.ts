@@ -102,9 +102,8 @@ export class Request extends Call<Answer | AnswerStream> {
     const { peer, failures } = this.provider!;
     failures.succeeded(this.request.topic);
     this.provider!.isOverloaded = false;
-    const answer = new Answer(peer, payload, note);
-    if (note?.state === undefined) this.succeed(answer);
-    else this.succeed(new AnswerStream(this.request, this.sources, peer, note.state === "end" ? undefined : answer));
+    if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
+    else this.succeed(new AnswerStream(this.request, this.sources, peer, payload, note));
   }
 
   missing(reason: Miss, message: string, note: Note | undefined): void {

@@ -1,5 +1,6 @@
 /** Runs the application's responders and workers, and makes one reply for each question. */
 import type { PeerId } from "../../core/identity.js";
+import { smallMaxBytes } from "../../core/session/reliable-lane.js";
 import { detailOf, HearsayError } from "../errors.js";
 import type { Interceptors } from "../interceptors.js";
 import { isExpired, type Note, noteOf, writeNote } from "../message-note.js";
@@ -62,8 +63,11 @@ interface Run {
   replyTo: LiveQuestion;
   queued: QueuedTask | undefined;
   stream: ReturnedStream | undefined;
-  /** Resolves when the piece before has gone out. */
+  /** Resolves when the stream has used its earlier credits. */
   turn: Promise<void> | undefined;
+  /** The bytes of all its pieces so far, and of those that the reader has not confirmed. */
+  position: number;
+  unackedBytes: number;
   hasBegun: boolean;
   isOver: boolean;
   isReported: boolean;
@@ -76,6 +80,8 @@ interface Checked {
 
 /** Maximum length of an error message that is sent to the asking peer, in characters. */
 const errorCharactersMax = 1_000;
+/** A piece counts as this much larger than its payload and headers, so that limits in bytes also limit the count. */
+const pieceOverheadBytes = 1_024;
 const noBytes = new Uint8Array(0);
 const streamEnded = "its stream has ended";
 
@@ -139,6 +145,8 @@ export class Runs {
       queued: undefined,
       stream: undefined,
       turn: undefined,
+      position: 0,
+      unackedBytes: 0,
       hasBegun: false,
       isOver: false,
       isReported: false,
@@ -154,11 +162,11 @@ export class Runs {
     else handler.admit(question, () => this.#enqueue(run));
   }
 
-  /** Replies to `pull` with the next piece of a stream. */
-  next(pull: LiveQuestion, call: number): void {
-    const run = this.#byCall.get(keyOf(pull, call));
-    if (run?.turn === undefined) this.#reply(pull, this.#failure(streamEnded, undefined));
-    else run.turn = run.turn.then(() => this.#sendPiece(run, pull));
+  /** Replies to a credit with the pieces of a stream, up to the first that reaches a position. */
+  next(credit: LiveQuestion, call: number, upTo: number): void {
+    const run = this.#byCall.get(keyOf(credit, call));
+    if (run?.turn === undefined) this.#reply(credit, this.#failure(streamEnded, undefined));
+    else run.turn = run.turn.then(() => this.#push(run, credit, upTo));
   }
 
   /** Replies to `question` with the outcome of a job, when there is one. Refuses it if the job is unknown. */
@@ -272,7 +280,7 @@ export class Runs {
     if (question.isCutShort) throw question.signal.reason;
     if (handler.kind === "work" || stream === undefined) this.#sendResult(run, result as Returned);
     else if (question.isAborted) throw question.signal.reason;
-    else if (question.call !== undefined) run.turn = this.#sendPiece(run, question);
+    else if (question.call !== undefined) run.turn = this.#push(run, question, 0);
     else this.#sendWhole(run).catch((error) => run.isOver || this.#fail(run, question, error));
   }
 
@@ -321,25 +329,36 @@ export class Runs {
     return done ? undefined : this.#checked(value);
   }
 
-  async #sendPiece(run: Run, to: LiveQuestion): Promise<void> {
-    const { requests } = this.#sources;
+  async #push(run: Run, to: LiveQuestion, upTo: number): Promise<void> {
     try {
-      const piece = await this.#nextPiece(run);
-      if (piece === undefined) {
-        this.#end(run, false);
-        requests.reply(to, "answer", noBytes, writeNote({ state: "end" }));
-        return;
+      for (let piece = await this.#nextPiece(run); piece !== undefined; piece = await this.#nextPiece(run)) {
+        await this.#sendPiece(run, to, piece);
+        if (run.position >= upTo) return;
       }
-      const leave = await this.#windows.enter(to.origin, piece.payload.length);
-      if (run.isOver) {
-        leave();
-        throw new Error(streamEnded);
-      }
-      const note = writeNote({ ...piece.note, state: "piece" });
-      requests.reply(to, "answer", piece.payload, note, { resolve: leave, reject: leave });
+      this.#end(run, false);
+      this.#sources.requests.reply(to, "answer", noBytes, writeNote({ state: "end" }));
     } catch (error) {
       this.#fail(run, to, error);
     }
+  }
+
+  async #sendPiece(run: Run, to: LiveQuestion, { payload, note }: Checked): Promise<void> {
+    const bytes = payload.length + (writeNote(note)?.length ?? 0) + pieceOverheadBytes;
+    run.position += bytes;
+    run.unackedBytes += bytes;
+    // A trickle passes the downloads of its reader, as a small answer does.
+    const isBulk = run.unackedBytes > smallMaxBytes;
+    const leave = isBulk ? await this.#windows.enter(to.origin, bytes) : undefined;
+    const settle = (): void => {
+      run.unackedBytes -= bytes;
+      leave?.();
+    };
+    if (run.isOver) {
+      settle();
+      throw new Error(streamEnded);
+    }
+    const itsNote = writeNote({ ...note, state: "piece", position: run.position });
+    this.#sources.requests.reply(to, "answer", payload, itsNote, { wait: { resolve: settle, reject: settle }, isBulk });
   }
 
   /** `ask` reads no streams, so it gets all pieces as one answer. It sends no `cancel` either. */

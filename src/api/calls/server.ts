@@ -269,7 +269,7 @@ export class Server {
     const { origin, process } = question;
     const worker = this.#workers.get(topic);
     // Not a refusal: the dispatcher would take this peer for one of release 0.3.
-    const end = (): void => requests.reply(question, "answer", noBytes, undefined, false);
+    const end = (): void => requests.reply(question, "answer", noBytes, undefined, { wait: false });
     if (worker === undefined || !this.#isWelcome(question)) {
       end();
       return;
@@ -306,7 +306,7 @@ export class Server {
         else this.#answer(question, 0);
         break;
       case "next":
-        this.runs.next(question, control.call);
+        this.runs.next(question, control.call, countOf(control.upTo));
         break;
       case "cancel":
         this.runs.cancel(question, control.call, new Set(Array.isArray(control.except) ? control.except : []));
@@ -330,7 +330,7 @@ export class Server {
   #answer(question: LiveQuestion, value: unknown, flow?: "job"): void {
     const payload = json(value);
     if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(question);
-    else this.#sources.requests.reply(question, "answer", payload, undefined, false, flow);
+    else this.#sources.requests.reply(question, "answer", payload, undefined, { wait: false, flow });
   }
 
   /** The responder of exactly this topic, or else the one with the longest matching beginning. */

@@ -35,6 +35,8 @@ export interface ReliableMessages {
   readonly isControl?: boolean;
   /** It passes nothing of this flow. Without one it is of the flow of its kind, but only a message waits for that. */
   readonly flow?: Flow | undefined;
+  /** It waits for the window of slices even if it is small, because many more follow. Default: false. */
+  readonly isBulk?: boolean | undefined;
 }
 
 /** Who is told the outcome: the application by its token, or a part of the core. */
@@ -65,7 +67,7 @@ const overloadWaitMs = 12_000;
 /** A large frame gets the time that it needs at this speed. Older releases report no progress. */
 const slowBytesPerMs = 250;
 /** A payload up to one TLS record waits for no larger one of another flow. */
-const smallMaxBytes = 16_384;
+export const smallMaxBytes = 16_384;
 /** The ack of a question waits to be piggybacked on the answer. */
 const questionAckDelayMs = 50;
 /** The ack of a reply waits for the next question, but briefly: a closing responder waits for that ack. */
@@ -323,7 +325,7 @@ export class ReliableLane {
   /** Older releases join no slices. Before there is a link, the table of topics tells: they are not in it. */
   #isSliced({ offset, bytes, messages }: Entry): boolean {
     if (offset > 0) return true;
-    if (bytes <= smallMaxBytes || messages.contents.length > 1) return false;
+    if ((bytes <= smallMaxBytes && !messages.isBulk) || messages.contents.length > 1) return false;
     const { link, process } = this.#remote;
     if (link === undefined) return this.#context.topics.of(process.id, process.epoch) !== undefined;
     return (link.hello.capabilities & sessionCapability) !== 0;

@@ -27,6 +27,8 @@ export interface DirectRequest extends ReliableMessages {
   /** For a reply: the process that has asked. Other messages go to the process that the directory names. */
   readonly asker?: PeerProcess;
   readonly answerWithinMs?: number;
+  /** The question takes replies until it is forgotten, and may get one twice. Default: false. */
+  readonly staysOpen?: boolean | undefined;
 }
 
 /** Events of the sessions. */
@@ -91,7 +93,7 @@ export class Sessions {
     const { token, to, asker, answerWithinMs } = request;
     const { members, self } = this.context;
     const process = asker ?? (members.isPresent(to) ? members.get(to) : undefined);
-    if (answerWithinMs !== undefined) this.#questions.add(token, to, now + answerWithinMs);
+    if (answerWithinMs !== undefined) this.#questions.add(token, to, now + answerWithinMs, request.staysOpen);
     if (this.#hasLeft || process === undefined) this.#settle(now, token, this.#hasLeft ? "left" : "gone");
     else if (to === self.contact.id && process.epoch === self.epoch) this.#sendToSelf(now, request);
     else {
@@ -234,7 +236,7 @@ export class Sessions {
   #deliver(now: number, sessionKey: string, message: Direct): void {
     const question = isReply(message) ? this.#questions.find(sessionKey, message.about) : undefined;
     if (question !== undefined) {
-      this.#questions.delete(question.token);
+      if (!question.staysOpen) this.#questions.delete(question.token);
       this.#io.emit(now, { type: "answered", token: question.token, message });
     } else if (!isReply(message)) this.#io.emit(now, { type: "direct", message });
   }

@@ -18,6 +18,8 @@ const slicesPerWindow = 2;
 const targetDelayMs = 250;
 /** A round trip over a satellite. */
 const baseDelayMaxMs = 600;
+/** Acks within this time count as one arrival. */
+const bunchMs = 50;
 /** The note of a slice: its offset, the size of the whole, and in the last one the message's own note. */
 const sliceNote = /^slice (\d+) (\d+) (.*)/;
 
@@ -27,7 +29,9 @@ export class SliceWindow {
   usedBytes = 0;
   #bytes = firstWindowBytes;
   #baseDelayMs = baseDelayMaxMs;
+  /** The last two arrivals of acks. */
   #ackedAt = Number.NEGATIVE_INFINITY;
+  #ackedBeforeAt = Number.NEGATIVE_INFINITY;
 
   get sliceBytes(): number {
     return Math.floor(this.#bytes / slicesPerWindow);
@@ -41,11 +45,12 @@ export class SliceWindow {
   measured(now: number, bytes: number, delayMs: number): void {
     // On a slow link even the first slice queues behind itself, so the base has a limit.
     this.#baseDelayMs = Math.min(this.#baseDelayMs, Math.max(0, delayMs));
-    // A slow link spaces its acks. Late ones that come together have waited for a busy receiver.
-    const drainMs = ((now - this.#ackedAt) * this.usedBytes) / bytes;
-    this.#ackedAt = now;
-    const step = Math.min(delayMs, drainMs) <= this.#baseDelayMs + targetDelayMs ? bytes : -bytes / 2;
-    this.#bytes = Math.max(windowMinBytes, Math.min(reliableLimits.windowBytes, this.#bytes + step));
+    if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
+    // A slow link spaces its acks. If a whole window has them at once, it has waited for a busy receiver.
+    const isQueued = delayMs > this.#baseDelayMs + targetDelayMs && this.#ackedBeforeAt > now - delayMs + bunchMs;
+    if (isQueued) this.#bytes = Math.max(windowMinBytes, this.#bytes - bytes / 2);
+    // A window that is not used proves nothing (RFC 7661).
+    else if (this.usedBytes >= this.sliceBytes) this.#bytes = Math.min(reliableLimits.windowBytes, this.#bytes + bytes);
   }
 }
 

@@ -4,7 +4,7 @@ import type { Question } from "../../../src/api/calls/question.js";
 import { RunQueue } from "../../../src/api/calls/run-queue.js";
 import { deferred } from "../../../src/api/waiting.js";
 import { stateOf } from "../../support/api-world.js";
-import { codeOf, peersOf } from "./scene.js";
+import { codeOf, pause, peersOf } from "./scene.js";
 
 const never = () => new Promise<never>(() => {});
 
@@ -200,8 +200,8 @@ describe("request", () => {
 });
 
 describe("streams", () => {
-  async function streaming(count: number, fails = false) {
-    const { world, peers } = await peersOf(2);
+  async function streaming(count: number, fails = false, options = {}) {
+    const { world, peers } = await peersOf(2, options);
     const made = { pieces: 0, isEnded: false };
     peers[1].answer("t", async function* () {
       try {
@@ -239,6 +239,48 @@ describe("streams", () => {
     expect(made).toEqual({ pieces: 16, isEnded: true });
   });
 
+  test("a quick reader gets many pieces for each credit and each round trip", async () => {
+    const { world, caller } = await streaming(3_000, false, { latencyMs: [50, 50] });
+    const began = world.network.now;
+    const answer = await world.until(caller.request("t"));
+    expect(answer.text()).toBe(Array.from({ length: 3_000 }, (_, i) => `${i},`).join(""));
+    expect(world.frames.filter(({ message }) => message.kind === "question").length).toBeLessThan(30);
+    expect(world.network.now - began).toBeLessThan(2_000);
+  });
+
+  test("the credit counts bytes, also when the pieces grow", async () => {
+    const { world, peers } = await peersOf(2);
+    let large = 0;
+    peers[1].answer("t", async function* () {
+      yield "head";
+      for (; ; large++) yield new Uint8Array(1_000_000);
+    });
+    const pieces = peers[0].requestStream("t");
+    for (let read = 0; read < 8; read++) {
+      await world.until(pieces.next());
+      await world.until(world.sleep(1_000));
+      expect(large - read).toBeLessThanOrEqual(2);
+    }
+  });
+
+  test("a reader that was taken for dead gets no piece twice", async () => {
+    const { world, peers } = await peersOf(2);
+    peers[1].answer("t", async function* () {
+      for (let i = 0; ; i++) yield world.sleep(100).then(() => `${i}`);
+    });
+    const got: number[] = [];
+    const read = async () => {
+      for await (const piece of peers[0].requestStream("t", "", { timeoutMs: 60_000 })) got.push(Number(piece.text()));
+    };
+    const reading = codeOf(read());
+    await world.until(world.sleep(1_000));
+    const before = got.length;
+    await pause(world, 0, 15_000);
+    expect(await world.until(reading)).toBe("failed");
+    expect(got.length).toBeGreaterThan(before);
+    expect(got).toEqual([...got.keys()]);
+  });
+
   test("a responder that was taken for dead ends its stream when it is back", async () => {
     const { world, caller, responder, made } = await streaming(1_000);
     const pieces = caller.requestStream("t");
@@ -255,13 +297,13 @@ describe("streams", () => {
   });
 
   test.each(["failed", "gone"])("a stream that breaks off ends with an error: %s", async (code) => {
-    const { world, caller, responder } = await streaming(code === "failed" ? 3 : 1_000, true);
+    const { world, caller, responder, made } = await streaming(code === "failed" ? 3 : 1_000, true);
     let count = 0;
     const read = async () => {
       for await (const _piece of caller.requestStream("t")) if (++count === 20) world.of(responder).crash();
     };
     expect(await world.until(codeOf(read()))).toBe(code);
-    expect(code === "failed" ? count === 3 : count >= 20 && count <= 36).toBe(true);
+    expect(code === "failed" ? count === 3 : count >= 20 && count <= made.pieces).toBe(true);
   });
 });
 
