@@ -18,6 +18,12 @@ const openCostMax = 4_000_000;
 const roomCost = 16_777_216;
 /** Beyond this a message is refused. It is enough for four of the largest messages. */
 const costMax = 268_435_456;
+/** Whoever adds to a {@link Burst} learns in steps of this size that the line is full. */
+const burstCostMax = 1_048_576;
+
+function costOf({ payload, note }: Content): number {
+  return payload.length + (note?.length ?? 0) + messageCost;
+}
 
 /** Gives the core one message or part. `isPart`: it needs a batch of its own. */
 export type Transmit = (content: Content, isPart: boolean, wait: Wait<Published | undefined>) => void;
@@ -44,7 +50,7 @@ export class Outgoing implements Wait<Published | undefined> {
     this.#parts = parts;
     this.#transmit = transmit;
     this.#outcome = outcome;
-    this.#partCost = parts[0]!.payload.length + (parts[0]!.note?.length ?? 0) + messageCost;
+    this.#partCost = costOf(parts[0]!);
     this.cost = this.#partCost * parts.length;
   }
 
@@ -84,13 +90,42 @@ export class Outgoing implements Wait<Published | undefined> {
   }
 }
 
+/** Messages in a row that share one place in the line. Until its turn, each takes no memory but its parts. */
+export class Burst {
+  position = 0;
+  cost = 0;
+  readonly messages = new Queue<Content[]>();
+  readonly onQueued: () => void;
+  readonly #open: (parts: Content[], isLast: boolean) => Outgoing;
+  #current: Outgoing | undefined;
+
+  constructor(open: (parts: Content[], isLast: boolean) => Outgoing, onQueued: () => void) {
+    this.#open = open;
+    this.onQueued = onQueued;
+  }
+
+  sendPart(): boolean {
+    const { messages } = this;
+    this.#current ??= this.#open(messages.first!, messages.size === 1);
+    if (!this.#current.sendPart()) return false;
+    this.#current = undefined;
+    messages.shift();
+    return messages.size === 0;
+  }
+
+  fail(error: unknown): void {
+    while (this.messages.size > 0) this.#open(this.messages.shift()!, this.messages.size === 0).fail(error);
+    this.onQueued();
+  }
+}
+
 /** The messages to all peers, or to one, in the order of the calls. */
 export class SendLine {
   readonly #goOnSoon: () => void;
   readonly #onEmpty: () => void;
-  readonly #messages = new Queue<Outgoing>();
+  readonly #messages = new Queue<Outgoing | Burst>();
   /** Those of them that have no room yet. */
-  readonly #outside = new Queue<Outgoing>();
+  readonly #outside = new Queue<Outgoing | Burst>();
   /** The costs of all that was ever added, given to the core, and confirmed or failed. */
   #added = 0;
   #opened = 0;
@@ -124,11 +159,23 @@ export class SendLine {
         `${this.#messages.size} messages already wait to be sent: await each call of enqueue`,
       );
     }
-    if (!this.hasRoom) this.#outside.push(message);
-    message.position = this.#added;
-    this.#added += message.cost;
-    this.#messages.push(message);
+    this.#push(message);
     this.#goOn();
+  }
+
+  /** Never refuses: the caller limits itself. `begin` makes a new burst, if the last one can't take the message. */
+  addToBurst(parts: Content[], begin: () => Burst): void {
+    let burst = this.#messages.at(this.#messages.size - 1);
+    if (!(burst instanceof Burst) || burst.cost >= burstCostMax) {
+      burst = begin();
+      if (this.hasRoom) burst.onQueued();
+      this.#push(burst);
+      this.#goOnSoon();
+    }
+    const cost = costOf(parts[0]!) * parts.length;
+    burst.messages.push(parts);
+    burst.cost += cost;
+    this.#added += cost;
   }
 
   opened(cost: number): void {
@@ -145,6 +192,13 @@ export class SendLine {
   end(error: unknown): void {
     this.#outside.takeAll();
     for (const message of this.#messages.takeAll()) message.fail(error);
+  }
+
+  #push(message: Outgoing | Burst): void {
+    if (!this.hasRoom) this.#outside.push(message);
+    message.position = this.#added;
+    this.#added += message.cost;
+    this.#messages.push(message);
   }
 
   #goOn(): void {

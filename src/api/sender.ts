@@ -11,7 +11,7 @@ import { checkPayload, PayloadCopies, text } from "./payload.js";
 import type { HowToPublish, Publications, Published } from "./publications.js";
 import type { Requests } from "./requests.js";
 import type { Schedule } from "./schedule.js";
-import { Outgoing, SendLine, type Transmit } from "./send-line.js";
+import { Burst, Outgoing, SendLine, type Transmit } from "./send-line.js";
 import { checkTopic } from "./topic.js";
 import { abortable, deferred, type Wait } from "./waiting.js";
 
@@ -48,6 +48,12 @@ export interface SenderSources {
 
 type Payload = Uint8Array | string;
 
+/**
+ * An option of `Peer.enqueue` for the Redis port, which limits itself: one transaction may have a million messages. They
+ * are never refused, and those of a {@link Burst} share the result of its last one. Their other options must be equal.
+ */
+export const inBursts: unique symbol = Symbol.for("hearsay.inBursts");
+
 /** A check of the slice may cost a `setImmediate`, which single messages should rarely pay. */
 const callsPerCheck = 4;
 
@@ -61,6 +67,8 @@ export class Sender {
   #immediateCalls = 0;
   /** Resolves after the next turn of the event loop, while callers wait for that. */
   #turn: Promise<void> | undefined;
+  /** The result of the newest burst. */
+  #burstQueued!: Promise<Queued>;
   #copies = new PayloadCopies(0);
   #partBytes = 0;
 
@@ -127,6 +135,10 @@ export class Sender {
     const { to, retain = true, ack = true, signal } = options;
     const parts = this.#contentsOf(topic, payload, options, to === undefined);
     if (signal?.aborted) throw abortError(signal);
+    if (inBursts in options) {
+      this.#toAll.addToBurst(parts, () => this.#beginBurst({ allowAlone: true, ack, retain }));
+      return this.#burstQueued;
+    }
     const line = to === undefined ? this.#toAll : this.#lineTo(to);
     const transmit = to === undefined ? this.#publisher({ allowAlone: true, ack, retain }) : this.#sendTo(to);
     const queued = new QueuedMessage((error) => this.#failed(topic, to, error as HearsayError));
@@ -156,6 +168,20 @@ export class Sender {
     const error = closedError();
     for (const line of this.#lines) line.end(error);
     this.#reportUnsent();
+  }
+
+  #beginBurst(how: HowToPublish): Burst {
+    const { promise, resolve } = deferred<Queued>();
+    const transmit = this.#publisher(how);
+    const last = new QueuedMessage(() => {});
+    const open = (parts: Content[], isLast: boolean): Outgoing => {
+      const { topic } = parts[0]!;
+      const queued = isLast ? last : new QueuedMessage(last.onUnheard);
+      queued.onUnheard = (error) => this.#failed(topic, undefined, error as HearsayError);
+      return new Outgoing(this.#toAll, parts, transmit, queued);
+    };
+    this.#burstQueued = promise;
+    return new Burst(open, () => resolve(last));
   }
 
   /** A loop that awaits calls which settle at once would never let the event loop turn. */

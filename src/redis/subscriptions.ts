@@ -125,8 +125,9 @@ export class Subscriptions {
     const { heads } = audience;
     for (const [subscriber, since] of audience.since) {
       if (since > publishedBy) continue;
-      subscriber.push(heads[subscriber.protocol]);
-      subscriber.push(body);
+      const head = heads[subscriber.protocol];
+      if (typeof body === "string") subscriber.push(head + body);
+      else for (const piece of [head, body]) subscriber.push(piece);
       this.deliveries++;
     }
   }

@@ -177,6 +177,16 @@ test("a loop that awaits enqueue or send lets the event loop turn after its rece
   expect(counts.length).toBeLessThanOrEqual(200);
 });
 
+test("a loop that awaits enqueue for all peers lets the event loop turn, also after the last one has left", async () => {
+  const [source, reader] = (await linkedPeers(2)) as [Peer, Peer];
+  const { loop, compute } = jumpingClock();
+  for (let row = 0; row < 400; row++, compute()) await source.enqueue("rows", "x");
+  await source.publish("rows", "last");
+  await Promise.all([source.once("leave"), reader.close()]);
+  for (let row = 0; row < 400; row++, compute()) await source.enqueue("rows", "x");
+  expect(loop.mostInOneTurn).toBeLessThan(100);
+});
+
 test("when publish resolves, the peer's own listeners have had the message", async () => {
   const [peer] = (await linkedPeers(1)) as [Peer];
   const { compute } = jumpingClock();

@@ -1,7 +1,8 @@
 /**
  * The messages of clients, from `PUBLISH` until the peer hands them back to its own listeners. They wait in the peer's
- * own queue, `Peer.enqueue`. Only the rest of a command that would overfill that queue waits here.
+ * own queue, `Peer.enqueue`.
  */
+import { inBursts } from "../../api/sender.js";
 import { Queue } from "../../core/queue.js";
 import type { Peer, ReceivedMessage } from "../../index.js";
 import { reservedPrefix } from "./wrapping.js";
@@ -13,18 +14,24 @@ export interface Publisher {
 }
 
 interface Entry {
-  readonly publisher: Publisher;
   readonly topic: string;
   readonly payload: Buffer;
-  isRefused: boolean;
+  readonly burst: Burst;
 }
 
-/** Limit for what waits for room in the peer's queue. The peer refuses at 256 MiB, which one transaction can exceed. */
+/** Messages that the peer takes together, or one that it refuses. */
+interface Burst {
+  readonly queued: Promise<unknown>;
+  bytes: number;
+  state: "waiting" | "taken" | "refused";
+}
+
+/** Limit for what waits for room in the peer's queue. One more transaction may come on top. */
 const waitingMaxBytes = 67_108_864;
 /** What a waiting message counts beside its payload. */
 const overheadBytes = 1_024;
 /** No client waits for an acknowledgement, and asking for one costs a packet and keeps the message in memory. */
-const howToPublish = { inParts: true, ack: false } as const;
+const howToPublish = { inParts: true, ack: false, [inBursts]: true } as const;
 
 /** An empty message whose acknowledgement stands for all earlier ones: a peer gets a publisher's messages in order. */
 const barrierTopic = `${reservedPrefix}barrier`;
@@ -34,15 +41,13 @@ const barrierLimitMs = 2_000;
 /** The outbox of one peer. */
 export class Outbox {
   readonly #peer: Peer;
-  readonly #unoffered = new Queue<Entry>();
-  /** Those that the peer was offered, and has not handed back. */
+  /** The messages that the peer has not handed back. */
   readonly #echoes = new Queue<Entry>();
-  /** All that was ever added, offered to the peer, and taken or refused by it. */
-  #addedBytes = 0;
-  #offeredBytes = 0;
-  #takenBytes = 0;
-  #confirmedBytes = 0;
-  readonly #waiters = new Queue<{ readonly addedBytes: number; resolve(): void }>();
+  #last: Burst | undefined;
+  /** The last burst that another peer is known to have. */
+  #confirmed: Burst | undefined;
+  #waitingBytes = 0;
+  #allEnded: Promise<void> = Promise.resolve();
 
   constructor(peer: Peer) {
     this.#peer = peer;
@@ -50,28 +55,27 @@ export class Outbox {
 
   /** Whether messages wait for room in the peer's queue. For a moment, every message does. */
   get isBehind(): boolean {
-    return this.#addedBytes > this.#takenBytes;
+    return this.#waitingBytes > 0;
   }
 
   /** Whether no client may publish until {@link queued} resolves. */
   get isFull(): boolean {
-    return this.#addedBytes - this.#takenBytes > waitingMaxBytes;
+    return this.#waitingBytes > waitingMaxBytes;
   }
 
   /** Resolves when the peer has taken or refused all that was added so far. */
   queued(): Promise<void> {
-    if (!this.isBehind) return Promise.resolve();
-    return new Promise((resolve) => this.#waiters.push({ addedBytes: this.#addedBytes, resolve }));
+    return this.#allEnded;
   }
 
   /** Waits until another peer has all that was added so far. @returns the reason if that is not sure */
   async confirm(): Promise<string | undefined> {
-    const addedBytes = this.#addedBytes;
-    if (addedBytes === this.#confirmedBytes) return undefined;
+    const last = this.#last;
+    if (last === this.#confirmed) return undefined;
     await this.queued();
     try {
       await this.#peer.publish(barrierTopic, "", { signal: AbortSignal.timeout(barrierLimitMs) });
-      this.#confirmedBytes = addedBytes;
+      this.#confirmed = last;
       return undefined;
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
@@ -83,9 +87,12 @@ export class Outbox {
   }
 
   add(publisher: Publisher, topic: string, payload: Buffer): void {
-    this.#unoffered.push({ publisher, topic, payload, isRefused: false });
-    this.#addedBytes += payload.length + overheadBytes;
-    this.#offer();
+    const queued = this.#peer.enqueue(topic, payload, howToPublish);
+    const burst = queued === this.#last?.queued ? this.#last : this.#begin(queued, publisher);
+    this.#echoes.push({ topic, payload, burst });
+    if (burst.state !== "waiting") return;
+    burst.bytes += payload.length + overheadBytes;
+    this.#waitingBytes += payload.length + overheadBytes;
   }
 
   /**
@@ -93,35 +100,29 @@ export class Outbox {
    * If the program has published the very same bytes, it does not matter which is which.
    */
   takeEcho({ topic, payload }: ReceivedMessage): boolean {
+    while (this.#echoes.first?.burst.state === "refused") this.#echoes.shift();
     const entry = this.#echoes.first;
     if (entry?.topic !== topic || !entry.payload.equals(payload)) return false;
-    do this.#echoes.shift();
-    while (this.#echoes.first?.isRefused);
+    this.#echoes.shift();
     return true;
   }
 
-  #offer(): void {
-    while (this.#unoffered.size > 0 && this.#offeredBytes - this.#takenBytes <= waitingMaxBytes) {
-      const entry = this.#unoffered.shift()!;
-      this.#echoes.push(entry);
-      this.#offeredBytes += entry.payload.length + overheadBytes;
-      this.#peer.enqueue(entry.topic, entry.payload, howToPublish).then(
-        () => this.#taken(entry),
-        (error: Error) => {
-          entry.isRefused = true;
-          while (this.#echoes.first?.isRefused) this.#echoes.shift();
-          entry.publisher.refused(error);
-          this.#taken(entry);
-        },
-      );
-    }
-  }
-
-  #taken({ payload }: Entry): void {
-    this.#takenBytes += payload.length + overheadBytes;
-    this.#offer();
-    while (this.#waiters.first !== undefined && this.#waiters.first.addedBytes <= this.#takenBytes) {
-      this.#waiters.shift()!.resolve();
-    }
+  #begin(queued: Promise<unknown>, publisher: Publisher): Burst {
+    const burst: Burst = { queued, bytes: 0, state: "waiting" };
+    const end = (state: Burst["state"]): void => {
+      burst.state = state;
+      this.#waitingBytes -= burst.bytes;
+    };
+    const ended = queued.then(
+      () => end("taken"),
+      (error: Error) => {
+        end("refused");
+        while (this.#echoes.first?.burst.state === "refused") this.#echoes.shift();
+        publisher.refused(error);
+      },
+    );
+    this.#last = burst;
+    this.#allEnded = this.#waitingBytes > 0 ? this.#allEnded.then(() => ended) : ended;
+    return burst;
   }
 }

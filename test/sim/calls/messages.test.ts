@@ -1,7 +1,7 @@
 /** Headers, expiry, listeners, large messages and the queue, in virtual time. */
 import { describe, expect, test } from "vitest";
 import type { ReceivedMessage } from "../../../src/api/received-message.js";
-import type { UnsentEvent } from "../../../src/api/sender.js";
+import { inBursts, type UnsentEvent } from "../../../src/api/sender.js";
 import { NewBatch } from "../../../src/core/batch.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { encodeBatch, readBatch, sealedBatch } from "../../../src/wire/native/batch.js";
@@ -252,6 +252,33 @@ describe("enqueue", () => {
     expect(await many.at(-1)).toBe("busy");
     world.of(peers[0]).crash();
     expect(await many[100]).toBe("closed");
+  });
+
+  const asPort = { inParts: true, ack: false, [inBursts]: true };
+
+  test("the Redis port's messages keep their place among the program's, and share promises", async () => {
+    const { world, peers } = await peersOf(2);
+    const got: number[] = [];
+    peers[1].listen("t", (message) => got.push(Number(message.text())));
+    const calls = Array.from({ length: 6_000 }, (_, i) => {
+      if (i % 2_500 === 1) return peers[0].publish("t", `${i}`);
+      return peers[0].enqueue("t", `${i}`.padEnd(i === 500 ? 2_000_000 : 0), asPort);
+    });
+    expect(new Set(calls).size).toBeLessThan(30);
+    await world.until(peers[0].publish("end", ""));
+    expect(got).toEqual([...calls.keys()]);
+  });
+
+  test("a transaction of the Redis port is taken beyond the limit, and each lost message is counted", async () => {
+    const { world, peers } = await peersOf(2);
+    const unsent = new Map<string, number>();
+    peers[0].on("unsent", ({ topic, count }) => unsent.set(topic, count));
+    const calls = Array.from({ length: 270_000 }, (_, i) => peers[0].enqueue(i % 2 ? "a" : "b", "", asPort));
+    await expect(Promise.all([peers[0].enqueue("c", ""), world.of(peers[0]).crash()])).rejects.toMatchObject({
+      code: "busy",
+    });
+    await Promise.all(new Set(calls));
+    await expect.poll(() => Object.fromEntries(unsent)).toEqual({ a: 135_000, b: 135_000 });
   });
 
   test("a failure reaches whoever reads sent, and is otherwise an event", async () => {
