@@ -179,8 +179,9 @@ export class Neighbors {
       return false;
     }
     this.#add(now, from, false, isHearsay);
-    // A request in return shows the other side that this is a Hearsay program, too.
-    if (isHearsay) this.#ask(now, from);
+    // A request in return shows the other side that this is a Hearsay program, too. A bridge drops the link to
+    // a native peer at once, and two such bridges would ask each other in return without end.
+    if (isHearsay && this.#all.has(from)) this.#ask(now, from);
     return true;
   }
 

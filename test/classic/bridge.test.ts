@@ -1,8 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { calledFor } from "../../src/classic/bridge.js";
+import { bridgeWith, calledFor } from "../../src/classic/bridge.js";
 import { classicForm } from "../../src/classic/texts.js";
 import { type Address, parseAddress } from "../../src/core/address.js";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
+import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
 import { OriginalSeedCore } from "../support/toy-cores.js";
 import { linesOf, MixedWorld } from "./bridge-peers.js";
@@ -10,6 +11,24 @@ import { deliveredTo } from "./classic-peers.js";
 
 const secondMs = 1_000;
 const scale = process.env.HEARSAY_LONG ? 40 : 1;
+
+test.each([
+  ["an unknown Hearsay program", false],
+  ["a native peer, which would ask in return again", true],
+])("a bridge asks in return only if it keeps the link: %s", (_who, isNative) => {
+  const [own, from] = ["10.0.0.1:5000", "10.0.0.2:5000"] as [Address, Address];
+  const dialed: Address[] = [];
+  const nothing = () => {};
+  const dial = (address: Address) => 100 + dialed.push(address);
+  const effects = { dial, send: nothing, end: nothing, close: nothing, notify: nothing } as never;
+  const natives = () => (isNative ? [from] : []);
+  const io = { effects, random: seededRandom(1), hearsayPeers: natives, members: natives, emit: nothing };
+  const bridge = bridgeWith(nothing as never)(own, io);
+  bridge.linkUp(0, 1 as never, from, "classic");
+  bridge.receive(0, 1 as never, { type: "connect-request", from });
+  bridge.linkEnded(0, 1 as never);
+  expect(dialed).toEqual(isNative ? [] : [from]);
+});
 
 describe("messages that cross", () => {
   seededRuns("every message reaches every peer of either kind exactly once", 50 * scale, (randomSeed) => {
