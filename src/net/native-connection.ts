@@ -67,12 +67,15 @@ export class NativeConnection extends Connection {
   #isCongested = false;
   #isCongestionTold = false;
   #streamWrites = 0;
+  #collectedBatches = 0;
   /** When the last new batch was sent, by the clock of the core. */
   #batchAt = Number.NEGATIVE_INFINITY;
   #unreportedBytes = 0;
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
   isAwaited = false;
+  /** Whether the last write had more than a batch for each millisecond. Only a loop that awaits `publish` makes so many. */
+  isInLoop = false;
   /** Time of the last write, by `performance.now()`. */
   writtenAt = Number.NEGATIVE_INFINITY;
 
@@ -186,6 +189,7 @@ export class NativeConnection extends Connection {
         this.#write();
         return;
       }
+      this.#collectedBatches++;
     }
     const isAwaited = !this.isAwaited && this.#isUrgent(message);
     if (isAwaited) this.isAwaited = true;
@@ -222,7 +226,9 @@ export class NativeConnection extends Connection {
   flush(at: number): void {
     this.#isFlushDue = false;
     this.isAwaited = false;
-    this.#streamWrites = at - this.writtenAt < streamPauseMaxMs ? this.#streamWrites + 1 : 0;
+    this.isInLoop = this.#collectedBatches > Math.max(1, at - this.writtenAt);
+    this.#collectedBatches = 0;
+    this.#streamWrites = this.isInLoop || at - this.writtenAt < streamPauseMaxMs ? this.#streamWrites + 1 : 0;
     this.writtenAt = at;
     this.#write();
   }

@@ -6,6 +6,11 @@ import type { NativeConnection } from "./native-connection.js";
 
 /** Shortest time between two writes on a link, in milliseconds. */
 const pauseMs = 1;
+/**
+ * The same while a loop awaits each `publish`. Only one reader's ack holds the loop up, but with seven readers the
+ * writes to the other six took more than half of all processor time.
+ */
+const loopPauseMs = 3;
 /** With this many bytes, a connection writes at once. */
 const worthwhileBytes = 65_536;
 
@@ -29,24 +34,28 @@ export class WriteCoalescing {
     this.hasNew = true;
   }
 
-  /** Writes on all added connections. Those that have just written follow a millisecond later. */
+  /** Writes on all added connections. Those that have just written follow after their pause. */
   flush(): void {
     if (!this.hasNew) return;
     const unflushed = this.#unflushed;
     this.hasNew = false;
     this.#unflushed = [];
     const at = performance.now();
+    let waitMs = loopPauseMs;
     for (let i = 0; i < unflushed.length; i++) {
       const connection = unflushed[i]!;
-      const mayWait = !connection.isAwaited && at - connection.writtenAt < pauseMs && connection.isOpen;
-      if (mayWait && connection.collectedBytes < worthwhileBytes) this.#waiting.push(connection);
-      else connection.flush(at);
+      const itsMs = connection.isInLoop ? loopPauseMs : pauseMs;
+      const mayWait = !connection.isAwaited && at - connection.writtenAt < itsMs && connection.isOpen;
+      if (mayWait && connection.collectedBytes < worthwhileBytes) {
+        this.#waiting.push(connection);
+        waitMs = Math.min(waitMs, itsMs);
+      } else connection.flush(at);
     }
     if (this.#waiting.length === 0) return;
     this.#timer ??= setTimeout(() => {
       this.#flushWaiting();
       this.#onWritten();
-    }, pauseMs).unref();
+    }, waitMs).unref();
   }
 
   flushAll(): void {
