@@ -190,16 +190,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.sessions.forget(token);
   }
 
-  /** See {@link FinalSync}. A peer that lacks the past would wait for all of it. @returns whether the wait is over */
+  /** See {@link CatchUp.repeat}. */
   syncBeforeLeaving(now: number): () => boolean {
-    const { finalSync, catchUp, directory } = this.#parts;
+    const origins = Array.from(this.#parts.directory.table.records(), ({ id }) => id);
     this.#linksAt(now);
-    if (catchUp.isDone)
-      finalSync.begin(
-        now,
-        Array.from(directory.table.records(), ({ id }) => id),
-      );
-    return () => finalSync.isDone;
+    return this.#parts.catchUp.repeat(now, origins);
   }
 
   /** See {@link Sessions.withdraw}. */
@@ -544,10 +539,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.serve.wanted(now, neighbor, message);
         break;
       case "inventory":
-        if (parts.inventory.told(now, neighbor, message)) {
-          parts.catchUp.told(now, message);
-          parts.finalSync.told(neighbor, message);
-        } else this.#router.drop(now, neighbor, "misbehaved");
+        if (parts.inventory.told(now, neighbor, message)) parts.catchUp.told(now, neighbor, message);
+        else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":
         parts.catchUp.receive(now, neighbor, message);

@@ -17,7 +17,6 @@ import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent } from "./failure/suspicion.js";
 import { CatchUp, type CatchUpEvent } from "./history/catch-up.js";
 import { Fetch } from "./history/fetch.js";
-import { FinalSync } from "./history/final-sync.js";
 import { Gaps, type GapsEvent } from "./history/gaps.js";
 import { History } from "./history/history.js";
 import { Inventory } from "./history/inventory.js";
@@ -115,7 +114,6 @@ export class PeerParts {
   readonly comparison: Comparison;
   readonly inventory: Inventory;
   readonly catchUp: CatchUp;
-  readonly finalSync: FinalSync;
   readonly watermarks: Watermarks;
   readonly serve: Serve;
   readonly gaps: Gaps;
@@ -209,7 +207,6 @@ export class PeerParts {
       },
       io,
     );
-    this.finalSync = new FinalSync(past);
     this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch, network } = self;
     const { signatures } = this;

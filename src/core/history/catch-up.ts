@@ -3,6 +3,9 @@
  *
  * A neighbor that has caught up lists what it keeps. This peer has caught up when each of these messages was released
  * to subscribers, has expired, or was reported as a gap.
+ *
+ * A draining peer catches up once more. While trees change, or under overload, a batch can be seconds late. A peer that
+ * stays gets it then, but one that leaves never would.
  */
 
 import type { ReconcileConfig } from "../config.js";
@@ -30,7 +33,7 @@ export interface CatchUpEvent {
 }
 
 /** The parts that catching up uses. */
-export interface CatchUpParts {
+interface CatchUpParts {
   readonly history: History;
   readonly fetch: Fetch;
   readonly gaps: Gaps;
@@ -60,6 +63,9 @@ export class CatchUp extends InitialSync {
   #missingCount = 0;
   /** Time without progress. It is counted in checks, because this process may be stopped. */
   #stalledMs = 0;
+  /** The neighbors that a draining peer waits for, and the origin that ends their answers. */
+  #asked: readonly Neighbor[] = [];
+  #lastOrigin: PeerId | undefined;
 
   constructor(config: ReconcileConfig, parts: CatchUpParts, io: PartIo<CatchUpEvent>) {
     super(rules, io.timers, parts.isSearching);
@@ -69,7 +75,7 @@ export class CatchUp extends InitialSync {
   }
 
   override alone(now: number): void {
-    this.#reportMissing(now);
+    if (!this.isDone) this.#reportMissing(now);
     super.alone(now);
   }
 
@@ -80,16 +86,31 @@ export class CatchUp extends InitialSync {
   }
 
   /** The inventory has read a neighbor's list. */
-  told(now: number, { isAll, epochs }: InventoryList): void {
-    if (this.isDone || this.isVouchedFor) return;
+  told(now: number, neighbor: Neighbor, { isAll, epochs }: InventoryList): void {
+    if (this.isDone ? !this.#asked.includes(neighbor) : this.isVouchedFor) return;
     for (const { origin, epoch, kept } of epochs) {
       const past = { origin, epoch, last: lastOf(kept) };
       const key = epochKey(past);
       const isHigher = past.last > (this.#past.get(key)?.last ?? 0);
       if (isHigher && this.#past.size < pastMax && !this.#isHere(past)) this.#past.set(key, past);
     }
-    this.isVouchedFor = isAll;
-    this.decide(now);
+    if (!this.isDone) {
+      this.isVouchedFor = isAll;
+      this.decide(now);
+    } else if (epochs.at(-1)?.origin === this.#lastOrigin) this.#asked = this.#asked.filter((one) => one !== neighbor);
+  }
+
+  /** Asks all neighbors what they have of these peers. @returns a function that says whether all of that is here */
+  repeat(now: number, origins: readonly PeerId[]): () => boolean {
+    const { fetch, gaps, neighbors } = this.#parts;
+    // A peer that lacks the past would wait for all of it.
+    if (!this.isDone || origins.length === 0) return () => true;
+    this.#lastOrigin = origins.at(-1);
+    this.#asked = [...neighbors()];
+    fetch.hurry(now);
+    gaps.askAbout(origins.map((origin) => ({ origin, epoch: 0 })));
+    const isAnswered = (): boolean => !this.#asked.some((one) => neighbors().includes(one));
+    return () => isAnswered() && [...this.#past.values()].every((past) => this.#isHere(past));
   }
 
   protected override check(now: number): void {
