@@ -69,7 +69,8 @@ export class Routes {
     const takers = this.#takersOf(topics[0]!);
     if (topics.length > 1 && !topics.every((topic) => areSame(this.#takersOf(topic), takers))) {
       const byTopic = new Map(topics.map((topic) => [topic, this.#takersOf(topic)]));
-      deliverShares(envelopesOf(batch), byTopic, arrivedAt, isDirect);
+      deliverShares(batch.messages, byTopic, arrivedAt, isDirect);
+      batch.release?.();
       return;
     }
     // Each subscriber gets a copy of its own.
@@ -113,14 +114,6 @@ export class Routes {
 
 function areSame(one: readonly Reader[], other: readonly Reader[]): boolean {
   return one === other || (one.length === other.length && one.every((taker, i) => taker === other[i]));
-}
-
-/** Unlike `batch.messages`, these keep no hold on the batch's memory. */
-function envelopesOf(batch: Batch): Envelope[] {
-  const { origin, epoch, publishedAt, address } = batch;
-  return batch.open((seq, topic, memory, offset, length, note) => {
-    return { origin, epoch, seq, publishedAt, address, topic, payload: new Uint8Array(memory, offset, length), note };
-  });
 }
 
 /** Gives each subscriber copies of its own topics only. Waiting subscribers wake in the order of the messages. */

@@ -52,7 +52,7 @@ export interface Batch extends BatchHead {
   readonly notes?: readonly string[] | undefined;
   /** Bytes of all payloads and notes together. */
   readonly payloadBytes: number;
-  /** The messages, in order. Their payloads are read-only. An encoded batch decodes all of them at each access. */
+  /** The messages, in order, made anew at each access. Their payloads are read-only, and take one {@link hold}. */
   readonly messages: readonly Envelope[];
   /** Copies of the messages, for an application. */
   open<Opened>(opener: Opener<Opened>): Opened[];
@@ -93,7 +93,8 @@ export class NewBatch implements Batch {
   readonly seq: number;
   readonly publishedAt: number;
   readonly address: Address;
-  readonly messages: readonly Envelope[];
+  readonly count: number;
+  readonly contents: readonly Content[];
   readonly topics: readonly string[];
   readonly notes: readonly string[] | undefined;
   readonly payloadBytes: number;
@@ -111,12 +112,14 @@ export class NewBatch implements Batch {
     const topics: string[] = [];
     let payloadBytes = 0;
     let noteBytes = 0;
-    this.messages = contents.map(({ topic, payload, note }, index) => {
+    for (let i = 0; i < contents.length; i++) {
+      const { topic, payload, note } = contents[i]!;
       if (!topics.includes(topic)) topics.push(topic);
       payloadBytes += payload.length;
       noteBytes += note?.length ?? 0;
-      return { origin, epoch, seq: seq + index, publishedAt, address, topic, payload, note };
-    });
+    }
+    this.count = contents.length;
+    this.contents = contents;
     this.topics = topics;
     this.notes = noteBytes === 0 ? undefined : contents.map(({ note }) => note ?? "");
     this.payloadBytes = payloadBytes + noteBytes;
@@ -130,13 +133,16 @@ export class NewBatch implements Batch {
     this.#bytes = bytes;
   }
 
-  get count(): number {
-    return this.messages.length;
+  get messages(): readonly Envelope[] {
+    const { origin, epoch, seq, publishedAt, address } = this;
+    return this.contents.map(({ topic, payload, note }, index) => {
+      return { origin, epoch, seq: seq + index, publishedAt, address, topic, payload, note };
+    });
   }
 
   open<Opened>(opener: Opener<Opened>): Opened[] {
-    return this.messages.map(({ seq, topic, payload, note }) =>
-      opener(seq, topic, new Uint8Array(payload).buffer, 0, payload.length, note),
+    return this.contents.map(({ topic, payload, note }, index) =>
+      opener(this.seq + index, topic, new Uint8Array(payload).buffer, 0, payload.length, note),
     );
   }
 }

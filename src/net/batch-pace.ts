@@ -30,7 +30,12 @@ export function batchPace(): PeerRunner["soon"] {
     const budgetMs = isInBudget || unconfirmed === 0 ? 0 : pauseMinMs;
     const leftMs = closedAt + Math.min(pauseMaxMs, Math.max(budgetMs, (unconfirmed - unconfirmedFree) * stepMs)) - at;
     if (leftMs > 0) setTimeout(close, Math.ceil(leftMs)).unref();
-    else if (isInBudget) void Promise.resolve().then(close);
-    else setImmediate(close);
+    else if (!isInBudget) setImmediate(close);
+    else if (unconfirmed > 0) void Promise.resolve().then(close);
+    else {
+      // Without load the exact end matters to no pause, and is not worth a look at the clock.
+      closedAt = at;
+      void Promise.resolve().then(callback);
+    }
   };
 }

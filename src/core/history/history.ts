@@ -131,7 +131,8 @@ export class History {
   readonly #gaps: Gap[] = [];
   readonly #dropped: Dropped;
   readonly #reserve: Reserve<Retained>;
-  readonly #byTopic = new TopicIndex<Kept>();
+  /** Made for the first reader that wants the past of a topic. Many processes have none. */
+  #byTopic: TopicIndex<Kept> | undefined;
   #added = 0;
 
   /**
@@ -309,7 +310,7 @@ export class History {
    * @param topic - only batches with this topic. `config/*`: with one that begins with `config/`. Default: all
    */
   retained(topic?: string): Batch[] {
-    const found = topic === undefined ? [...this.#kept] : this.#byTopic.find(topic).sort((a, b) => a.number - b.number);
+    const found = topic === undefined ? [...this.#kept] : this.#ofTopic(topic);
     for (const { batch } of found) batch.hold?.();
     return found.map(({ batch }) => batch);
   }
@@ -323,6 +324,14 @@ export class History {
     }
     this.#changed.clear();
     return this.#versions;
+  }
+
+  #ofTopic(topic: string): Kept[] {
+    if (this.#byTopic === undefined) {
+      this.#byTopic = new TopicIndex();
+      for (const kept of this.#kept) this.#byTopic.add(kept.batch.topics, kept);
+    }
+    return this.#byTopic.find(topic).sort((a, b) => a.number - b.number);
   }
 
   #find(origin: PeerId, epoch: number): EpochLog | undefined {
@@ -436,7 +445,7 @@ export class History {
     this.#size += batch.count;
     this.#bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
-    this.#byTopic.add(batch.topics, kept);
+    this.#byTopic?.add(batch.topics, kept);
     this.#expiryTimer.setBy(dueAt);
     const { retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
@@ -499,7 +508,7 @@ export class History {
     this.#size -= batch.count;
     this.#bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
-    this.#byTopic.remove(batch.topics, kept);
+    this.#byTopic?.remove(batch.topics, kept);
     if (log.spared === kept) {
       log.spared = undefined;
       this.#sparedSize -= batch.count;

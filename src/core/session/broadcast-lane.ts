@@ -44,7 +44,7 @@ export interface ParcelObserver {
   /** A parcel has its first ack. `by` is undefined if it was relayed. */
   acked(now: number, parcel: Parcel, by: BroadcastLane | undefined): void;
   /** One of its possible readers does not subscribe to a parcel, or is gone. */
-  unwanted(parcel: Parcel): void;
+  unwanted(now: number, parcel: Parcel): void;
 }
 
 type Context = LaneContext & { readonly observer: ParcelObserver };
@@ -85,6 +85,8 @@ export class BroadcastLane {
   readonly #context: Context;
   /** Whether the table had the process at the last {@link reads}. */
   #isInTable = false;
+  /** The last topic that the table has listed for the process, until its topics change. Most traffic repeats it. */
+  #readTopic: string | undefined;
   /** Whether only retained parcels are awaited. */
   #isWaitLazy = false;
   /** Whether it has been sent a retained parcel. Only then it knows that this peer may hold one back. */
@@ -139,20 +141,26 @@ export class BroadcastLane {
 
   /** Whether the process may subscribe to one of these topics. `trustsTable`: even if that may be behind. */
   reads(topics: readonly string[], trustsTable = false): boolean {
+    if (topics[0] === this.#readTopic) return true;
     const { process } = this.remote;
     const known = this.#context.topics.of(process.id, process.epoch);
     this.#isInTable = known !== undefined;
-    if (known !== undefined)
-      for (let i = 0; i < topics.length; i++) if (known.match("subscribes", topics[i]!)) return true;
+    this.#readTopic = undefined;
+    for (let i = 0; known !== undefined && i < topics.length; i++) {
+      if (!known.match("subscribes", topics[i]!)) continue;
+      this.#readTopic = topics[i];
+      return true;
+    }
     return this.interest.reads(topics) || !((trustsTable && known !== undefined) || this.isInterestKnown);
   }
 
   /** More is known of the subscriptions. Parcels that have waited for that are written or dropped. */
   interestChanged(now: number): void {
+    this.#readTopic = undefined;
     if (this.#unsureUpTo > 0 && this.isInterestKnown) {
       const isUnwanted = ({ isRetained, batch, number }: Straight): boolean =>
         !isRetained && number <= this.#unsureUpTo && !this.reads(batch.topics);
-      for (const parcel of this.#discard(isUnwanted)) this.#context.observer.unwanted(parcel);
+      for (const parcel of this.#discard(isUnwanted)) this.#context.observer.unwanted(now, parcel);
       this.#unsureUpTo = 0;
     }
     this.release(now);
@@ -271,7 +279,7 @@ export class BroadcastLane {
       // The reader counts only what has come with its number.
       if (isCapable || !isAcked) this.lose(parcel);
       if (isAcked) this.#context.observer.acked(then, parcel, undefined);
-      else this.#context.observer.unwanted(parcel);
+      else this.#context.observer.unwanted(then, parcel);
       this.write(then);
       this.#context.checkBy(then);
     };

@@ -6,12 +6,13 @@
 import type { Batch } from "../batch.js";
 import { isObserver } from "../directory/observer.js";
 import type { Forward } from "../message.js";
+import type { PartIo } from "../part.js";
 import { type BroadcastLane, type Parcel, parcelBytesOf } from "../session/broadcast-lane.js";
 import { broadcastLimits } from "../session/lane.js";
 import type { RemoteProcess } from "../session/remote-process.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
-import { never, type Timer, type Timers } from "../timers.js";
+import { never, type Timer } from "../timers.js";
 import type { Uplink } from "./uplink.js";
 
 /** How long a batch is held for a peer that does not read it. */
@@ -21,14 +22,15 @@ const askAllAfterMs = 250;
 /** The publisher waits for a reader with a backlog, while that reader acknowledges at least this often. */
 const readingMs = 500;
 
+/** A reader has a batch of this peer. `readers` is 0 if nobody subscribes to an unretained one. */
+export type DispatchEvent = { readonly type: "reader-confirmed"; readonly batch: Batch; readonly readers: number };
+
 /** The publishing side of the straight way. */
 export class Dispatch {
-  /** Parcels with their first ack, or without any reader. The owner takes them out. */
-  readonly settled: Parcel[] = [];
   readonly #sessions: Sessions;
   readonly #uplink: Uplink;
   readonly #neighborsMax: number;
-  readonly #timers: Timers;
+  readonly #io: PartIo<DispatchEvent>;
   readonly #holdTimer: Timer;
   readonly #askTimer: Timer;
   readonly #checkTimer: Timer;
@@ -41,14 +43,14 @@ export class Dispatch {
   #quickest: BroadcastLane | undefined;
 
   /** @param neighborsMax - the most copies that a publisher sends on a tree */
-  constructor(sessions: Sessions, uplink: Uplink, neighborsMax: number) {
+  constructor(sessions: Sessions, uplink: Uplink, neighborsMax: number, io: PartIo<DispatchEvent>) {
     this.#sessions = sessions;
     this.#uplink = uplink;
     this.#neighborsMax = neighborsMax;
-    this.#timers = sessions.context.io.timers;
-    this.#holdTimer = this.#timers.add("write-held", (now) => this.writeHeld(now));
-    this.#askTimer = this.#timers.add("ask-all-readers", (now) => this.askAll(now));
-    this.#checkTimer = this.#timers.get("check-readers");
+    this.#io = io;
+    this.#holdTimer = io.timers.add("write-held", (now) => this.writeHeld(now));
+    this.#askTimer = io.timers.add("ask-all-readers", (now) => this.askAll(now));
+    this.#checkTimer = io.timers.get("check-readers");
   }
 
   /** Whether a batch may be held for a peer that does not read it. */
@@ -81,7 +83,6 @@ export class Dispatch {
    * Sends a batch. `wantsAck`: one reader must acknowledge it at once.
    *
    * @param forward - how the readers pass a retained batch on to the other peers
-   * @returns the number of its readers
    */
   send(
     now: number,
@@ -90,7 +91,7 @@ export class Dispatch {
     wantsAck: boolean,
     readers: readonly Session[],
     forward?: Forward,
-  ): number {
+  ): void {
     const { table, context } = this.#sessions;
     let isSpread = false;
     let audience = table.ownFingerprint;
@@ -134,10 +135,10 @@ export class Dispatch {
     if (!isRetained)
       for (const { broadcast } of table.absent) if (broadcast.reads(batch.topics, true)) broadcast.lose(parcel);
     if (parcel.isAwaited && readers.length > 0) {
-      if (this.#awaited.size === 0) this.#askTimer.set(now + askAllAfterMs * this.#timers.slowdown);
+      // An ack leaves the timer set, so that steady traffic does not move it for each batch.
+      this.#askTimer.setBy(now + askAllAfterMs * this.#io.timers.slowdown);
       this.#awaited.add(parcel);
     }
-    return readers.length;
   }
 
   #give(now: number, lane: BroadcastLane, parcel: Parcel): void {
@@ -159,12 +160,12 @@ export class Dispatch {
       if (parcel.isAwaited && by !== this.#quickest && !this.#isObserver(by.remote)) this.#quickest = by;
       this.#uplink.carried(now, parcel, by.queue.bytes);
     }
-    this.#settle(parcel);
+    this.#settle(now, parcel);
   };
 
   /** See `BroadcastObserver`. */
-  readonly unwanted = (parcel: Parcel): void => {
-    if (--parcel.readers === 0) this.#settle(parcel);
+  readonly unwanted = (now: number, parcel: Parcel): void => {
+    if (--parcel.readers === 0) this.#settle(now, parcel);
   };
 
   writeHeld(now: number): void {
@@ -181,7 +182,7 @@ export class Dispatch {
    */
   askAll(now: number, isUrgent = false): void {
     const [oldest] = this.#awaited;
-    const dueAt = (oldest?.publishedAt ?? never) + askAllAfterMs * this.#timers.slowdown;
+    const dueAt = (oldest?.publishedAt ?? never) + askAllAfterMs * this.#io.timers.slowdown;
     this.#askTimer.set(dueAt > now && !isUrgent ? dueAt : never);
     if (dueAt > now && !isUrgent) return;
     const isLeftOut = (session: Session): boolean =>
@@ -194,12 +195,12 @@ export class Dispatch {
     for (const { broadcast, reach } of others) if (left > 0 && broadcast.askForAck() && reach === "fine") left--;
   }
 
-  #settle(parcel: Parcel): void {
+  #settle(now: number, parcel: Parcel): void {
     if (parcel.isAcked) return;
     parcel.isAcked = true;
     parcel.isAwaited = false;
-    if (this.#awaited.delete(parcel) && this.#awaited.size === 0) this.#askTimer.clear();
-    this.settled.push(parcel);
+    this.#awaited.delete(parcel);
+    this.#io.emit(now, { type: "reader-confirmed", batch: parcel.frame.batch, readers: parcel.readers });
   }
 
   #isObserver({ process }: RemoteProcess): boolean {

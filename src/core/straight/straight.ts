@@ -21,7 +21,7 @@ import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import { gridMs, type Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timers.js";
-import { Dispatch, holdMs } from "./dispatch.js";
+import { Dispatch, type DispatchEvent, holdMs } from "./dispatch.js";
 import { InterestRounds } from "./interest-rounds.js";
 import { LinkBuilder } from "./link-builder.js";
 import { Uplink } from "./uplink.js";
@@ -31,8 +31,7 @@ export type StraightEvent =
   /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
   | { readonly type: "first-hand"; readonly batch: Batch; readonly ageMs: number; readonly isForAll: boolean }
   | { readonly type: "unretained"; readonly batch: Batch; readonly arrivedAt: number }
-  /** A reader has a batch of this peer. `readers` is 0 if nobody subscribes to an unretained one. */
-  | { readonly type: "reader-confirmed"; readonly batch: Batch; readonly readers: number }
+  | DispatchEvent
   /** Queues have become shorter, or a slow reader is no longer waited for. */
   | { readonly type: "readers-have-room" }
   /** Some peer may lack these messages, so they must be announced. */
@@ -92,7 +91,7 @@ export class StraightWay {
     this.#table = sessions.table;
     this.#io = io;
     this.uplink = new Uplink(config.overlay.activeViewMax);
-    this.#dispatch = new Dispatch(sessions, this.uplink, config.overlay.activeViewMax);
+    this.#dispatch = new Dispatch(sessions, this.uplink, config.overlay.activeViewMax, io);
     this.#builder = new LinkBuilder(sessions, sources.keepalive, io);
     this.#rounds = new InterestRounds(sessions);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
@@ -163,8 +162,10 @@ export class StraightWay {
     const { members, topics } = this.#context;
     const { dialer } = this.#sources.sessions;
     const isServed = (one: Session): boolean => one.reach === "fine" && dialer.isLinked(now, one);
-    if (members.present <= smallNetworkMax || all.every(isServed))
-      return this.#dispatch.send(now, batch, true, isAwaited, all);
+    if (members.present <= smallNetworkMax || all.every(isServed)) {
+      this.#dispatch.send(now, batch, true, isAwaited, all);
+      return all.length;
+    }
     this.#builder.published(now);
     const readers = all.filter(isServed);
     // The rest pass it on along the tree, mostly to peers that have it. With fewer links, the tree alone is cheaper.
@@ -198,17 +199,15 @@ export class StraightWay {
     for (const session of this.#table.present(now)) if (session.broadcast.reads(batch.topics)) readers.push(session);
     this.#dispatch.send(now, batch, false, isAwaited, readers);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
-    if (this.#dispatch.settled.length > 0) this.#checkTimer.setBy(now);
     return readers.length;
   }
 
   #interestChanged(now: number, session: Session): void {
     const { broadcast, interest, process } = session;
-    if (broadcast.queue.next === undefined) return;
-    if (interest.theirs === undefined && this.#context.topics.isLegacy(process.id)) interest.ask(now);
+    const isWaiting = broadcast.queue.next !== undefined;
+    if (isWaiting && interest.theirs === undefined && this.#context.topics.isLegacy(process.id)) interest.ask(now);
     broadcast.interestChanged(now);
-    this.#context.connect(now, session);
-    if (this.#dispatch.settled.length > 0) this.#checkTimer.setBy(now);
+    if (isWaiting) this.#context.connect(now, session);
   }
 
   /** Writes what is held, and asks for acks, because this peer will leave. @returns the unacknowledged parcels */
@@ -321,7 +320,8 @@ export class StraightWay {
         this.#io.emit(now, { type: "incomplete", origin, epoch, seq: frame.seq, count: frame.count });
         break;
     }
-    this.#report(now, broadcast.queue.bytes < queuedBytes);
+    if (broadcast.queue.bytes < queuedBytes) this.#io.emit(now, { type: "readers-have-room" });
+    if (this.#rounds.open.length > 0) this.#rounds.settle(now);
   }
 
   /** The reliable lane has brought an unretained batch, or a warning: see {@link InterestRounds.warn}. */
@@ -389,17 +389,6 @@ export class StraightWay {
     return early;
   }
 
-  /** Emits at the end of an input, because the publisher goes on at once. */
-  #report(now: number, hasMoreRoom: boolean): void {
-    const { settled } = this.#dispatch;
-    if (settled.length > 0) {
-      for (const { frame, readers } of settled.splice(0))
-        this.#io.emit(now, { type: "reader-confirmed", batch: frame.batch, readers });
-    }
-    if (hasMoreRoom) this.#io.emit(now, { type: "readers-have-room" });
-    if (this.#rounds.open.length > 0) this.#rounds.settle(now);
-  }
-
   // The safety net
 
   #isSuspect({ process }: Session): boolean {
@@ -441,7 +430,8 @@ export class StraightWay {
       if (now >= dueAt()) this.#overdue(now, session);
       this.#context.checkBy(dueAt());
     }
-    this.#report(now, true);
+    this.#io.emit(now, { type: "readers-have-room" });
+    this.#rounds.settle(now);
   }
 
   #overdue(now: number, session: Session): void {

@@ -80,7 +80,8 @@ const heads = new ByteWriter();
 
 /** @param spareBytes - room after the messages */
 function encoded(batch: Batch, hasNoteFields: boolean, spareBytes = 0): { bytes: Uint8Array; layout: Layout } {
-  const { messages, notes } = batch;
+  const { notes } = batch;
+  const messages = batch instanceof NewBatch ? batch.contents : batch.messages;
   const topics = notes === undefined || hasNoteFields ? batch.topics : withNotes(batch.topics, notes);
   const listed = notes === undefined ? topics.length : lengthWithNotes(batch.topics, notes);
   if (messages.length > batchMax || listed > batchTopicsMax) {
