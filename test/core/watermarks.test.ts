@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
-import type { Message, Watermark } from "../../src/core/message.js";
+import { peerConfig } from "../../src/core/config.js";
+import { Watermarks } from "../../src/core/history/watermarks.js";
+import { historyCapability, type Message, type Watermark } from "../../src/core/message.js";
 import { idOf } from "../support/numbered.js";
 import { PeerWorld } from "../support/peer-world.js";
+import { partIo } from "./part-io.js";
 
 function scene() {
   const world = new PeerWorld(1).grow(2);
@@ -34,4 +37,22 @@ test("more watermarks than a message holds reach all peers, and give a newcomer 
   world.start();
   world.run(5_000);
   expect(counters().map(({ gaps }) => gaps)).toEqual([2_000, 2_000, 0]);
+});
+
+test("a new neighbor is told the highest dropped number of each epoch, and its age", () => {
+  const { io, sent } = partIo();
+  const self = { contact: { id: idOf(9) }, epoch: 1 };
+  const watermarks = new Watermarks(self, peerConfig({}), { isCaughtUp: () => true }, io);
+  const drop = (epoch, seq, arrivedAt) =>
+    watermarks.dropped(100, { batch: { origin: idOf(1), epoch, seq, count: 2 }, arrivedAt }, false);
+  drop(1, 1, 10);
+  drop(1, 3, 20);
+  drop(2, 7, 30);
+  drop(2, 11, 50);
+  drop(2, 9, 40);
+  watermarks.neighborUp(100, { link: 1, contact: { id: idOf(2) }, epoch: 1, capabilities: historyCapability });
+  expect(sent[0][1].marks).toMatchObject([
+    { epoch: 1, last: 4, ageMs: 80 },
+    { epoch: 2, last: 12, ageMs: 50 },
+  ]);
 });

@@ -28,9 +28,10 @@ const lookMs = 500;
 /** Neighbors have this many looks to offer missing messages. Looks are counted, because this process may be stopped. */
 const looksMin = 4;
 
-interface Mark extends Omit<Watermark, "ageMs"> {
+interface Mark extends Omit<Watermark, "ageMs" | "last"> {
+  last: number;
   /** When the message `last` entered the network, by this peer's clock. */
-  readonly at: number;
+  at: number;
 }
 
 /** The parts that watermarks use. */
@@ -51,6 +52,7 @@ export class Watermarks {
   readonly #timer: Timer;
   /** The one that changed last is at the end. */
   readonly #marks = new Map<string, Mark>();
+  #newest: Mark | undefined;
   /** For each neighbor that understands watermarks: the keys of those that it must still be told. */
   readonly #untold = new Map<Neighbor, Set<string>>();
   /** Watermarks above all that has arrived, and how often each was looked at. */
@@ -96,7 +98,15 @@ export class Watermarks {
     const { origin, epoch } = batch;
     // Each classic text is an origin of its own, and anybody can make thousands.
     if (epoch === 0) return;
-    const mark = { origin, epoch, last: lastOfBatch(batch), at: arrivedAt };
+    const last = lastOfBatch(batch);
+    const newest = this.#newest;
+    // A full history drops a batch for each new one, and mostly raises the same watermark again.
+    if (!isLast && newest?.origin === origin && newest.epoch === epoch && newest.last > 0 && newest.last < last) {
+      newest.last = last;
+      newest.at = arrivedAt;
+      return;
+    }
+    const mark = { origin, epoch, last, at: arrivedAt };
     const key = keyOf(mark);
     if (this.#raise(key, mark) && isLast) this.#spread(now, key);
   }
@@ -162,6 +172,7 @@ export class Watermarks {
     if (mark.last <= (this.#marks.get(key)?.last ?? -1)) return false;
     this.#marks.delete(key);
     this.#marks.set(key, mark);
+    this.#newest = mark;
     if (this.#marks.size <= marksMax) return true;
     // Many at once: an iterator must first pass all entries that were deleted recently.
     for (const oldest of [...this.#marks.keys()].slice(0, listMax)) {
