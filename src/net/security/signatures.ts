@@ -15,9 +15,12 @@ const keyBytes = 32;
 const keysMax = 1_024;
 const keys = new Map<string, { readonly id: PeerId; readonly key: KeyObject }>();
 
-/** The public key, followed by the signature on these bytes. */
-export function proofOf({ publicKey, privateKey }: Identity, bytes: Uint8Array): Uint8Array {
-  const proof = Buffer.allocUnsafe(proofBytes);
+/** The public key, followed by the signature on these bytes. @param proof - where to write them */
+export function proofOf(
+  { publicKey, privateKey }: Identity,
+  bytes: Uint8Array,
+  proof: Uint8Array = new Uint8Array(proofBytes),
+): Uint8Array {
   proof.set(publicKey);
   proof.set(sign(null, bytes, privateKey), keyBytes);
   return proof;
@@ -71,7 +74,7 @@ function knownKey(bytes: Buffer): { readonly id: PeerId; readonly key: KeyObject
 export function signaturesOf(identity: Identity, trustsUnsigned: boolean): Signatures {
   return {
     isSigning: true,
-    sign: (statement) => withProof(statement, (bytes) => proofOf(identity, bytes)),
+    sign: (statement) => withProof(statement, (bytes, room) => proofOf(identity, bytes, room)),
     judge(statement): Verdict {
       const { signer, bytes, proof } = signedPartOf(statement);
       if (proof === undefined) return trustsUnsigned ? "believed" : "ignored";

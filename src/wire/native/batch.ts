@@ -56,16 +56,19 @@ export function encodeBatch(batch: Batch, mayHaveNoteFields = false): Uint8Array
   return batch.bytes;
 }
 
+/** Returns the signature of these bytes, which has `proofBytes`. It may write it into `room`, and return that. */
+export type Prover = (bytes: Uint8Array, room?: Uint8Array) => Uint8Array;
+
 /**
  * The batch in its encoded form, which holds no objects for its messages.
  *
- * @param proofOf - returns the signature of these bytes, which has `proofBytes`. Default: no signature
+ * @param proofOf - default: no signature
  */
-export function sealedBatch(batch: Batch, proofOf?: (bytes: Uint8Array) => Uint8Array): Batch {
+export function sealedBatch(batch: Batch, proofOf?: Prover): Batch {
   const isSigned = proofOf !== undefined;
   const { bytes, layout } = encoded(batch, false, isSigned ? proofBytes : 0);
   const end = bytes.length - proofBytes;
-  if (isSigned) bytes.set(proofOf(bytes.subarray(0, end)), end);
+  if (isSigned) bytes.set(proofOf(bytes.subarray(0, end), bytes.subarray(end)), end);
   return new ReceivedBatch(batch, bytes, layout, isSigned);
 }
 

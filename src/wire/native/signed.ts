@@ -3,7 +3,7 @@ import type { Batch } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
 import { proofBytes } from "../../core/record.js";
 import { noSignatures, type Signatures, type Statement } from "../../core/signatures.js";
-import { encodeBatch, ReceivedBatch, sealedBatch } from "./batch.js";
+import { encodeBatch, type Prover, ReceivedBatch, sealedBatch } from "./batch.js";
 import { ByteWriter } from "./byte-writer.js";
 import { unsignedAccusation, unsignedRecord } from "./directory-fields.js";
 import { directFields, record, unsignedEntry } from "./fields.js";
@@ -18,11 +18,10 @@ export const unsigned: Signatures = {
     "messages" in statement ? (sealedBatch(statement) as Own) : statement,
 };
 
-/** Signs a statement. `proofOf` returns the signature of the given bytes, which has {@link proofBytes}. */
-export function withProof<Own extends Statement>(statement: Own, proofOf: (bytes: Uint8Array) => Uint8Array): Own {
+/** Signs a statement. */
+export function withProof<Own extends Statement>(statement: Own, proofOf: Prover): Own {
   if ("messages" in statement) return sealedBatch(statement, proofOf) as Batch as Own;
-  // The copy keeps a long-lived statement from holding on to a pool of buffers.
-  return { ...statement, proof: new Uint8Array(proofOf(bytesOf(statement))) };
+  return { ...statement, proof: proofOf(bytesOf(statement)) };
 }
 
 /** The peer that should have signed a statement, the signed bytes, and the signature, if there is one. */
