@@ -9,8 +9,10 @@ import type { Address } from "../core/address.js";
 import type { Batch } from "../core/batch.js";
 import { type LinkId, progressBytes } from "../core/effects.js";
 import { type Message, sessionCapability } from "../core/message.js";
+import { fragmentAckCode } from "../wire/native/fragments.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
+import { FragmentQueue } from "./fragment-queue.js";
 import type { ReadSlices } from "./read-slices.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
@@ -57,6 +59,10 @@ export class NativeConnection extends Connection {
   readonly #limits: NativeLimits;
   readonly #reader: NativeReader;
   readonly #writer = new FrameWriter();
+  /** Undefined unless the other side reads fragments. */
+  #fragments: FragmentQueue | undefined;
+  /** Whether the last read has brought a fragment or an ack for one. The other side waits for what follows from it. */
+  #hasFragmentNews = false;
   /** The batches that `#writer` has not copied. They are held until the socket no longer needs their bytes. */
   #held: Batch[] = [];
   /** Sent with the first frames. */
@@ -90,7 +96,17 @@ export class NativeConnection extends Connection {
     super(owner, socket, link, remote, isInbound);
     this.#owner = owner;
     this.#limits = limits;
-    this.#reader = new NativeReader({ maxPayloadBytes: limits.maxPayloadBytes });
+    const fragments = {
+      received: () => {
+        this.#writer.addRaw(fragmentAckCode);
+        this.#hasFragmentNews = true;
+      },
+      acked: () => {
+        this.#fragments?.acked(performance.now());
+        this.#hasFragmentNews = true;
+      },
+    };
+    this.#reader = new NativeReader({ maxPayloadBytes: limits.maxPayloadBytes, fragments });
   }
 
   /** Whether too many bytes wait to be sent. */
@@ -99,7 +115,11 @@ export class NativeConnection extends Connection {
   }
 
   get queuedBytes(): number {
-    return this.#writer.bytes + this.socket.writableLength;
+    return this.#writer.bytes + this.#unsentBytes;
+  }
+
+  get #unsentBytes(): number {
+    return this.socket.writableLength + (this.#fragments?.bytes ?? 0);
   }
 
   /** Whether {@link isCongested} has changed since the last call. The core must be told then. */
@@ -121,6 +141,7 @@ export class NativeConnection extends Connection {
     const begunAt = isBulk ? performance.now() : 0;
     const reading = this.#reader.push(bytes);
     const { messages } = reading;
+    if (this.#hasFragmentNews) this.#write();
     if (messages.length > 0) {
       if (!this.#isIntroduced && !this.#introduce(messages)) return;
       if (messages[0]!.type === "straight") this.#streamWrites = 0;
@@ -152,6 +173,7 @@ export class NativeConnection extends Connection {
     const first = messages[0]!;
     this.#isIntroduced = true;
     this.#writer.hasNoteFields = first.type === "hello" && (first.capabilities & sessionCapability) !== 0;
+    if (this.#writer.hasNoteFields) this.#fragments = new FragmentQueue();
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {
       if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };
@@ -170,6 +192,10 @@ export class NativeConnection extends Connection {
     const writer = this.#writer;
     const bytesBefore = writer.bytes;
     try {
+      if (this.#fragments?.offer(message as Message)) {
+        this.#write();
+        return;
+      }
       writer.add(message.type === "hello" ? (this.proof?.sign(message) ?? message) : (message as Message));
     } catch (error) {
       // The core has made a message that no reader would accept. Only this message is lost.
@@ -208,7 +234,7 @@ export class NativeConnection extends Connection {
   }
 
   end(): void {
-    this.#write();
+    this.#write(true);
     this.socket.end();
   }
 
@@ -249,14 +275,20 @@ export class NativeConnection extends Connection {
    * reset, and the other side would lose what it has not read yet.
    */
   #endSoon(): void {
-    this.#write();
+    this.#write(true);
     this.socket.end();
     this.#owner.lingers(this);
   }
 
-  #write(): void {
+  /** @param isClosing - no ack of a fragment will be read any more */
+  #write(isClosing = false): void {
     const { socket } = this;
-    const mayCongest = this.#isCongested || this.#writer.bytes + socket.writableLength > this.#limits.queueMaxBytes / 8;
+    const fragments = this.#fragments;
+    this.#hasFragmentNews = false;
+    // After `unref`, the process may end before an ack comes.
+    if (fragments?.bytes) fragments.writeTo(this.#writer, performance.now(), isClosing || this.isUnref);
+    const unsentBytes = this.#writer.bytes + socket.writableLength + (fragments?.bytes ?? 0);
+    const mayCongest = this.#isCongested || unsentBytes > this.#limits.queueMaxBytes / 8;
     const pieces = this.#writer.take();
     if (!socket.writable) {
       this.#held = [];
@@ -267,7 +299,10 @@ export class NativeConnection extends Connection {
       this.#preamble = undefined;
     }
     const last = pieces.length - 1;
-    if (last < 0) return;
+    if (last < 0) {
+      if (mayCongest) this.#congest();
+      return;
+    }
     if (last > 0) {
       socket.cork();
       for (let i = 0; i < last; i++) socket.write(pieces[i]!);
@@ -282,11 +317,12 @@ export class NativeConnection extends Connection {
       });
     }
     if (last > 0) socket.uncork();
-    if (mayCongest && socket.writableLength > this.#limits.queueMaxBytes) this.#congest();
+    if (mayCongest) this.#congest();
   }
 
   #congest(): void {
-    if (this.socket.writableLength > this.#limits.queueHardMaxBytes) {
+    if (this.#unsentBytes <= this.#limits.queueMaxBytes) return;
+    if (this.#unsentBytes > this.#limits.queueHardMaxBytes) {
       this.#owner.turned({ remote: this.remote, why: "does-not-read" });
       this.doom("reset");
     } else if (!this.#isCongested) {
@@ -296,7 +332,7 @@ export class NativeConnection extends Connection {
   }
 
   #written(): void {
-    if (!this.#isCongested || !this.isOpen || this.socket.writableLength >= this.#limits.queueMaxBytes / 4) return;
+    if (!this.#isCongested || !this.isOpen || this.#unsentBytes >= this.#limits.queueMaxBytes / 4) return;
     this.#isCongested = false;
     this.#owner.congestionChanged(this);
   }

@@ -36,6 +36,8 @@ export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   bytes = 0;
   /** The same, set only if work takes time. */
   frameBytes = 0;
+  /** `fragment`: a slice that urgent events may pass. `urgent`: a message of that kind, or a slice of one. */
+  rank: "plain" | "fragment" | "urgent" = "plain";
   /** Process number of a `wake`, or the number of a `machine`. */
   process = 0;
   readonly kind: EventKind;
@@ -124,6 +126,8 @@ export class LinkEnd<Message> {
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
   /** Data that waits until a slice before it has left the uplink. Undefined if none is there. */
   behindSlice: SimEvent<Message>[] | undefined = undefined;
+  /** Whether it has ever sent fragments. Until then, no urgent event looks for any. */
+  hasFragments = false;
   /** Bytes that have arrived since the core was last told of its progress. Counted only if bandwidth is limited. */
   unreportedBytes = 0;
   /** Bytes that the core has sent and that have not left yet. Counted only if bandwidth is limited. */

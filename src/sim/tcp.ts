@@ -7,6 +7,7 @@
  */
 import { type Address, joinAddress } from "../core/address.js";
 import { type Dialect, type LinkId, progressBytes } from "../core/effects.js";
+import { fragmentedAboveBytes, passesFragments } from "../wire/native/fragments.js";
 import { Alarms } from "./alarms.js";
 import { SimulationError } from "./errors.js";
 import { type Endpoint, type Farewell, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
@@ -15,9 +16,6 @@ import type { Paths } from "./paths.js";
 import { EventQueue } from "./queue.js";
 import { giveUpMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.js";
 import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.js";
-
-/** Smaller messages travel in one piece. A full batch of small payloads is one of them. */
-const slicedAboveBytes = 131_072;
 
 /** The kernel of all processes in a network. Times are those of its queue. */
 export class Tcp<Message> {
@@ -87,7 +85,7 @@ export class Tcp<Message> {
     event.frameBytes = frameBytes;
     this.sentAt?.set(event, this.queue.now);
     if (this.uplinks.isOn) this.#count(end, event);
-    if (event.bytes > slicedAboveBytes) this.#sendSlices(end, event);
+    if (event.bytes > fragmentedAboveBytes) this.#sendSlices(end, event);
     this.#transmit(end, event);
   }
 
@@ -96,6 +94,8 @@ export class Tcp<Message> {
     for (; event.bytes > progressBytes; event.bytes -= progressBytes) {
       const slice = new SimEvent<Message>("slice", end.there!, end.other);
       slice.bytes = progressBytes;
+      slice.rank = event.rank === "urgent" ? "urgent" : "fragment";
+      end.hasFragments = true;
       this.#transmit(end, slice);
     }
   }
@@ -337,6 +337,7 @@ export class Tcp<Message> {
   /** Counts data that waits on a link. Much data makes the link congested, far too much breaks it. */
   #count(end: LinkEnd<Message>, event: SimEvent<Message>): void {
     event.bytes = event.frameBytes || this.#measure(event.message as Message);
+    if (passesFragments(Object(event.message).type)) event.rank = "urgent";
     const before = end.waitingBytes;
     end.waitingBytes += event.bytes;
     const { now } = this.queue;

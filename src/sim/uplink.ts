@@ -7,6 +7,9 @@
  * Downloads are not limited. Only the bytes of messages count, without the headers of TCP and IP, and without SYN, FIN
  * and RST.
  *
+ * Calls pass the waiting slices of a large broadcast, as they pass its fragments in the real driver. The window of those
+ * is not modelled: there, a call waits behind about 100 ms of them.
+ *
  * The buffer is bounded as in the real driver: from {@link queueMaxBytes} on, a link is congested until a quarter is
  * left. Far above that, it breaks.
  */
@@ -31,6 +34,14 @@ export const queueHardMaxBytes = 16 * queueMaxBytes + 1_048_576;
 const lateMs = 500;
 
 type LinkPipe<Message> = Pipe<LinkEnd<Message>, SimEvent<Message>>;
+
+function mayPass<Message>({ hasFragments }: LinkEnd<Message>, { rank }: SimEvent<Message>): boolean {
+  return hasFragments && rank === "urgent";
+}
+
+function isFragment<Message>({ rank }: SimEvent<Message>): boolean {
+  return rank === "fragment";
+}
 
 /** All bandwidth limits of a network. */
 export class Uplinks<Message> {
@@ -82,10 +93,11 @@ export class Uplinks<Message> {
     }
   }
 
-  /** Sends an event after all earlier ones of this side. */
+  /** Sends an event after all earlier ones of this side, but an urgent one before fragments. */
   send(end: LinkEnd<Message>, event: SimEvent<Message>): void {
     const pace = this.#linkPace(end);
     end.pipe ??= new Pipe();
+    if (mayPass(end, event) && end.pipe.insertBefore({ event, end, since: this.#queue.now }, isFragment)) return;
     if (pace === Number.POSITIVE_INFINITY && end.pipe.size === 0) this.#sendOn(end, event);
     else this.#push(end.pipe, pace, end, event);
   }
@@ -142,7 +154,9 @@ export class Uplinks<Message> {
   /** Moves an event from the link's own buffer to the uplink of its peer. */
   #sendOn(end: LinkEnd<Message>, event: SimEvent<Message>): void {
     if (end.behindSlice !== undefined) {
-      end.behindSlice.push(event);
+      const index = mayPass(end, event) ? end.behindSlice.findIndex(isFragment) : -1;
+      if (index < 0) end.behindSlice.push(event);
+      else end.behindSlice.splice(index, 0, event);
       return;
     }
     const { address } = end.owner;

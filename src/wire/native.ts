@@ -11,6 +11,7 @@ import type { Message } from "../core/message.js";
 import { batchFrameMaxBytes, encodeBatch } from "./native/batch.js";
 import { ByteReader } from "./native/byte-reader.js";
 import { ByteWriter, frameHeadBytes } from "./native/byte-writer.js";
+import { fragmentAckCode, fragmentCode, fragmentMaxBytes } from "./native/fragments.js";
 import { rawMemory, recycle } from "./native/memory.js";
 import { type Codec, codecs, firstSkippable } from "./native/messages.js";
 import { distrustAlert, framingVersion, preamble, preambleMagic } from "./native/preamble.js";
@@ -110,6 +111,14 @@ export class FrameWriter {
     lastFrame = to.lastFrame();
   }
 
+  /** Appends a frame that is no message. Its body is not copied, and must not change. */
+  addRaw(code: number, body?: Uint8Array): void {
+    if (this.#shared !== undefined) this.#to.copyFrame(this.#shared);
+    this.#shared = undefined;
+    this.#to.beginFrame(code);
+    this.bytes += this.#to.endFrame(body);
+  }
+
   /** Everything added since the last call, to be sent in this order. These bytes will not change. */
   take(): Uint8Array[] {
     const shared = this.#shared;
@@ -129,10 +138,12 @@ export interface NativeReading {
 export interface NativeReaderOptions {
   /** Largest payload in bytes. Default: {@link defaultMaxPayloadBytes}. */
   readonly maxPayloadBytes?: number | undefined;
+  /** Is told of each whole fragment, and of each ack for one. Without it, both are skipped. */
+  readonly fragments?: { received(): void; acked(): void };
 }
 
 /** What comes next in the stream. `skip`: the body of a frame of unknown type. */
-type Part = "preamble" | "head" | "body" | "skip";
+type Part = "preamble" | "head" | "body" | "skip" | "fragment";
 
 const codecByCode: readonly (Codec<Message> | undefined)[] = codecTable();
 const nothing = new Uint8Array(0);
@@ -140,13 +151,17 @@ const nothing = new Uint8Array(0);
 /**
  * Reads one direction of one connection, from its first byte. Call {@link push} with everything that arrives.
  *
- * It never throws, and ignores all bytes after a refusal. It holds at most one frame, in memory that grows with it.
+ * It never throws, and ignores all bytes after a refusal. It holds at most one frame and one fragmented frame, in
+ * memory that grows with them.
  */
 export class NativeReader {
   /** Number of bytes that wait for the rest of their frame. Only this class changes it. */
   heldBytes = 0;
   readonly #batchFrameMaxBytes: number;
   readonly #from: ByteReader;
+  readonly #fragments: NativeReaderOptions["fragments"];
+  /** Reads the bodies of fragments. Made for the first one. */
+  #inner: NativeReader | undefined;
   #part: Part = "preamble";
   /** Size of the current part in bytes. */
   #wanted = preamble.length;
@@ -158,6 +173,7 @@ export class NativeReader {
     const { maxPayloadBytes = defaultMaxPayloadBytes } = options;
     this.#batchFrameMaxBytes = batchFrameMaxBytes(maxPayloadBytes);
     this.#from = new ByteReader(maxPayloadBytes);
+    this.#fragments = options.fragments;
   }
 
   /** Takes the next bytes, and reads all complete frames. The caller may reuse the bytes afterwards. */
@@ -169,6 +185,7 @@ export class NativeReader {
     let at = 0;
     try {
       while (true) {
+        if (this.#part === "fragment") at = this.#readFragment(chunk, at, messages);
         const missing = this.#wanted - this.heldBytes;
         if (missing > chunk.length - at) {
           if (at < chunk.length) this.#hold(chunk, at, chunk.length);
@@ -200,7 +217,7 @@ export class NativeReader {
 
   /** The other side has ended. Returns a refusal if that was in the middle of a frame. Holds nothing afterwards. */
   end(): NativeRefusal | undefined {
-    const begun = this.heldBytes > 0 || this.#part === "body" || this.#part === "skip";
+    const begun = this.heldBytes > 0 || (this.#part !== "head" && this.#part !== "preamble");
     const incomplete = begun && !this.#dead;
     this.#dead = true;
     this.#takeHeld();
@@ -215,7 +232,8 @@ export class NativeReader {
     const code = bytes[start + 4]!;
     const codec = codecByCode[code];
     if (codec === undefined && code < firstSkippable) throw new Malformed("unknown-type", `a frame of type ${code}`);
-    const limit = codec?.carriesBatch ? this.#batchFrameMaxBytes : maxPlainBodyBytes;
+    const isFragment = code === fragmentCode && this.#fragments !== undefined;
+    const limit = codec?.carriesBatch ? this.#batchFrameMaxBytes : isFragment ? fragmentMaxBytes : maxPlainBodyBytes;
     if (length > limit) {
       checkDistrust(bytes, start);
       throw new Malformed("too-long", `a frame of type ${code} with ${length} bytes, of at most ${limit}`);
@@ -223,6 +241,27 @@ export class NativeReader {
     this.#codec = codec;
     this.#part = codec === undefined ? "skip" : "body";
     this.#wanted = length;
+    if (isFragment) this.#part = "fragment";
+    else if (code === fragmentAckCode) this.#fragments?.acked();
+  }
+
+  /** Passes on as much of a fragment as has come. @returns the place behind that */
+  #readFragment(chunk: Uint8Array, at: number, messages: Message[]): number {
+    if (this.#inner === undefined) {
+      this.#inner = new NativeReader({ maxPayloadBytes: this.#from.maxPayloadBytes });
+      this.#inner.push(nativePreamble());
+    }
+    const body = chunk.subarray(at, at + this.#wanted);
+    const { messages: read, refusal } = this.#inner.push(body);
+    for (const message of read) messages.push(message);
+    if (refusal !== undefined) throw new Malformed(refusal.reason, `in a fragment: ${refusal.message}`);
+    this.#wanted -= body.length;
+    if (this.#wanted === 0) {
+      this.#part = "head";
+      this.#wanted = frameHeadBytes;
+      this.#fragments!.received();
+    }
+    return at + body.length;
   }
 
   /** `isAlone`: `bytes` has nothing else. */

@@ -150,6 +150,23 @@ for (const [kind, upload] of Object.entries(uploads)) {
   );
 }
 
+for (const limit of ["peerBytesPerS", "linkBytesPerS"]) {
+  seededRuns(`small requests pass a large broadcast, but later broadcasts do not: ${limit}`, 3, async (randomSeed) => {
+    const { world, store, got, ping } = await uploading(randomSeed);
+    world.network.setBandwidth({ [limit]: 100_000 }, [store.address]);
+    const large = store.publish("upload", new Uint8Array(megabyte));
+    await world.run(100);
+    const small = store.publish("upload", "x");
+    for (let i = 0; i < 5; i++) {
+      await world.run(1_000);
+      expect(await world.until(ping())).toBe("pong");
+    }
+    await world.until(Promise.all([large, small]));
+    await world.run(100);
+    expect(got.map(({ length }) => length)).toEqual([megabyte, 1]);
+  });
+}
+
 seededRuns("a small request passes a large one that had to wait for the link", 3, async (randomSeed) => {
   const { world, store, ping } = await uploading(randomSeed, 16);
   const uploaded = store.request("upload", new Uint8Array(megabyte));

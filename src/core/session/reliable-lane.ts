@@ -104,7 +104,7 @@ export class ReliableLane {
   /** Large entries that wait for room in the window of slices, and what must not pass them. */
   readonly #bulk = new Queue<Entry>();
   readonly #lastOfFlow = new Map<Flow | undefined, Entry>();
-  readonly #slices = new SliceWindow();
+  readonly #slices = new SliceWindow(limits.windowBytes);
   readonly #joiner = new SliceJoiner();
   #writtenOn: Route | undefined;
   /** The tokens of queued questions that must not be written. */

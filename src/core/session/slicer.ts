@@ -6,16 +6,15 @@
  */
 import { type Content, NewBatch } from "../batch.js";
 import type { Direct } from "../message.js";
-import { reliableLimits } from "./lane.js";
 
 /** Slow start begins with about the initial window of TCP (RFC 6928), so it adds little to a new link's own. */
 const firstWindowBytes = 16_384;
 /** Half a second at 128 kbit/s, which probes on the same uplink can wait. */
 const windowMinBytes = 8_192;
-/** With two slices in a window, one is on the wire while the ack of the other comes back. */
-const slicesPerWindow = 2;
-/** Small frames wait about this long behind slices. It is above LEDBAT's 100 ms, as our acks wait for an event loop. */
-const targetDelayMs = 250;
+/** The last slice may exceed the window, so it must be a small part of it. */
+const slicesPerWindow = 4;
+/** Small frames wait about this long behind slices, as in LEDBAT. More would overflow the queues of usual routers. */
+const targetDelayMs = 100;
 /** A round trip over a satellite. */
 const baseDelayMaxMs = 600;
 /** Acks within this time count as one arrival. */
@@ -23,7 +22,7 @@ const bunchMs = 50;
 /** The note of a slice: its offset, the size of the whole, and in the last one the message's own note. */
 const sliceNote = /^slice (\d+) (\d+) (.*)/;
 
-/** The window for the slices of one session. */
+/** The window for the slices of one session, or the fragments of one link. */
 export class SliceWindow {
   /** Payload of the slices that are written or next in turn. */
   usedBytes = 0;
@@ -32,6 +31,11 @@ export class SliceWindow {
   /** The last two arrivals of acks. */
   #ackedAt = Number.NEGATIVE_INFINITY;
   #ackedBeforeAt = Number.NEGATIVE_INFINITY;
+  readonly #maxBytes: number;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
 
   get sliceBytes(): number {
     return Math.floor(this.#bytes / slicesPerWindow);
@@ -41,16 +45,18 @@ export class SliceWindow {
     return this.usedBytes < this.#bytes;
   }
 
-  /** A slice has its ack. The window doubles or halves with each round trip. */
+  /** A slice has its ack. In a round trip the window grows or shrinks to the size that meets the target, but at most doubles. */
   measured(now: number, bytes: number, delayMs: number): void {
     // On a slow link even the first slice queues behind itself, so the base has a limit.
     this.#baseDelayMs = Math.min(this.#baseDelayMs, Math.max(0, delayMs));
     if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
     // A slow link spaces its acks. If a whole window has them at once, it has waited for a busy receiver.
-    const isQueued = delayMs > this.#baseDelayMs + targetDelayMs && this.#ackedBeforeAt > now - delayMs + bunchMs;
-    if (isQueued) this.#bytes = Math.max(windowMinBytes, this.#bytes - bytes / 2);
+    const isSpaced = this.#ackedBeforeAt > now - delayMs + bunchMs;
+    const gain = (this.#baseDelayMs + targetDelayMs) / Math.max(1, delayMs) - 1;
+    const step = bytes * (gain < 0 && !isSpaced ? 1 : Math.min(1, gain));
     // A window that is not used proves nothing (RFC 7661).
-    else if (this.usedBytes >= this.sliceBytes) this.#bytes = Math.min(reliableLimits.windowBytes, this.#bytes + bytes);
+    if (step > 0 && 2 * this.usedBytes < this.#bytes) return;
+    this.#bytes = Math.max(windowMinBytes, Math.min(this.#maxBytes, this.#bytes + step));
   }
 }
 
