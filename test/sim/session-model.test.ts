@@ -139,7 +139,8 @@ test.each([
     "a second copy is delivered",
     () =>
       vi.spyOn(ReliableLane.prototype, "receive").mockImplementation(function (...input) {
-        return receive.apply(this, input) || true;
+        // Only slices have notes here.
+        return receive.apply(this, input) ?? (input[2].batch.notes === undefined ? input[2] : undefined);
       }),
     /twice/,
   ],
