@@ -136,67 +136,29 @@ export interface CloseOptions {
 
 const noteOptions = { headers: true, expiresInMs: true } as const;
 const waitOptions = { timeoutMs: true, signal: true } as const;
-/** The names that `send` accepts. */
-export const sendOptions: Known<SendOptions> = { ...noteOptions, inParts: true, signal: true };
-/** The names that `enqueue` accepts. */
-export const enqueueOptions: Known<EnqueueOptions> = {
-  to: true,
-  retain: true,
-  ack: true,
-  ...sendOptions,
-};
-/** The names that `request` accepts. */
-export const requestOptions: Known<RequestOptions> = {
-  key: true,
-  retry: true,
-  where: true,
-  ...waitOptions,
-  ...noteOptions,
-};
-/** The names that `dispatch` accepts. */
-export const dispatchOptions: Known<DispatchOptions> = { attempts: true, ...waitOptions, ...noteOptions };
-/** The names that `topics` accepts. */
-export const surveyOptions: Known<TopicsOptions> = { limit: true, ...waitOptions };
-/** The names that `findPeers` accepts. */
-export const findOptions: Known<FindOptions> = {
-  subscribes: true,
-  answers: true,
-  works: true,
-  where: true,
-  ...waitOptions,
-};
-/** The names that `listen` accepts. */
-export const listenOptions: Known<MessageListenOptions> = {
-  match: true,
-  echo: true,
-  history: true,
-  onError: true,
-  signal: true,
-};
-/** The names that `publish` accepts. */
-export const publishOptions = {
-  allowAlone: true,
-  ack: true,
-  retain: true,
-  ...sendOptions,
-} as const satisfies Known<PublishOptions>;
-/** The names that `ask` accepts. */
-export const askOptions = {
-  to: true,
-  where: true,
-  ...waitOptions,
-  ...noteOptions,
-} as const satisfies Known<AskOptions>;
-/** The names that `subscribe` accepts. */
-export const subscribeOptions = {
-  order: true,
-  history: true,
-  bufferMax: true,
-  bufferMaxBytes: true,
-  overflow: true,
-  signal: true,
-  match: true,
-} as const satisfies Known<SubscribeOptions>;
+const sendOptions = { ...noteOptions, inParts: true, signal: true } as const;
+
+/** The names of the options that each method accepts. */
+export const optionsOf = {
+  send: sendOptions satisfies Known<SendOptions>,
+  publish: { allowAlone: true, ack: true, retain: true, ...sendOptions } satisfies Known<PublishOptions>,
+  enqueue: { to: true, retain: true, ack: true, ...sendOptions } satisfies Known<EnqueueOptions>,
+  request: { key: true, retry: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<RequestOptions>,
+  dispatch: { attempts: true, ...waitOptions, ...noteOptions } satisfies Known<DispatchOptions>,
+  ask: { to: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<AskOptions>,
+  topics: { limit: true, ...waitOptions } satisfies Known<TopicsOptions>,
+  findPeers: { subscribes: true, answers: true, works: true, where: true, ...waitOptions } satisfies Known<FindOptions>,
+  listen: { match: true, echo: true, history: true, onError: true, signal: true } satisfies Known<MessageListenOptions>,
+  subscribe: {
+    order: true,
+    history: true,
+    bufferMax: true,
+    bufferMaxBytes: true,
+    overflow: true,
+    signal: true,
+    match: true,
+  } satisfies Known<SubscribeOptions>,
+} as const;
 type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
 
 /**
@@ -210,13 +172,12 @@ const bufferMaxBytesDefault = 2 * historyDefaults.reorderMaxBytes;
 export function checkedRequest(
   topic: string | undefined,
   options: SubscribeOptions,
-): Omit<SubscriptionRequest, "interest"> {
+): Omit<SubscriptionRequest, "interest" | "since"> {
   return {
     topic,
     filter: topic === undefined ? new TopicFilter(["*"]) : filterOf([topic], options),
     order: choice("order", options.order ?? "origin", ["origin", "any"]),
     signal: options.signal,
-    since: Number.NEGATIVE_INFINITY,
     bufferMax: limit("bufferMax", options.bufferMax ?? bufferMaxDefault),
     bufferMaxBytes: limit("bufferMaxBytes", options.bufferMaxBytes ?? bufferMaxBytesDefault),
     overflow: choice("overflow", options.overflow ?? "error", ["error", "drop-oldest", "drop-newest"]),

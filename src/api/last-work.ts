@@ -1,44 +1,35 @@
-/** What a closing peer waits for before it leaves. */
+/** The steps of `drain` and `close`: what a peer waits for before it leaves. */
+import type { CloseOptions } from "./call-options.js";
+import { HearsayError } from "./errors.js";
 import type { PeerInbox } from "./inbox.js";
 import type { PeerRunner } from "./runner.js";
 
 /** Without a limit of the caller: the longest wait for responders, and for each further acknowledgement. */
-export const patienceMs = 500;
+const patienceMs = 500;
 
 /** Longest wait until callers know that this peer drains, and neighbors have answered. A frozen one is dead before that. */
 const watchersMaxMs = 5_000;
 
-/** The waits of one call of `close` or `drain`. They share the caller's time limit. */
+/** One call of `close` or `drain`. Its waits share the caller's time limit. */
 export class LastWork {
   readonly #runner: PeerRunner;
   readonly #inbox: PeerInbox;
+  /** The part of that limit that is left. */
   #leftMs: number | undefined;
 
-  constructor(runner: PeerRunner, inbox: PeerInbox, limitMs: number | undefined) {
-    this.#runner = runner;
+  constructor(inbox: PeerInbox, limitMs: number | undefined) {
+    this.#runner = inbox.schedule.runner;
     this.#inbox = inbox;
     this.#leftMs = limitMs;
   }
 
-  /** Number of messages and answers that wait for an acknowledgement. Readers are asked for theirs. */
-  get unconfirmed(): number {
-    const { publications, requests, sender, isEnded } = this.#inbox;
-    if (isEnded) return 0;
-    const straight = this.#runner.call((core, now) => core.straight.drain(now));
-    return sender.waiting + publications.size + requests.unconfirmed + straight;
-  }
-
-  /** The part of the caller's time limit that is left. */
-  get leftMs(): number | undefined {
-    return this.#leftMs;
-  }
-
   /**
-   * Lets requests, jobs and handlers end, while the peer takes no new ones.
+   * Lets requests, jobs and handlers end, while the peer takes no new ones. Then it closes the peer.
    *
-   * @returns the number of those that are unfinished at the time limit
+   * @throws HearsayError `timeout` if some are unfinished at the time limit
    */
-  async drain(): Promise<number> {
+  async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
+    const limitMs = this.#leftMs;
     const { server, caller, listeners, isEnded } = this.#inbox;
     const calls = (): number => server.runs.calls + caller.open;
     server.withdraw("draining");
@@ -48,29 +39,55 @@ export class LastWork {
     await this.#settle(() => calls() === 0, Number.POSITIVE_INFINITY);
     listeners.end();
     await this.#settle(() => calls() + listeners.running === 0, Number.POSITIVE_INFINITY);
-    return this.#inbox.isEnded ? 0 : calls() + listeners.running;
+    const unfinished = this.#inbox.isEnded ? 0 : calls() + listeners.running;
+    await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
+    if (unfinished === 0) return;
+    throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
   }
 
-  async finishResponders(): Promise<void> {
-    await this.#settle(() => this.#inbox.server.running === 0, patienceMs);
+  /** @param refuseCalls - is called when responders and listeners no longer need the peer */
+  async close(refuseCalls: () => void): Promise<void> {
+    const { publications, server, maps, handlerQueue } = this.#inbox;
+    try {
+      server.withdraw("closing");
+      if (server.running > 0) await this.#settle(() => server.running === 0, patienceMs);
+      if (handlerQueue.isBehind) await this.#finishListeners();
+      refuseCalls();
+      // A process that was killed can't say goodbye.
+      if (!this.#inbox.isEnded) {
+        publications.flush(this.#runner);
+        // Flushes of maps have a time limit of their own.
+        if (maps.isUsed) await maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
+        if (this.#unconfirmed > 0) await this.#flushMessages();
+      }
+      if (!this.#inbox.isEnded) this.#runner.call((core, now) => core.leave(now));
+    } finally {
+      this.#inbox.end();
+      await this.#runner.close();
+    }
+    // More may have come during the waits above.
+    if (handlerQueue.isBehind) await this.#finishListeners();
+  }
+
+  /** Number of messages and answers that wait for an acknowledgement. Readers are asked for theirs. */
+  get #unconfirmed(): number {
+    const { publications, requests, sender, isEnded } = this.#inbox;
+    if (isEnded) return 0;
+    const straight = this.#runner.call((core, now) => core.straight.drain(now));
+    return sender.waiting + publications.size + requests.unconfirmed + straight;
   }
 
   /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
-  async finishListeners(): Promise<void> {
+  async #finishListeners(): Promise<void> {
     const isDone = this.#inbox.handlerQueue.watermark();
     const waitedMs = await this.#runner.settle(isDone, this.#leftMs ?? Number.POSITIVE_INFINITY);
     if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
   }
 
-  /** Flushes of maps have a time limit of their own. */
-  flushMaps(): Promise<void> {
-    return this.#inbox.maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
-  }
-
-  async flushMessages(): Promise<void> {
+  async #flushMessages(): Promise<void> {
     // A waiting batch that goes out raises the number, so any change is progress.
-    const state = (): string => `${this.unconfirmed} ${this.#inbox.sender.progress}`;
-    for (let before = ""; this.unconfirmed > 0 && state() !== before; ) {
+    const state = (): string => `${this.#unconfirmed} ${this.#inbox.sender.progress}`;
+    for (let before = ""; this.#unconfirmed > 0 && state() !== before; ) {
       before = state();
       await this.#settle(() => state() !== before || this.#haveAllLeft, patienceMs);
     }

@@ -10,30 +10,21 @@ import type { PeerState, Tags } from "../core/record.js";
 import type { Bivariant } from "./added.js";
 import {
   type AskOptions,
-  askOptions,
   type CloseOptions,
   checkedCount,
   checkedRequest,
   closeLimitOf,
   type DispatchOptions,
   type DrainOptions,
-  dispatchOptions,
   type EnqueueOptions,
-  enqueueOptions,
   type FindOptions,
   filterOf,
-  findOptions,
   limit,
-  listenOptions,
+  optionsOf,
   type PublishOptions,
-  publishOptions,
   type ReadyOptions,
   type RequestOptions,
-  requestOptions,
   type SendOptions,
-  sendOptions,
-  subscribeOptions,
-  surveyOptions,
   type TopicsOptions,
   timeLimit,
   type WorkOptions,
@@ -47,7 +38,7 @@ import { abortError, closedError, HearsayError } from "./errors.js";
 import { Followers } from "./followers.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
 import type { Interceptor } from "./interceptors.js";
-import { LastWork, patienceMs } from "./last-work.js";
+import { LastWork } from "./last-work.js";
 import type { Listening, MessageHandler, MessageListenOptions } from "./listeners.js";
 import { noteOf, writeNote } from "./message-note.js";
 import { checkNames, choice } from "./option-names.js";
@@ -169,7 +160,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: PublishOptions = {},
   ): Promise<Published> {
     return this.#inbox.interceptors.sending("publish", topic, payload, options, (checked) => {
-      checkNames(checked, publishOptions);
+      checkNames(checked, optionsOf.publish);
       this.#mayPublish(checked);
       return this.#inbox.sender.publish(topic, payload, checked);
     });
@@ -189,7 +180,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: EnqueueOptions = {},
   ): Promise<Queued> {
     return this.#inbox.interceptors.sending("enqueue", topic, payload, options, (checked) => {
-      checkNames(checked, enqueueOptions);
+      checkNames(checked, optionsOf.enqueue);
       this.#mayPublish(checked);
       return this.#inbox.sender.enqueue(topic, payload, checked);
     });
@@ -212,7 +203,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: SendOptions = {},
   ): Promise<void> {
     return this.#inbox.interceptors.sending("send", topic, payload, options, (checked) => {
-      checkNames(checked, sendOptions);
+      checkNames(checked, optionsOf.send);
       this.#mustBeOpen();
       if (typeof to !== "string") throw new HearsayError("gone", "the receiver must be the id of a native peer");
       const send = (): Promise<void> => this.#inbox.sender.send(to, topic, payload, checked);
@@ -244,7 +235,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<Answer<AnswerOf<Topics[Topic]>>>;
   request(topic: string, payload: Uint8Array | string = "", options: RequestOptions = {}): Promise<Answer> {
     return this.#inbox.interceptors.sending("request", topic, payload, options, (checked) => {
-      checkNames(checked, requestOptions);
+      checkNames(checked, optionsOf.request);
       this.#mustKnowAll("request");
       return this.#inbox.caller.request(topic, payload, checked);
     });
@@ -264,7 +255,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: RequestOptions = {},
   ): AsyncGenerator<Answer, void, void> {
     const first = await this.#inbox.interceptors.sending("request", topic, payload, options, (checked) => {
-      checkNames(checked, requestOptions);
+      checkNames(checked, optionsOf.request);
       this.#mustKnowAll("requestStream");
       return this.#inbox.caller.begin(topic, payload, checked);
     });
@@ -287,7 +278,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<Answer<AnswerOf<Topics[Topic]>>>;
   dispatch(topic: string, payload: Uint8Array | string = "", options: DispatchOptions = {}): Promise<Answer> {
     return this.#inbox.interceptors.sending("dispatch", topic, payload, options, (checked) => {
-      checkNames(checked, dispatchOptions);
+      checkNames(checked, optionsOf.dispatch);
       this.#mustKnowAll("dispatch");
       return this.#inbox.caller.dispatch(topic, payload, checked);
     });
@@ -332,7 +323,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<Answers<AnswerOf<Topics[Topic]>>>;
   ask(topic: string, payload: Uint8Array | string = "", options: AskOptions = {}): Promise<Answers> {
     return this.#inbox.interceptors.sending("ask", topic, payload, options, (checked) => {
-      checkNames(checked, askOptions);
+      checkNames(checked, optionsOf.ask);
       const { to, where, timeoutMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
       timeLimit(timeoutMs);
@@ -364,7 +355,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *   a peer
    */
   async findPeers(options: FindOptions): Promise<NativePeerState[]> {
-    checkNames(options, findOptions);
+    checkNames(options, optionsOf.findPeers);
     this.#mustBeOpen();
     const isListed = isWanted(options.where);
     return findPeers(this.#inbox, () => this.#present().filter(isListed), options);
@@ -391,7 +382,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
    */
   async topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
-    checkNames(options, surveyOptions);
+    checkNames(options, optionsOf.topics);
     this.#mustBeOpen();
     return topicsOf(this.#inbox.requests, this.#present(), options);
   }
@@ -507,7 +498,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
         "subscribe takes no function: read messages with for await (… of …), or use listen",
       );
     }
-    checkNames(options, subscribeOptions);
+    checkNames(options, optionsOf.subscribe);
     const request = checkedRequest(topic, options);
     const { past, ...start } = this.#beginReading("subscription", request, options.history ?? "retained");
     return this.#inbox.subscribe({ ...request, ...start }, past);
@@ -527,7 +518,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options?: MessageListenOptions,
   ): Listening;
   listen(topics: string | readonly string[], handler: MessageHandler, options: MessageListenOptions = {}): Listening {
-    checkNames(options, listenOptions);
+    checkNames(options, optionsOf.listen);
     const { echo = true, history = "none", onError, signal } = options;
     const filter = filterOf([topics].flat(), options);
     if (filter.names.length === 0) throw new HearsayError("bad-topic", "listen needs at least one topic");
@@ -720,7 +711,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   close(options: CloseOptions = {}): Promise<void> {
     try {
-      this.#closing ??= this.#close(closeLimitOf(options));
+      this.#closing ??= new LastWork(this.#inbox, closeLimitOf(options)).close(() => {
+        this.#refusesCalls = true;
+      });
     } catch (error) {
       return Promise.reject(error);
     }
@@ -737,7 +730,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   drain(options: DrainOptions = {}): Promise<void> {
     try {
-      this.#draining ??= this.#closing ?? this.#drain(closeLimitOf(options) ?? drainTimeoutMs);
+      this.#draining ??=
+        this.#closing ?? new LastWork(this.#inbox, closeLimitOf(options) ?? drainTimeoutMs).drain(this);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -804,36 +798,5 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     if (typeof retain !== "boolean") throw new HearsayError("bad-option", "retain must be true or false");
     if (retain) this.#mustBeOpen();
     else this.#mustKnowAll("retain: false");
-  }
-
-  async #drain(limitMs: number): Promise<void> {
-    const last = new LastWork(this.#runner, this.#inbox, limitMs);
-    const unfinished = await last.drain();
-    await this.close({ timeoutMs: Math.max(last.leftMs!, patienceMs) });
-    if (unfinished === 0) return;
-    throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
-  }
-
-  async #close(limitMs: number | undefined): Promise<void> {
-    const { publications, server, maps } = this.#inbox;
-    const last = new LastWork(this.#runner, this.#inbox, limitMs);
-    try {
-      server.withdraw("closing");
-      if (server.running > 0) await last.finishResponders();
-      if (this.#inbox.handlerQueue.isBehind) await last.finishListeners();
-      this.#refusesCalls = true;
-      // A process that was killed can't say goodbye.
-      if (!this.#inbox.isEnded) {
-        publications.flush(this.#runner);
-        if (maps.isUsed) await last.flushMaps();
-        if (last.unconfirmed > 0) await last.flushMessages();
-      }
-      if (!this.#inbox.isEnded) this.#runner.call((core, now) => core.leave(now));
-    } finally {
-      this.#inbox.end();
-      await this.#runner.close();
-    }
-    // More may have come during the waits above.
-    if (this.#inbox.handlerQueue.isBehind) await last.finishListeners();
   }
 }
