@@ -7,7 +7,7 @@ import { type Bytes, joined } from "../payload.js";
 import type { NativePeerState } from "../peer-choice.js";
 import { Answer } from "../requests.js";
 import { onAbort } from "../waiting.js";
-import { type CallRequest, type CallSources, cancel, errorOf } from "./call.js";
+import { type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf } from "./control.js";
 import { pullsAheadOf } from "./legacy/pulled-pieces.js";
 
@@ -158,6 +158,6 @@ export class AnswerStream {
     const { open, requests } = this.#sources;
     if (!open.delete(this.#request.note.call)) return;
     for (const { token } of this.#credits.takeAll()) requests.forget(token);
-    if (this.#end !== "end") cancel(this.#sources, this.#peer.id, this.#request.note.call);
+    if (this.#end !== "end") requests.cancel(this.#peer.id, { call: this.#request.note.call });
   }
 }

@@ -1,14 +1,14 @@
 /** A request or job, from the application's call until its promise is settled. */
 import type { Content } from "../../core/batch.js";
 import type { BusyMap } from "../../core/busy-map.js";
-import type { PeerId } from "../../core/identity.js";
+import type { Random } from "../../core/random.js";
 import type { PeerState } from "../../core/record.js";
 import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
 import type { Note } from "../message-note.js";
 import type { Asked, Miss, Requests } from "../requests.js";
 import type { Schedule } from "../schedule.js";
 import { onAbort } from "../waiting.js";
-import { contentOf } from "./control.js";
+import type { NoWorkerEvent } from "./call-events.js";
 import type { Provider, Providers } from "./providers.js";
 
 /** What calls need of their peer. */
@@ -19,6 +19,10 @@ export interface CallSources {
   readonly clockMs: () => number;
   /** All calls that are not settled, by number. */
   readonly open: BusyMap<number, { fail(error: unknown): void }>;
+  /** The requests that wait for the offers of other peers. */
+  readonly parked: Set<{ place(): void }>;
+  readonly random: Random;
+  report(event: NoWorkerEvent): void;
 }
 
 /** What the application has passed, checked. */
@@ -33,21 +37,12 @@ export interface CallRequest {
 
 /** How long a caller waits, unless it says otherwise. */
 export const defaultTimeoutMs = 30_000;
-/** A notice that a call was given up is kept this long for a peer that can't be reached. */
-const cancelMaxMs = 30_000;
 
 /** Adds to a note how long its asker waits. Not if that is about the default, so the usual question stays short. */
 export function withTimeout(note: Note | undefined, timeoutMs: number): Note | undefined {
   if (Math.abs(timeoutMs - defaultTimeoutMs) < defaultTimeoutMs / 100) return note;
   // JSON has no Infinity.
   return { ...note, timeoutMs: Math.min(timeoutMs, Number.MAX_SAFE_INTEGER) };
-}
-
-/** Tells a peer that nobody waits for a call any more. Not for code that the core has called. */
-export function cancel(sources: CallSources, to: PeerId, call: number): void {
-  const { requests, schedule } = sources;
-  if (schedule.isEnded) return;
-  requests.question(to, contentOf({ type: "cancel", call }), cancelMaxMs, { answered() {}, missing() {} });
 }
 
 const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
@@ -114,7 +109,7 @@ export abstract class Call<Result> implements Asked {
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
     this.sources.requests.forget(this.#token);
-    if (!provider.isMute) cancel(this.sources, provider.peer.id, this.request.note.call);
+    if (!provider.isMute) this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call });
   }
 
   /** Takes back the open question, unless it may have left this process. Not for code that the core has called. */

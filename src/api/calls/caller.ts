@@ -12,17 +12,17 @@ import type { Answer } from "../requests.js";
 import { checkTopic } from "../topic.js";
 import type { TopicCounts } from "../topic-counts.js";
 import { AnswerStream } from "./answer-stream.js";
-import { type CallRequest, defaultTimeoutMs } from "./call.js";
+import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
 import { type Credit, controlTopic } from "./control.js";
 import { DispatchedJob, type JobQueues } from "./dispatched-job.js";
-import { JobQueue, type JobSources } from "./job-queue.js";
+import { JobQueue } from "./job-queue.js";
 import { type ProviderSources, Providers } from "./providers.js";
 import type { LiveQuestion } from "./question.js";
-import { Request, type RequesterSources } from "./requester.js";
+import { Request } from "./requester.js";
 
 /** What the caller needs of its peer. */
 export interface CallerSources
-  extends Pick<JobSources, "clockMs" | "report">,
+  extends Pick<CallSources, "clockMs" | "report">,
     Omit<ProviderSources, "changed" | "isWaiting" | "returned"> {
   readonly id: PeerId;
   readonly counts: TopicCounts;
@@ -39,7 +39,7 @@ type Payload = Uint8Array | string;
 /** The requests and jobs of one peer. */
 export class Caller {
   readonly providers: Providers;
-  readonly #sources: CallerSources & RequesterSources & JobSources;
+  readonly #sources: CallerSources & CallSources;
   readonly #copies: PayloadCopies;
   /** By topic. Each has unfinished jobs. */
   readonly #queues = new Map<string, JobQueues & { jobs: number }>();

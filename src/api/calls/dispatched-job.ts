@@ -4,7 +4,7 @@ import { HearsayError } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";
 import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
-import { Call, type CallRequest, type CallSources, cancel, errorOf } from "./call.js";
+import { Call, type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf } from "./control.js";
 import type { JobQueue, WaitingJob } from "./job-queue.js";
 import type { Provider } from "./providers.js";
@@ -133,7 +133,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     for (const [{ peer }, token] of this.#recalls ?? []) {
       schedule.soon(() => {
         requests.forget(token);
-        cancel(this.sources, peer.id, this.number);
+        requests.cancel(peer.id, { call: this.number });
       });
     }
   }

@@ -3,9 +3,7 @@
  * `worker-slots.ts`. The queue tells its demand to as few workers as may cover it, and to more while these are full.
  */
 import { Heap } from "../../core/heap.js";
-import type { Random } from "../../core/random.js";
 import type { CallSources } from "./call.js";
-import type { NoWorkerEvent } from "./call-events.js";
 import { contentOf } from "./control.js";
 import { PushedJobs } from "./legacy/pushed-jobs.js";
 import type { Provider } from "./providers.js";
@@ -16,12 +14,6 @@ const againMs = 100;
 const reactionMs = 100;
 /** Longer than most restarts of a worker. */
 const noWorkerMs = 5_000;
-
-/** What a queue needs of its peer. */
-export interface JobSources extends CallSources {
-  readonly random: Random;
-  report(event: NoWorkerEvent): void;
-}
 
 /** What the queue needs of a job. */
 export interface WaitingJob {
@@ -63,14 +55,14 @@ export class JobQueue {
   readonly isIsolated: boolean;
   readonly #goOnSoon: () => void;
   readonly #topic: string;
-  readonly #sources: JobSources;
+  readonly #sources: CallSources;
   readonly #states = new Map<Provider, WorkerState>();
   /** By {@link lineOf}. None of them is empty. */
   readonly #lines = new Map<string, Line>();
   /** Set while jobs wait and no worker exists. */
   #stopNotice: (() => void) | undefined;
 
-  constructor(topic: string, isIsolated: boolean, sources: JobSources) {
+  constructor(topic: string, isIsolated: boolean, sources: CallSources) {
     this.#topic = topic;
     this.isIsolated = isIsolated;
     this.#sources = sources;

@@ -6,7 +6,6 @@ import type { TopicSet } from "../../core/topics/topic-set.js";
 import type { NativePeerState } from "../peer-choice.js";
 import type { Requests } from "../requests.js";
 import type { Schedule } from "../schedule.js";
-import { contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
 import { OfferWatch } from "./legacy/offer-watch.js";
 
@@ -14,8 +13,6 @@ import { OfferWatch } from "./legacy/offer-watch.js";
 const startMaxMs = 1_000;
 /** Limit for tables by topic. There may be a topic for each user. */
 const topicsMax = 1_000;
-/** A notice that all calls were given up is kept this long for a peer that can't be reached. */
-const cancelMaxMs = 30_000;
 
 /** What a process offers. */
 export type Offers = Pick<TopicSet, "match">;
@@ -227,9 +224,7 @@ export class Providers {
     const { id, epoch } = provider.peer;
     const isBack = this.#abandoned.get(id) === epoch;
     this.#abandoned.delete(id);
-    if (!isBack) return;
-    const content = contentOf({ type: "cancel", except: this.#sources.returned(provider) });
-    this.#sources.requests.question(id, content, cancelMaxMs, { answered() {}, missing() {} });
+    if (isBack) this.#sources.requests.cancel(id, { except: this.#sources.returned(provider) });
   }
 
   #watch(provider: Provider): void {

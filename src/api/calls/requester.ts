@@ -12,7 +12,7 @@ import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
 import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
-import { Call, type CallRequest, type CallSources, cancel, errorOf, withTimeout } from "./call.js";
+import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
 import type { Provider } from "./providers.js";
 
 /** A request, checked. */
@@ -21,13 +21,6 @@ export interface RequestArguments extends CallRequest {
   readonly retry: boolean;
   /** Undefined: all peers are wanted. */
   readonly isWanted: ((peer: PeerState) => boolean) | undefined;
-}
-
-/** What requests need of their peer. */
-export interface RequesterSources extends CallSources {
-  readonly random: Random;
-  /** The requests that wait for the offers of other peers. */
-  readonly parked: Set<Request>;
 }
 
 /** A handshake around the world takes less. After 1 s a relay would carry the request, which then could not move. */
@@ -41,7 +34,6 @@ const refusalsMax = 2;
 /** One request, until its answer or the first piece of its stream is here. */
 export class Request extends Call<Answer | AnswerStream> {
   declare protected readonly request: RequestArguments;
-  declare protected readonly sources: RequesterSources;
   /** Those that have refused it, or have died with it. */
   #tried: Provider[] | undefined;
   #refusals = 0;
@@ -53,7 +45,7 @@ export class Request extends Call<Answer | AnswerStream> {
   #needsLink = false;
   readonly #deadline: number;
 
-  constructor(request: RequestArguments, sources: RequesterSources) {
+  constructor(request: RequestArguments, sources: CallSources) {
     super(request, sources);
     const { now } = sources.schedule;
     this.#deadline = now + request.timeoutMs;
@@ -122,7 +114,7 @@ export class Request extends Call<Answer | AnswerStream> {
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
     // What has expired, or could not be delivered, may be the first piece of a stream that now waits for its reader.
     if (note?.state === "piece" || (reason === "failed" && note === undefined && !provider.isMute)) {
-      schedule.soon(() => cancel(this.sources, provider.peer.id, this.request.note.call));
+      schedule.soon(() => this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call }));
     }
     const hasNotBegun = reason === "no-handler" || reason === "busy";
     if (!hasNotBegun && !(retry && (reason === "dead" || reason === "left"))) this.fail(this.#error);
