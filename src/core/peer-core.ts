@@ -45,7 +45,6 @@ import { relaysOf } from "./undialable.js";
 interface LinkUser {
   owns(link: LinkId): boolean;
   linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect): void;
-  linkEnded(now: number, link: LinkId): void;
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void;
 }
@@ -359,7 +358,6 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { links, overlay, keepalive, straight, sessions, calls, relays, directory } = this.#parts;
     return {
       linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote, "native"),
-      linkEnded: (now, link) => this.#userOf(link).linkEnded(now, link),
       linkDown: (now, link, reason) => this.#userOf(link).linkDown(now, link, reason),
       receive: (now, link, message) => {
         const neighbor = overlay.neighborOn(link);

@@ -25,7 +25,6 @@ import { Serve, type ServeEvent } from "./history/serve.js";
 import { Watermarks } from "./history/watermarks.js";
 import type { Contact, Neighbor, PeerId } from "./identity.js";
 import { Calls } from "./links/calls.js";
-import { helloOf } from "./links/handshake.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { RequestedDials } from "./links/requested-dials.js";
 import { StandingLinks } from "./links/standing-links.js";
@@ -208,7 +207,7 @@ export class PeerParts {
       io,
     );
     this.watermarks = new Watermarks(self, config, past, io);
-    const { contact, epoch, network } = self;
+    const { contact, epoch } = self;
     const { signatures } = this;
     const stillness = this.stillness;
     this.directory = new Directory(
@@ -261,7 +260,7 @@ export class PeerParts {
     );
     const { suspicion } = this;
     const sources = { members, suspicion, keepalive: this.keepalive, health, stillness, neighbors, links };
-    this.checker = new Checker(config.directory, helloOf({ contact, epoch, network }), sources, io);
+    this.checker = new Checker(config.directory, self, sources, io);
     const { checkTimeoutMs } = config.directory;
     const dialing = { links, members, health, checkTimeoutMs, pace: this.promptPace, meetings: effects.meetings };
     this.calls = new Calls(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);

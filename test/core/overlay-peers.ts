@@ -39,7 +39,8 @@ class OverlayCore extends ToyCore<OverlayEvent> {
   }
 
   override linkEnded(now: number, link: LinkId): void {
-    this.overlay.linkEnded(now, link);
+    super.linkEnded(now, link);
+    this.overlay.linkDown(now, link, "closed");
   }
 
   override linkDown(now: number, link: LinkId, reason: DownReason): void {

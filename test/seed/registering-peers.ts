@@ -46,8 +46,8 @@ export class RegisteringCore extends ToyCore {
   }
 
   override linkEnded(now: number, link: LinkId): void {
-    if (this.registration.owns(link)) this.registration.linkEnded(now, link);
-    else super.linkEnded(now, link);
+    super.linkEnded(now, link);
+    this.registration.linkDown(now, link, "closed");
   }
 
   override linkDown(now: number, link: LinkId, reason: DownReason): void {

@@ -16,12 +16,12 @@ import type { Address } from "../address.js";
 import type { DirectoryConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
-import { type Conversation, Conversations } from "../links/handshake.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
 import { isChannel, type StandingLinks } from "../links/standing-links.js";
 import type { LocalHealth } from "../local-health.js";
 import type { Members } from "../members.js";
-import type { Hello, Message, Summary } from "../message.js";
+import type { Message, Summary } from "../message.js";
 import type { Stillness } from "../pace.js";
 import { Budget, smallNetworkMax, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
@@ -116,7 +116,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** Checks begun since the start. */
   checkCount = 0;
   readonly #config: DirectoryConfig;
-  readonly #hello: Hello;
   readonly #sources: CheckerSources;
   readonly #sweepTimer: Timer;
   readonly #sightings = new Map<PeerId, Sighting>();
@@ -134,10 +133,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #hurried = 0;
   #isRunning = false;
 
-  constructor(config: DirectoryConfig, hello: Hello, sources: CheckerSources, io: PartIo<CheckerEvent>) {
-    super("expire-checks", config.checkTimeoutMs, hello, io);
+  constructor(config: DirectoryConfig, self: HelloSelf, sources: CheckerSources, io: PartIo<CheckerEvent>) {
+    super("expire-checks", config.checkTimeoutMs, self, io);
     this.#config = config;
-    this.#hello = hello;
     this.#sources = sources;
     this.#sweepTimer = io.timers.add("check-next-peer", (now) => this.#sweep(now));
   }
@@ -150,7 +148,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** Ends all checks, and starts no new ones. */
   leave(): void {
     this.#isRunning = false;
-    for (const check of [...this.all]) this.close(check);
+    this.closeAll();
   }
 
   sightingOf(id: PeerId): Sighting | undefined {
@@ -198,7 +196,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   secondOpinion(now: number, id: PeerId, isUrgent: boolean): void {
     const { members, links } = this.#sources;
     const record = members.get(id);
-    if (record === undefined || !members.isPresent(id) || id === this.#hello.self.id) return;
+    if (record === undefined || !members.isPresent(id) || id === this.self.contact.id) return;
     if (this.io.timers.isOverloaded && !links.isStandingTo(id) && !this.#isSaidGone(id)) return;
     if (!this.all.some((check) => check.record.id === id) && !this.#budget.take(now, 1)) return;
     const check = this.#begin(now, record);
@@ -261,7 +259,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
         if (isChannel(link)) this.#relax(now, message);
         this.io.emit(now, { type: "compared", record, theirs: message });
       }
-    } else if (message.self.id !== record.id || message.network !== this.#hello.network) {
+    } else if (message.self.id !== record.id || message.network !== this.self.network) {
       this.close(check);
       this.#missed(now, check, "replaced");
     } else {
@@ -348,7 +346,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       if (dialed.id !== id && !dialed.changes.take(now, 1)) return undefined;
       setRecent(this.#dials, address, { id, changes: dialed.changes }, sightingsMax);
     }
-    const check: Check = {
+    this.checkCount++;
+    // A standing link answers without a handshake. That of a killed peer has ended, so its dial is refused at once.
+    return this.begin(now, this.io.dial(address, id), {
       record,
       begunAt: now,
       isUrgent: false,
@@ -357,16 +357,10 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       isRoutine: false,
       isUnreachable: false,
       hangUps: 0,
-      // A standing link answers without a handshake. That of a killed peer has ended, so its dial is refused at once.
-      links: [this.io.dial(address, id)],
-      state: "dialing",
       redialAt,
       greetedAt: now,
       deadline: now + timeoutMs,
-    };
-    this.checkCount++;
-    this.begin(check);
-    return check;
+    });
   }
 
   #answered(now: number, { record, begunAt, greetedAt }: Check, epoch: number): void {
@@ -433,7 +427,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     for (let step = 0; step < stepsMax; step++) {
       const record = members.next();
       if (record === undefined) return undefined;
-      const isWatched = record.id === this.#hello.self.id || this.#neighbor(record.id) !== undefined;
+      const isWatched = record.id === this.self.contact.id || this.#neighbor(record.id) !== undefined;
       if (members.isPresent(record.id) && !isWatched) return record;
     }
     return undefined;

@@ -4,7 +4,7 @@
  */
 import type { LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
-import { type Conversation, Conversations, type HelloSelf, helloOf } from "../links/handshake.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import type { StandingLinks } from "../links/standing-links.js";
 import type { Direct, Message, Receipt } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -41,14 +41,14 @@ export class DirectLinks extends Conversations<DirectLink> {
   readonly #owner: DirectLinkOwner;
 
   constructor(self: HelloSelf, links: StandingLinks, io: PartIo<never>, owner: DirectLinkOwner) {
-    super("close-direct-links", idleMs, helloOf(self), io);
+    super("close-direct-links", idleMs, self, io);
     this.#links = links;
     this.#owner = owner;
   }
 
   /** Takes over a link after both hellos. */
   adopt(now: number, link: LinkId, process: Process): void {
-    this.begin({ process, links: [link], state: "greeted", deadline: now + idleMs });
+    this.begin(now, link, { process, state: "greeted" });
   }
 
   to(process: Process): LinkId | undefined {
@@ -65,7 +65,7 @@ export class DirectLinks extends Conversations<DirectLink> {
     one.deadline = now + idleMs;
     if (message.type === "direct" || message.type === "receipt")
       this.#owner.receive(now, link, one.process.id, message);
-    else this.linkEnded(now, link);
+    else this.fail(now, one, "closed");
   }
 
   override timeout(now: number): void {

@@ -20,7 +20,7 @@ import { Budget, type Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { setRecent } from "../recent.js";
 import { relaysMax, relaysOf, siteOf } from "../undialable.js";
-import { type Conversation, Conversations, type HelloSelf, helloOf } from "./handshake.js";
+import { type Conversation, Conversations, type HelloSelf } from "./handshake.js";
 import type { StandingLink, StandingLinks } from "./standing-links.js";
 
 /** What the calls need of the other parts. */
@@ -68,7 +68,6 @@ const addressesMax = 1_024;
 
 /** One peer's calls to peers that can't be dialed. */
 export class Calls extends Conversations<Ask> {
-  readonly #self: HelloSelf;
   readonly #sources: CallsSources;
   readonly #searches = new Map<PeerId, Search>();
   /** Failures that each address has left. Invented peers may all name the address of a victim. */
@@ -77,8 +76,7 @@ export class Calls extends Conversations<Ask> {
   readonly #ailing = new Map<Address, true>();
 
   constructor(self: HelloSelf, sources: CallsSources, io: PartIo<never>) {
-    super("call-through-relays", askTimeoutMs, helloOf(self), io);
-    this.#self = self;
+    super("call-through-relays", askTimeoutMs, self, io);
     this.#sources = sources;
   }
 
@@ -113,8 +111,7 @@ export class Calls extends Conversations<Ask> {
     if (standing?.hello.self.id === ask.search.id) return;
     const isAble = ask.isRelay && message.type === "hello" && (message.capabilities & relayCapability) !== 0;
     if (standing === undefined || !isAble) {
-      this.close(ask);
-      this.failed(now, ask, "garbage");
+      this.fail(now, ask, "garbage");
       return;
     }
     // If plain calls bring nothing, the cause may be that this peer can't be dialed, and does not know it yet.
@@ -173,16 +170,15 @@ export class Calls extends Conversations<Ask> {
   #dial(now: number, search: Search, address: Address, isRelay: boolean): boolean {
     const id = isRelay ? this.#sources.links.peerAt(address) : undefined;
     if (id === undefined && this.#failures.get(address)?.take(now, 0) === false) return false;
-    const links = [this.io.dial(address, id)];
-    this.begin({ search, address, isRelay, links, state: "dialing", deadline: now + askTimeoutMs });
+    this.begin(now, this.io.dial(address, id), { search, address, isRelay });
     return true;
   }
 
   /** Dials the peer's own address, once. @returns whether that dial is under way */
   #tryOwnAddress(now: number, search: Search): boolean {
     if (search.ownAddress !== "untried") return search.ownAddress !== "failed";
-    const address = this.#sources.members.get(search.id)?.address ?? this.#self.contact.address;
-    const isDialing = address !== this.#self.contact.address && this.#dial(now, search, address, false);
+    const address = this.#sources.members.get(search.id)?.address ?? this.self.contact.address;
+    const isDialing = address !== this.self.contact.address && this.#dial(now, search, address, false);
     search.ownAddress = isDialing ? "dialing" : "failed";
     return isDialing;
   }
@@ -202,8 +198,7 @@ export class Calls extends Conversations<Ask> {
       links.dialCalled(id);
       return;
     }
-    const isNear =
-      siteOf(members.get(id)?.address ?? this.#self.contact.address) === siteOf(this.#self.contact.address);
+    const isNear = siteOf(members.get(id)?.address ?? this.self.contact.address) === siteOf(this.self.contact.address);
     const goesFirst = isNear || links.isUndialable || search.untried.every((relay) => this.#ailing.has(relay));
     if (search.asks > 0) this.#tryOwnAddress(now, search);
     else if (goesFirst && search.ownAddress === "untried" && this.#tryOwnAddress(now, search)) {
@@ -213,7 +208,7 @@ export class Calls extends Conversations<Ask> {
     const relay = search.untried.pop()!;
     search.asks++;
     search.nextAt = now + this.#stepMs(search);
-    if (relay === this.#self.contact.address) {
+    if (relay === this.self.contact.address) {
       search.isSentByMe = links.sendTo(id, this.#callTo(id, undefined));
       search.hasLinklessRelay ||= !search.isSentByMe;
       if (!search.isSentByMe) this.#goOn(now, search);
@@ -261,12 +256,12 @@ export class Calls extends Conversations<Ask> {
   }
 
   #callTo(to: PeerId, meeting: string | undefined): Call {
-    return { type: "call", to, from: { ...this.#self.contact }, meeting };
+    return { type: "call", to, from: { ...this.self.contact }, meeting };
   }
 
   /** With a part of the id: peers may have been given the same random seed. */
   #newMeeting(): string {
     const word = () => this.io.random.below(0x1_0000_0000).toString(16).padStart(8, "0");
-    return this.#self.contact.id.slice(0, 8) + word() + word() + word();
+    return this.self.contact.id.slice(0, 8) + word() + word() + word();
   }
 }

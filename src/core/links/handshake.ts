@@ -44,22 +44,22 @@ export interface Conversation {
 /** Under overload, a step gets its time again this often. Some 30 s outlast a burst, and still end a dial to nowhere. */
 const extensionsMax = 9;
 
-/** The conversations of one part of a peer. */
-export abstract class Conversations<One extends Conversation, Event = never> {
+/** The conversations of one part of a peer. `Reason`: why they may fail although their link works. */
+export abstract class Conversations<One extends Conversation, Event = never, Reason = never> {
   /** Oldest first. Read-only outside. */
   readonly all: One[] = [];
+  protected readonly self: HelloSelf;
   protected readonly io: PartIo<Event>;
   protected readonly timer: Timer;
   readonly #timeoutMs: number;
-  readonly #hello: Hello;
   readonly #overdueSince = new WeakMap<One, number>();
 
   /** @param timeoutMs - limit for a dial and its hello together, and then for each answer */
-  constructor(timer: TimerName, timeoutMs: number, hello: Hello, io: PartIo<Event>) {
+  constructor(timer: TimerName, timeoutMs: number, self: HelloSelf, io: PartIo<Event>) {
+    this.self = self;
     this.io = io;
     this.timer = io.timers.add(timer, (now) => this.timeout(now));
     this.#timeoutMs = timeoutMs;
-    this.#hello = hello;
   }
 
   on(link: LinkId): One | undefined {
@@ -77,13 +77,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     for (const other of one.links) if (other !== link) this.io.close(other);
     one.links = [link];
     one.state = "greeting";
-    this.io.send(link, this.#hello);
-  }
-
-  /** Closes the link on this side, too: the protocol does not use half-open links. */
-  linkEnded(now: number, link: LinkId): void {
-    this.io.close(link);
-    this.linkDown(now, link, "closed");
+    this.io.send(link, helloOf(this.self));
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {
@@ -92,8 +86,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     one.links = one.links.filter((other) => other !== link);
     // Other dials to the same peer may still succeed.
     if (one.links.length > 0 && reason !== "refused") return;
-    this.close(one);
-    this.failed(now, one, reason);
+    this.fail(now, one, reason);
   }
 
   /** Ends overdue conversations. */
@@ -104,10 +97,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
       if (one.deadline > now || !this.all.includes(one)) continue;
       if (this.#isExtended(now, one)) continue;
       if (isLate) one.deadline = now + lateMs;
-      else {
-        this.close(one);
-        this.failed(now, one, "timeout");
-      }
+      else this.fail(now, one, "timeout");
     }
     this.setTimer();
   }
@@ -134,6 +124,16 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     for (const link of one.links) this.io.close(link);
   }
 
+  closeAll(): void {
+    for (const one of [...this.all]) this.close(one);
+  }
+
+  /** Closes a conversation, and treats it as {@link failed}. */
+  fail(now: number, one: One, reason: Reason | DownReason): void {
+    this.close(one);
+    this.failed(now, one, reason);
+  }
+
   /** Removes a conversation whose link is gone, or is used for something else now. */
   remove(one: One): void {
     const index = this.all.indexOf(one);
@@ -141,9 +141,12 @@ export abstract class Conversations<One extends Conversation, Event = never> {
     this.setTimer();
   }
 
-  protected begin(one: One): void {
+  /** By default the link is being dialed, and has the usual time. */
+  protected begin(now: number, link: LinkId, fields: Omit<One, keyof Conversation> & Partial<Conversation>): One {
+    const one = { links: [link], state: "dialing", deadline: now + this.#timeoutMs, ...fields } as Conversation as One;
     this.all.push(one);
     this.setTimer();
+    return one;
   }
 
   protected setTimer(): void {
@@ -161,7 +164,7 @@ export abstract class Conversations<One extends Conversation, Event = never> {
   }
 
   /** A conversation ended without an answer. Its link is closed. */
-  protected abstract failed(now: number, one: One, reason: DownReason): void;
+  protected abstract failed(now: number, one: One, reason: Reason | DownReason): void;
 }
 
 /** By then TCP has repaired two lost packets. */
@@ -206,15 +209,13 @@ export interface Handshake extends Conversation {
 export type HelloFailure = "mismatched" | "self" | "seed";
 
 /** All links between peers that are not neighbors yet, or no longer. */
-export class Handshakes extends Conversations<Handshake> {
-  readonly #self: HelloSelf;
-  readonly #onFailed: (now: number, handshake: Handshake, reason: DownReason) => void;
+export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
+  readonly #onFailed: Handshakes["failed"];
   /** Limits dials to contacts named by others, who may have invented them. Even many new peers at once need fewer. */
   readonly #searches = new Budget(10, 100);
 
   constructor(self: HelloSelf, io: PartIo<never>, onFailed: Handshakes["failed"] = () => {}) {
-    super("expire-handshakes", timeoutMs, helloOf(self), io);
-    this.#self = self;
+    super("expire-handshakes", timeoutMs, self, io);
     this.#onFailed = onFailed;
   }
 
@@ -249,11 +250,11 @@ export class Handshakes extends Conversations<Handshake> {
   /** Handles the other side's hello. @returns why the link must be closed; undefined if it is fine */
   hello(now: number, handshake: Handshake, hello: Hello): HelloFailure | undefined {
     const isAccepted = handshake.purpose === "accepted";
-    const isMismatched = hello.network !== this.#self.network || hello.version < 1;
-    if (!isMismatched && hello.self.id === this.#self.contact.id) return "self";
+    const isMismatched = hello.network !== this.self.network || hello.version < 1;
+    if (!isMismatched && hello.self.id === this.self.contact.id) return "self";
     if (!isMismatched && !isAccepted && (hello.capabilities & seedCapability) !== 0) return "seed";
     // A peer of another network gets a hello, too, so that both sides can report the mismatch.
-    if (isAccepted) this.io.send(handshake.link, helloOf(this.#self));
+    if (isAccepted) this.io.send(handshake.link, helloOf(this.self));
     if (isMismatched) return "mismatched";
     handshake.contact = hello.self;
     handshake.epoch = hello.epoch;
@@ -273,22 +274,7 @@ export class Handshakes extends Conversations<Handshake> {
   }
 
   #begin(now: number, one: Pick<Handshake, "link" | "purpose" | "address" | "contact" | "state">): void {
-    const { link, purpose, address, contact, state } = one;
-    const deadline = now + timeoutMs;
-    this.begin({
-      link,
-      links: [link],
-      purpose,
-      address,
-      contact,
-      state,
-      deadline,
-      saidAt: now,
-      rttMs: 0,
-      since: now,
-      epoch: 0,
-      capabilities: 0,
-    });
+    this.begin(now, one.link, { ...one, since: now, saidAt: now, rttMs: 0, epoch: 0, capabilities: 0 });
   }
 
   /** After its hello, the other side may have sent a window of direct messages, and would send all again. */
@@ -296,7 +282,7 @@ export class Handshakes extends Conversations<Handshake> {
     return state !== "parting";
   }
 
-  protected failed(now: number, handshake: Handshake, reason: DownReason): void {
+  protected failed(now: number, handshake: Handshake, reason: DownReason | HelloFailure): void {
     this.#onFailed(now, handshake, reason);
   }
 }

@@ -12,7 +12,7 @@ import type { Members } from "../members.js";
 import type { Call, DialOutcome, DialRequest, Message } from "../message.js";
 import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { type Conversation, Conversations, type HelloSelf, helloOf } from "./handshake.js";
+import { type Conversation, Conversations, type HelloSelf } from "./handshake.js";
 import type { StandingLink, StandingLinks } from "./standing-links.js";
 
 /** What the requested dials need of the other parts. */
@@ -45,7 +45,6 @@ const dialsMax = 128;
 
 /** The dials that other peers have asked this one for. */
 export class RequestedDials extends Conversations<RequestedDial> {
-  readonly #self: HelloSelf;
   readonly #sources: RequestedDialsSources;
   /** A member names the addresses, and may have invented them. */
   readonly #tests = new Budget(10, 100);
@@ -53,8 +52,7 @@ export class RequestedDials extends Conversations<RequestedDial> {
   #hasLeft = false;
 
   constructor(self: HelloSelf, sources: RequestedDialsSources, io: PartIo<never>) {
-    super("expire-requested-dials", callTimeoutMs, helloOf(self), io);
-    this.#self = self;
+    super("expire-requested-dials", callTimeoutMs, self, io);
     this.#sources = sources;
   }
 
@@ -70,8 +68,7 @@ export class RequestedDials extends Conversations<RequestedDial> {
     const isUnderWay = this.all.some((one) => one.asker === asker && one.reportTo !== undefined);
     if (isUnderWay || !this.#hasRoom || !this.#tests.take(now, 1)) return;
     const deadline = now + Math.min(testMaxMs, this.#sources.checkTimeoutMs * this.#sources.health.patience);
-    const links = [this.io.dial(address)];
-    this.begin({ asker, address, since: now, reportTo: standing, links, state: "dialing", deadline });
+    this.begin(now, this.io.dial(address), { asker, address, since: now, reportTo: standing, deadline });
   }
 
   /** A call for this peer, or for one whose relay it is. */
@@ -80,7 +77,7 @@ export class RequestedDials extends Conversations<RequestedDial> {
     const { to, from, meeting } = call;
     const isFromCaller = from.id === standing.hello.self.id;
     if (isFromCaller && !this.#isAddressOf(standing, from.address)) return;
-    if (to === this.#self.contact.id) this.#callBack(now, standing, call);
+    if (to === this.self.contact.id) this.#callBack(now, standing, call);
     else if (!isFromCaller) return;
     else if (!links.sendTo(to, call)) links.sendStraight(standing, { type: "call-failed", to });
     else if (meeting !== undefined) meetings?.host(meeting);
@@ -102,7 +99,7 @@ export class RequestedDials extends Conversations<RequestedDial> {
 
   leave(): void {
     this.#hasLeft = true;
-    for (const dial of [...this.all]) this.close(dial);
+    this.closeAll();
   }
 
   protected failed(_now: number, dial: RequestedDial, reason: DownReason): void {
@@ -130,8 +127,7 @@ export class RequestedDials extends Conversations<RequestedDial> {
     if (this.all.some(isSame) || !this.#hasRoom || !this.#calls.take(now, 1)) return;
     const link = meeting === undefined ? this.io.dial(address) : this.#sources.links.meet(address, meeting);
     if (link === undefined) return;
-    const dial = { asker: from.id, address, since: now, isMeeting, reportTo: undefined };
-    this.begin({ ...dial, links: [link], state: "dialing", deadline: now + callTimeoutMs });
+    this.begin(now, link, { asker: from.id, address, since: now, isMeeting, reportTo: undefined });
   }
 
   #report({ reportTo, address }: Pick<RequestedDial, "reportTo" | "address">, outcome: DialOutcome): void {

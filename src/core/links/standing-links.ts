@@ -29,21 +29,11 @@ import { Budget } from "../pace.js";
 import type { Timer, Timers } from "../timers.js";
 import type { HelloSelf } from "./handshake.js";
 
-/** A connection to a peer that knows channels. */
-export interface StandingLink {
-  /** The driver's id. Later connections have higher ones. */
-  readonly link: LinkId;
+/** A connection to a peer that knows channels, as other parts see it. */
+export interface StandingLink
+  extends Readonly<Pick<Connection, "link" | "remote" | "isCongested" | "progressAt" | "receivingAt" | "isDialed">> {
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;
-  /** The other end of the connection. In a meeting, that is the relay. */
-  readonly remote: Address;
-  readonly isCongested: boolean;
-  /** When the other side last reported that it reads bulk data. A deadline for its answer runs only from then on. */
-  readonly progressAt: number;
-  /** When bulk data last arrived. */
-  readonly receivingAt: number;
-  /** Whether this side has opened it. */
-  readonly isDialed: boolean;
   /** The links of parts that it carries, by channel. */
   readonly channels: ReadonlyMap<number, LinkId>;
 }
@@ -51,7 +41,6 @@ export interface StandingLink {
 /** Gets the events of the parts' links, and those of standing links. None comes during a call of a part. */
 export interface LinkOwner {
   linkUp(now: number, link: LinkId, remote: Address): void;
-  linkEnded(now: number, link: LinkId): void;
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message): void;
   congested(now: number, link: LinkId, isCongested: boolean): void;
@@ -81,11 +70,14 @@ interface Target {
 type LinkEffects = Pick<Effects<Message, never>, "dial" | "send" | "close" | "isConnecting" | "meetings">;
 
 class Connection {
+  /** The driver's id. Later connections have higher ones. */
   readonly link: LinkId;
+  /** Whether this side has opened it. */
   readonly isDialed: boolean;
   /** The peer that a dial is meant for, until the connection is up. */
   dialedFor: PeerId | undefined = undefined;
   readonly channels = new Map<number, LinkId>();
+  /** The other end of the connection. In a meeting, that is the relay. */
   remote: Address;
   hello: Hello | undefined = undefined;
   hasGreeted = false;
@@ -97,7 +89,9 @@ class Connection {
   isDoubted = false;
   /** When its last frame came. */
   heardAt = Number.NEGATIVE_INFINITY;
+  /** When the other side last reported that it reads bulk data. A deadline for its answer runs only from then on. */
   progressAt = Number.NEGATIVE_INFINITY;
+  /** When bulk data last arrived. */
   receivingAt = Number.NEGATIVE_INFINITY;
   /** When the driver last reported arriving bytes. Small frames add up to a report too, but slowly. */
   steppedAt = Number.NEGATIVE_INFINITY;
@@ -418,14 +412,11 @@ export class StandingLinks {
     this.owner.linkUp(now, connection.channels.get(0)!, remote);
   }
 
+  /** Closes the link on this side, too: the protocol does not use half-open links. */
   linkEnded(now: number, link: LinkId): void {
-    const connection = this.#connections.get(link);
-    if (connection === undefined) return;
-    if (!connection.isStanding) this.owner.linkEnded(now, connection.channels.get(0)!);
-    else {
-      this.#effects.close(link);
-      this.linkDown(now, link, "closed");
-    }
+    if (!this.#connections.has(link)) return;
+    this.#effects.close(link);
+    this.linkDown(now, link, "closed");
   }
 
   linkDown(now: number, link: LinkId, reason: DownReason): void {

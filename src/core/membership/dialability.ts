@@ -10,7 +10,7 @@ import { type Address, isLoopback, splitAddress } from "../address.js";
 import { backoffMs } from "../backoff.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Contact, isCapable, type Neighbor } from "../identity.js";
-import { type Conversation, Conversations, type HelloSelf, helloOf } from "../links/handshake.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import type { StandingLink, StandingLinks } from "../links/standing-links.js";
 import type { LocalHealth } from "../local-health.js";
 import type { Members } from "../members.js";
@@ -50,7 +50,6 @@ const retestMaxMs = 300_000;
 
 /** One peer's tests of its own address. */
 export class Dialability extends Conversations<Test, DialabilityEvent> {
-  readonly #self: HelloSelf;
   readonly #sources: DialabilitySources;
   readonly #sites = new Set<string>();
   readonly #accusers = new Budget(0.1, 2);
@@ -65,8 +64,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   #wasDialed = false;
 
   constructor(self: HelloSelf, isOn: boolean, sources: DialabilitySources, io: PartIo<DialabilityEvent>) {
-    super("test-own-address", timeoutMs, helloOf(self), io);
-    this.#self = self;
+    super("test-own-address", timeoutMs, self, io);
     this.#isOn = isOn;
     this.#sources = sources;
   }
@@ -98,7 +96,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   moved(now: number): void {
     this.#sites.clear();
     this.#wasDialed = false;
-    for (const test of [...this.all]) this.close(test);
+    this.closeAll();
     this.#retests = this.#failures = 0;
     if (this.#witness !== undefined) this.#retestAt = now;
     this.setTimer();
@@ -112,13 +110,13 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
       this.close(test);
       return;
     }
-    this.#sources.links.sendStraight(standing, { type: "dial-request", address: this.#self.contact.address });
+    this.#sources.links.sendStraight(standing, { type: "dial-request", address: this.self.contact.address });
     this.say(now, test, "asked");
   }
 
   reported(now: number, standing: StandingLink, { address, outcome }: DialReport): void {
     const test = this.all.find(({ tester, state }) => state === "asked" && tester.id === standing.hello.self.id);
-    if (test === undefined || address !== this.#self.contact.address) return;
+    if (test === undefined || address !== this.self.contact.address) return;
     this.close(test);
     this.#wasDialed ||= outcome === "answered";
     if (outcome !== "answered") this.#missed(now, test.tester, outcome);
@@ -145,7 +143,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   leave(): void {
     this.#isOn = false;
     this.#retestAt = never;
-    for (const test of [...this.all]) this.close(test);
+    this.closeAll();
   }
 
   protected override get nextAt(): number {
@@ -167,7 +165,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
     const present = record === undefined ? undefined : { id: record.id, address: record.address };
     if (present !== undefined && !isUndialable(record)) return present;
     const capable = neighbors().flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
-    const ownSite = siteOf(this.#self.contact.address);
+    const ownSite = siteOf(this.self.contact.address);
     return anyRelay() ?? present ?? capable.find(({ address }) => siteOf(address) !== ownSite) ?? capable[0] ?? witness;
   }
 
@@ -175,13 +173,12 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   #needsTest({ id, address }: Contact): boolean {
     if (!this.#isOn || this.#witness !== undefined || isUndialable(this.#sources.members.get(id))) return false;
     const { ip } = splitAddress(address);
-    return !isLoopback(ip) && ip !== splitAddress(this.#self.contact.address).ip;
+    return !isLoopback(ip) && ip !== splitAddress(this.self.contact.address).ip;
   }
 
   #ask(now: number, tester: Contact): void {
     if (this.all.some((test) => test.tester.id === tester.id)) return;
-    const links = [this.io.dial(tester.address, tester.id)];
-    this.begin({ tester, links, state: "dialing", deadline: now + timeoutMs });
+    this.begin(now, this.io.dial(tester.address, tester.id), { tester });
   }
 
   #missed(now: number, tester: Contact, outcome: Exclude<DialOutcome, "answered">): void {
@@ -196,7 +193,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
     if (isUndialable(this.#sources.members.get(tester.id)) && this.#sources.anyRelay() !== undefined) return;
     if (++this.#failures < 2 || this.#hasTold) return;
     this.#hasTold = true;
-    const { address } = this.#self.contact;
+    const { address } = this.self.contact;
     const message =
       `${tester.address} cannot dial this peer at ${address}: ${causes[outcome]}. This peer stays a full member, on ` +
       "links that it opens itself. If others should dial it, open or publish that port, or set advertise";

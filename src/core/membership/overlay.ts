@@ -254,12 +254,6 @@ export class Overlay {
     else this.#io.close(link);
   }
 
-  /** Closes the link on this side, too: the protocol does not use half-open links. */
-  linkEnded(now: number, link: LinkId): void {
-    this.#io.close(link);
-    this.linkDown(now, link, "closed");
-  }
-
   linkDown(now: number, link: LinkId, reason: DownReason): void {
     const neighbor = this.neighborOn(link);
     if (neighbor === undefined) this.#handshakes.linkDown(now, link, reason);
@@ -299,7 +293,7 @@ export class Overlay {
   leave(now: number): void {
     this.#isStarted = false;
     for (const neighbor of [...this.neighbors]) this.#dismiss(now, neighbor, "left");
-    for (const handshake of [...this.#handshakes.all]) this.#handshakes.close(handshake);
+    this.#handshakes.closeAll();
     this.#reconnect.leave();
     this.#shuffleTimer.clear();
     this.#searchTimer.clear();
@@ -349,7 +343,7 @@ export class Overlay {
     } else if (state === "greeting" && message.type === "hello") this.#hello(now, handshake, message);
     else if (state === "asked" && this.#takesAnswer(now, handshake, message)) return;
     else if (state !== "greeted" || !this.#takesRequest(now, handshake, message)) {
-      this.#fail(now, handshake, "garbage");
+      this.#handshakes.fail(now, handshake, "garbage");
       this.#io.emit(now, { type: "turned-away", address: handshake.address, said: message.type });
     }
   }
@@ -367,7 +361,7 @@ export class Overlay {
       if (failure === "mismatched") {
         this.#io.emit(now, { type: "mismatched", address: hello.self.address, theirs: hello.network });
       }
-      this.#fail(now, handshake, failure);
+      this.#handshakes.fail(now, handshake, failure);
     } else if (expected !== undefined && this.#isStranger(handshake, expected)) this.#hangUp(now, handshake);
     else if (purpose === "shuffle") this.#handshakes.say(now, handshake, "asked", this.#makeShuffle());
     else if (purpose !== "accepted") this.#request(now, handshake, hello.self);
@@ -661,11 +655,6 @@ export class Overlay {
     const maxMs = this.neighbors.length === 0 ? retryAloneMaxMs : retryMaxMs;
     const pauseMs = backoffMs(this.#fruitless++, retryMinMs, maxMs);
     this.#searchTimer.set(now + jittered(this.#io.random, pauseMs));
-  }
-
-  #fail(now: number, handshake: Handshake, reason: DownReason | HelloFailure): void {
-    this.#handshakes.close(handshake);
-    this.#failed(now, handshake, reason);
   }
 
   /** A handshake has failed, and its link is closed. */

@@ -11,7 +11,7 @@ import { type Address, isWildcard } from "../address.js";
 import { backoffMs } from "../backoff.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact } from "../identity.js";
-import { type Conversation, Conversations, type HelloSelf, helloOf } from "../links/handshake.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import { type Hello, type Message, type Registered, seedCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { jittered, sample } from "../random.js";
@@ -81,7 +81,6 @@ interface Question extends Conversation {
 
 /** One peer's registrations. */
 export class Registration extends Conversations<Question, RegistrationEvent> {
-  readonly #self: HelloSelf;
   /** In random order. Empty after this peer has left. */
   #seeds: Seed[] = [];
   /** When {@link askAll} may ask the seeds again, and how often it has asked them. */
@@ -90,8 +89,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
   #failure = "";
 
   constructor(self: HelloSelf, io: PartIo<RegistrationEvent>) {
-    super("register-with-seeds", timeoutMs, helloOf(self), io);
-    this.#self = self;
+    super("register-with-seeds", timeoutMs, self, io);
   }
 
   /** How many seeds a peer registers with: more than half of them. */
@@ -171,7 +169,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     if (seeds.length === 0) return;
     // Seeds without an answer yet may also have registered this peer.
     const asked = new Set(this.all.filter(({ state }) => state === "asked").map(({ seed }) => seed));
-    for (const question of [...this.all]) this.close(question);
+    this.closeAll();
     for (const seed of seeds) if (seed.leaseEndsAt > now || asked.has(seed)) this.#dial(now, seed, true);
   }
 
@@ -226,13 +224,12 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
   }
 
   #dial(now: number, seed: Seed, isGoodbye: boolean): void {
-    const links = [this.io.dial(seed.address)];
-    this.begin({ links, seed, isGoodbye, state: "dialing", deadline: now + timeoutMs });
+    this.begin(now, this.io.dial(seed.address), { seed, isGoodbye });
   }
 
   #greeted(now: number, question: Question, hello: Hello): void {
     const { seed } = question;
-    const { network } = this.#self;
+    const { network } = this.self;
     seed.isNative = true;
     if (hello.network !== network) {
       this.io.emit(now, { type: "mismatched", address: seed.address, theirs: hello.network });
@@ -255,7 +252,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     seed.leaseEndsAt = now + leaseMs;
     // A seed that was only asked for help is not asked again: a majority is enough.
     if (seed.isChosen) seed.askAt = now + this.#renewalPause(leaseMs);
-    const { id } = this.#self.contact;
+    const { id } = this.self.contact;
     const contacts = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));
     const classic = message.classic.filter((address) => !isWildcard(address));
     this.io.emit(now, { type: "registered", seed: seed.address, contacts, classic });

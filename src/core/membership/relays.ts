@@ -8,7 +8,7 @@
 import type { Address } from "../address.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Contact, isCapable, type Neighbor, type PeerId } from "../identity.js";
-import { type Conversation, Conversations, type HelloSelf, helloOf } from "../links/handshake.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import type { Members } from "../members.js";
 import { type Message, relayCapability } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -45,7 +45,6 @@ const shunnedMax = 1_024;
 
 /** One peer's relays. */
 export class Relays extends Conversations<Greeting, RelaysEvent> {
-  readonly #self: HelloSelf;
   readonly #sources: RelaysSources;
   readonly #relays = new Map<PeerId, Contact>();
   readonly #shunnedUntil = new Map<PeerId, number>();
@@ -54,8 +53,7 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
   #greetAt = never;
 
   constructor(self: HelloSelf, sources: RelaysSources, io: PartIo<RelaysEvent>) {
-    super("greet-relays", timeoutMs, helloOf(self), io);
-    this.#self = self;
+    super("greet-relays", timeoutMs, self, io);
     this.#sources = sources;
   }
 
@@ -82,7 +80,7 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
     this.#relays.clear();
     this.#told = undefined;
     this.#greetAt = never;
-    for (const greeting of [...this.all]) this.close(greeting);
+    this.closeAll();
     this.setTimer();
   }
 
@@ -142,7 +140,7 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
 
   #greet(now: number, relay: Contact): void {
     if (this.all.some((one) => one.relay.id === relay.id)) return;
-    this.begin({ relay, links: [this.io.dial(relay.address, relay.id)], state: "dialing", deadline: now + timeoutMs });
+    this.begin(now, this.io.dial(relay.address, relay.id), { relay });
   }
 
   /** An observer may leave at any moment. */
@@ -163,7 +161,7 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
     const others: Contact[] = [];
     for (let step = 0; step < stepsMax; step++) {
       const record = members.next();
-      if (record === undefined || record.id === this.#self.contact.id) continue;
+      if (record === undefined || record.id === this.self.contact.id) continue;
       if (members.statusOf(record.id) === "alive") others.push({ id: record.id, address: record.address });
     }
     const all = [...this.#capableNeighbors(), ...this.#othersFirst(sample(this.io.random, others, others.length))];
@@ -173,7 +171,7 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
 
   /** A peer at this site is probably behind the same NAT, and may not know it yet. */
   #othersFirst(contacts: Contact[]): Contact[] {
-    const own = siteOf(this.#self.contact.address);
+    const own = siteOf(this.self.contact.address);
     return contacts.sort((a, b) => Number(siteOf(a.address) === own) - Number(siteOf(b.address) === own));
   }
 

@@ -5,7 +5,7 @@
 import { backoffMs } from "../backoff.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact } from "../identity.js";
-import { type Conversation, Conversations, helloOf } from "../links/handshake.js";
+import { type Conversation, Conversations } from "../links/handshake.js";
 import { type Hello, type Message, sessionCapability, straightCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { never } from "../timers.js";
@@ -44,7 +44,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   #hasLeft = false;
 
   constructor(context: SessionContext, io: PartIo<DialerEvent>) {
-    super("dial-sessions", dialTimeoutMs, helloOf(context.self), io);
+    super("dial-sessions", dialTimeoutMs, context.self, io);
     this.#context = context;
   }
 
@@ -107,8 +107,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     const { session } = dial;
     const { links, directLinks, observer } = this.#context;
     if (message.type !== "hello" || !this.#isFrom(session, message)) {
-      this.close(dial);
-      this.failed(now, dial, "closed");
+      this.fail(now, dial, "closed");
       return;
     }
     const standing = links.standingOf(link);
@@ -147,7 +146,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   leave(): void {
     this.#hasLeft = true;
     this.#waiting.clear();
-    for (const dial of [...this.all]) this.close(dial);
+    this.closeAll();
   }
 
   protected override get nextAt(): number {
@@ -170,12 +169,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     session.isDialing = true;
     // A link to another process of that peer is of no use.
     const isFresh = this.#context.links.to(id, session.process.epoch) === undefined;
-    this.begin({
-      session,
-      links: [this.io.dial(address, id, isFresh)],
-      state: "dialing",
-      deadline: now + dialTimeoutMs,
-    });
+    this.begin(now, this.io.dial(address, id, isFresh), { session });
   }
 
   #dialAtOf(session: Session): number {
@@ -199,6 +193,6 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   }
 
   #isFrom({ process }: Session, { self, epoch, network }: Hello): boolean {
-    return self.id === process.id && epoch === process.epoch && network === this.#context.self.network;
+    return self.id === process.id && epoch === process.epoch && network === this.self.network;
   }
 }

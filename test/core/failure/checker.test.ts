@@ -58,7 +58,8 @@ function scene() {
     },
   } as unknown as CheckerSources;
   const part = partIo<CheckerEvent>();
-  const checker = new Checker(directoryDefaults, helloOf(), sources, part.io);
+  const self = { contact: helloOf().self, epoch: 1, network: "test" };
+  const checker = new Checker(directoryDefaults, self, sources, part.io);
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);
@@ -192,7 +193,7 @@ describe("a peer whose connections end without a word", () => {
   const hangUp = ({ checker, run }: ReturnType<typeof scene>, number: number) => {
     run(1_000 + 200 * number);
     checker.linkUp(1_000 + 200 * number, number);
-    checker.linkEnded(1_000 + 200 * number, number);
+    checker.linkDown(1_000 + 200 * number, number, "closed");
   };
 
   test("is accused of silence after the third, and can refute that", () => {
