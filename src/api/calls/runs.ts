@@ -1,5 +1,4 @@
 /** Runs the application's responders and workers, and makes one reply for each question. */
-import type { PeerId } from "../../core/identity.js";
 import { smallMaxBytes } from "../../core/session/reliable-lane.js";
 import { detailOf, HearsayError } from "../errors.js";
 import type { Interceptors } from "../interceptors.js";
@@ -48,13 +47,8 @@ export interface Routing {
   route(question: LiveQuestion): void;
 }
 
-/** One process of a caller. */
-export interface Asker {
-  readonly id: PeerId;
-  readonly epoch: number;
-}
-
-interface Run {
+/** One question or job, from its arrival until its last reply. */
+class Run {
   readonly question: LiveQuestion;
   readonly handler: Handler;
   /** Undefined for a question of `ask`. */
@@ -66,11 +60,17 @@ interface Run {
   /** Resolves when the stream has used its earlier credits. */
   turn: Promise<void> | undefined;
   /** The bytes of all its pieces so far, and of those that the reader has not confirmed. */
-  position: number;
-  unackedBytes: number;
-  hasBegun: boolean;
-  isOver: boolean;
-  isReported: boolean;
+  position = 0;
+  unackedBytes = 0;
+  hasBegun = false;
+  isOver = false;
+  isReported = false;
+
+  constructor(question: LiveQuestion, handler: Handler) {
+    this.question = this.replyTo = question;
+    this.handler = handler;
+    this.key = question.call === undefined ? undefined : keyOf(question, question.call);
+  }
 }
 
 interface Checked {
@@ -136,21 +136,8 @@ export class Runs {
 
   /** Calls the handler when it is the question's turn, and replies. */
   accept(question: LiveQuestion, handler: Handler): void {
-    const key = question.call === undefined ? undefined : keyOf(question, question.call);
-    const run: Run = {
-      question,
-      handler,
-      key,
-      replyTo: question,
-      queued: undefined,
-      stream: undefined,
-      turn: undefined,
-      position: 0,
-      unackedBytes: 0,
-      hasBegun: false,
-      isOver: false,
-      isReported: false,
-    };
+    const run = new Run(question, handler);
+    const { key } = run;
     this.#runs.add(run);
     if (key !== undefined) {
       this.#byCall.set(key, run);
@@ -188,12 +175,11 @@ export class Runs {
     }
   }
 
-  /** Nobody waits for the runs of this asker, or for any. @returns whether it has spared a job */
-  abortAll(reason: HearsayError, asker?: Asker, sparesJobs = false): boolean {
+  /** Nobody waits for the runs of this process, or for any. @returns whether it has spared a job */
+  abortAll(reason: HearsayError, process?: string, sparesJobs = false): boolean {
     let hasSpared = false;
     for (const run of this.#runs.values()) {
-      const { origin, epoch } = run.question;
-      if (asker !== undefined && (origin !== asker.id || epoch !== asker.epoch)) continue;
+      if (process !== undefined && run.question.process !== process) continue;
       if (sparesJobs && run.handler.kind === "work") hasSpared = true;
       else this.#abort(run, reason);
     }

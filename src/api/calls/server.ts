@@ -23,7 +23,7 @@ import { OwnOffers } from "./legacy/own-offers.js";
 import { RoomTickets } from "./legacy/room-tickets.js";
 import { LiveQuestion, type QuestionHandler, type Worker } from "./question.js";
 import { HandlerCost } from "./run-queue.js";
-import { type Asker, type Handler, type RunSources, Runs } from "./runs.js";
+import { type Handler, type RunSources, Runs } from "./runs.js";
 import { WorkerSlots } from "./worker-slots.js";
 
 /** What the server needs of its peer. */
@@ -155,7 +155,7 @@ export class Server {
   peerEnded(id: PeerId, epoch: number, hasLeft: boolean): void {
     const { schedule } = this.#sources;
     const process = epochKey({ origin: id, epoch });
-    const mayReturn = !hasLeft && this.#isOnlySilent({ id, epoch });
+    const mayReturn = !hasLeft && this.#isOnlySilent(id, epoch);
     this.#offers.forget(id, epoch, !hasLeft);
     for (const worker of this.#workers.values()) worker.dismiss((one) => one === process, !hasLeft);
     this.#silent.get(process)?.();
@@ -166,10 +166,10 @@ export class Server {
       this.#silent.delete(process);
       const state = schedule.runner.call((core) => core.peer(id));
       if (state?.epoch === epoch && state.status !== "dead") return;
-      schedule.runner.isolated(() => this.runs.abortAll(reason, { id, epoch }));
+      schedule.runner.isolated(() => this.runs.abortAll(reason, process));
     };
     schedule.runner.isolated(() => {
-      const hasJobs = this.runs.abortAll(reason, { id, epoch }, mayReturn);
+      const hasJobs = this.runs.abortAll(reason, process, mayReturn);
       if (hasJobs && !schedule.isEnded) this.#silent.set(process, schedule.after(pausedDispatcherMs, abortLater));
     });
   }
@@ -213,7 +213,7 @@ export class Server {
   }
 
   /** Whether nothing proves that a dead process has ended: its port has refused nobody, and it has no successor. */
-  #isOnlySilent({ id, epoch }: Asker): boolean {
+  #isOnlySilent(id: PeerId, epoch: number): boolean {
     return this.#sources.schedule.runner.call(
       (core) =>
         core.peer(id)?.epoch === epoch &&
