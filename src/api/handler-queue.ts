@@ -11,8 +11,8 @@ export interface QueuedCall {
   readonly bytes: number;
   /** Read after {@link run}: whether it must run again, for the next listener of an event. */
   readonly hasMore?: boolean;
-  /** Calls one handler, and never throws. @returns whether the handler has returned a promise */
-  run(): boolean;
+  /** Calls one handler, and never throws. @returns true if the handler has returned a promise */
+  run(): boolean | undefined;
 }
 
 /**
@@ -84,7 +84,7 @@ export class HandlerQueue {
   #runFirst(): boolean {
     const call = this.#calls.first!;
     this.#isCalling = true;
-    const isAsync = call.run();
+    const isAsync = call.run() === true;
     this.#isCalling = false;
     if (call.hasMore) return isAsync;
     this.#calls.shift();

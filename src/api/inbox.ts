@@ -28,7 +28,7 @@ import type { PeerRunner } from "./runner.js";
 import { Schedule } from "./schedule.js";
 import { Sender, type UnsentEvent } from "./sender.js";
 import { SharedMaps, type StorageEvent } from "./shared-maps.js";
-import { LiveSubscription, type SubscriptionOwner, type SubscriptionRequest } from "./subscription.js";
+import { LiveSubscription, type SubscriptionRequest } from "./subscription.js";
 import { TopicCounts, type TopicState } from "./topic-counts.js";
 
 /** A subscription lost messages because its buffer was full. One event for each turn of the event loop. */
@@ -107,14 +107,12 @@ export class PeerInbox {
   readonly #inOrder = new Routes();
   readonly #inAnyOrder = new Routes();
   readonly #parts = new PartJoiner((gap) => this.#tell({ type: "gap", ...gap }));
-  readonly #owner: SubscriptionOwner;
   #isSweeping = false;
 
   constructor(clockMs: () => number = () => Date.now()) {
     const { publications, interceptors } = this;
     const schedule = this.schedule;
     const requests = new Requests(schedule, clockMs);
-    const isolated = (code: () => void): void => schedule.runner.isolated(code);
     this.clockMs = clockMs;
     this.requests = requests;
     this.sender = new Sender({
@@ -129,14 +127,8 @@ export class PeerInbox {
       queue: this.handlerQueue,
       interceptors,
       clockMs,
-      isolated,
+      schedule,
     });
-    this.#owner = {
-      clockMs,
-      slices: this.slices,
-      overflowed: (subscription) => this.#overflowed(subscription),
-      ended: (subscription) => this.#routesOf(subscription.request.order).remove(subscription),
-    };
   }
 
   /** True when the core has ended, and nothing more will come from it. */
@@ -230,9 +222,12 @@ export class PeerInbox {
    */
   subscribe(request: SubscriptionRequest, past: readonly Batch[]): LiveSubscription {
     if (this.isEnded) throw closedError();
-    const subscription = new LiveSubscription(request, past, this.#owner);
-    if (!subscription.isEnded) this.#routesOf(request.order).add(subscription);
-    return subscription;
+    return new LiveSubscription(request, past, {
+      routes: request.order === "origin" ? this.#inOrder : this.#inAnyOrder,
+      clockMs: this.clockMs,
+      slices: this.slices,
+      overflowed: (dropped) => this.#tell({ type: "overflow", topic: request.topic, dropped }),
+    });
   }
 
   /** The core has ended. Open promises are rejected. Subscriptions and listeners still get what came before. */
@@ -255,16 +250,9 @@ export class PeerInbox {
   #published(event: Extract<PeerEvent, { type: "published" }>): void {
     const { slices, publications, handlerQueue } = this;
     const mayBeQueued = slices.isBusy && slices.hasClock && event.batch.topics.some((one) => this.#inOrder.has(one));
-    if (!mayBeQueued) publications.published(event);
-    else {
-      publications.published(event, (resolveAll) => {
-        const run = (): false => {
-          resolveAll();
-          return false;
-        };
-        handlerQueue.push({ bytes: 0, run });
-      });
-    }
+    const run = publications.published(event);
+    if (mayBeQueued) handlerQueue.push({ bytes: 0, run });
+    else run();
   }
 
   /** Delivers to all subscribers of the topic, whatever their `order`: direct messages are always in order. */
@@ -297,17 +285,6 @@ export class PeerInbox {
   #tellLoss(event: StorageEvent | UnsentEvent, isLoss: boolean): void {
     if (isLoss && !this.events.has(event.type)) this.warn(event.message);
     this.#tell(event);
-  }
-
-  #routesOf(order: "origin" | "any"): Routes {
-    return order === "origin" ? this.#inOrder : this.#inAnyOrder;
-  }
-
-  /** Emits one event for all losses of a burst. */
-  #overflowed(subscription: LiveSubscription): void {
-    void Promise.resolve().then(() => {
-      this.#tell({ type: "overflow", topic: subscription.topic, dropped: subscription.takeLosses() });
-    });
   }
 }
 

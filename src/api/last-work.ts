@@ -55,7 +55,7 @@ export class LastWork {
       refuseCalls();
       // A process that was killed can't say goodbye.
       if (!this.#inbox.isEnded) {
-        publications.flush(this.#runner);
+        publications.flush();
         // Flushes of maps have a time limit of their own.
         if (maps.isUsed) await maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
         if (this.#unconfirmed > 0) await this.#flushMessages();

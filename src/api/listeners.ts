@@ -14,6 +14,7 @@ import type { Interceptors } from "./interceptors.js";
 import { isExpired } from "./message-note.js";
 import { copiesOf, type ReceivedMessage } from "./received-message.js";
 import type { Reader, Routes } from "./routes.js";
+import type { Schedule } from "./schedule.js";
 import type { ReaderInterest } from "./subscription.js";
 import type { TopicFilter, TopicMatch } from "./topic-filter.js";
 import { onAbort } from "./waiting.js";
@@ -68,7 +69,7 @@ export interface ListenerSources {
   readonly queue: HandlerQueue;
   readonly interceptors: Interceptors;
   readonly clockMs: () => number;
-  isolated(code: () => void): void;
+  readonly schedule: Schedule;
 }
 
 /** The listeners of one peer. */
@@ -98,7 +99,7 @@ export class Listeners {
       dropped: 0,
       take: (message, publishedBy) => {
         if (publishedBy < since || message.origin === muted) return;
-        const { queue, clockMs, isolated } = this.#sources;
+        const { queue, clockMs, schedule } = this.#sources;
         this.#queued++;
         queue.push({
           bytes: message.payload.length,
@@ -106,7 +107,7 @@ export class Listeners {
             const before = this.#pending;
             this.#queued--;
             if (!isCancelled && !isExpired(message, clockMs))
-              isolated(() => this.#call(request, message, { publishedBy }));
+              schedule.runner.isolated(() => this.#call(request, message, { publishedBy }));
             return this.#pending > before;
           },
         });

@@ -9,10 +9,9 @@
 
 import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Content, hasRoomForNotes } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
-import type { PeerEvent, PublishFailure } from "../core/peer-events.js";
+import type { PeerEvent } from "../core/peer-events.js";
 import { closedError, HearsayError } from "./errors.js";
 import { printMessageId } from "./received-message.js";
-import type { PeerRunner } from "./runner.js";
 import type { Schedule } from "./schedule.js";
 import type { TopicCounts } from "./topic-counts.js";
 import type { Wait } from "./waiting.js";
@@ -74,11 +73,11 @@ export class Publications {
    *
    * @param content - must not change any more
    */
-  add(runner: PeerRunner, content: Content, how: HowToPublish, publication: Publication): void {
+  add(content: Content, how: HowToPublish, publication: Publication): void {
     let batch = (how.retain ? this.#paced : undefined) ?? this.#open;
     if (batch !== undefined && !hasRoom(batch, content, how)) {
-      if (how.retain) this.flush(runner);
-      else this.#send(runner, batch, true);
+      if (how.retain) this.flush();
+      else this.#send(batch, true);
       batch = undefined;
     }
     const isFirst = batch === undefined;
@@ -88,11 +87,11 @@ export class Publications {
     batch.bytes += content.payload.length;
     batch.noteBytes += content.note?.length ?? 0;
     batch.publications.push(publication);
-    if (batch.bytes >= batchMaxBytes) this.#send(runner, batch);
+    if (batch.bytes >= batchMaxBytes) this.#send(batch);
     else if (isFirst) {
-      runner.soon(
+      this.#schedule.runner.soon(
         () => {
-          if (this.#open === batch) this.#send(runner, batch, true);
+          if (this.#open === batch) this.#send(batch, true);
         },
         how.retain ? this.size - 1 : Math.min(1, this.size - 1),
       );
@@ -100,18 +99,18 @@ export class Publications {
   }
 
   /** Closes the batches, and gives them to the core, which may answer before this returns. */
-  flush(runner: PeerRunner): void {
-    if (this.#paced !== undefined) this.#send(runner, this.#paced);
-    if (this.#open !== undefined) this.#send(runner, this.#open);
+  flush(): void {
+    if (this.#paced !== undefined) this.#send(this.#paced);
+    if (this.#open !== undefined) this.#send(this.#open);
   }
 
   /** @param mayWait - whether a retained batch stays open for the core's pause. That pause may grow meanwhile */
-  #send(runner: PeerRunner, batch: Pending, mayWait = false): void {
+  #send(batch: Pending, mayWait = false): void {
     if (this.#open === batch) this.#open = undefined;
     else this.#paced = undefined;
     const { token, contents, how } = batch;
     try {
-      const pauseMs = runner.call((core, now, publishedAt) => {
+      const pauseMs = this.#schedule.runner.call((core, now, publishedAt) => {
         const dueInMs = mayWait && how.retain && core.isBusy ? core.publishPauseMs(now) : 0;
         if (dueInMs > 0) return dueInMs;
         this.#count(batch);
@@ -120,7 +119,7 @@ export class Publications {
       });
       if (pauseMs === 0) return;
       this.#paced = batch;
-      this.#schedule.after(pauseMs, () => this.#paced === batch && this.#send(runner, batch, true));
+      this.#schedule.after(pauseMs, () => this.#paced === batch && this.#send(batch, true));
     } catch (error) {
       for (const publication of this.#take(token)) publication.reject(error);
     }
@@ -131,19 +130,17 @@ export class Publications {
     else for (const { topic, payload } of contents) this.#counts.published(topic, 1, payload.length);
   }
 
-  /** @param later - gets the function that resolves the promises, if that must wait */
-  published(
-    { token, batch, neighbors }: Extract<PeerEvent, { type: "published" }>,
-    later?: (resolveAll: () => void) => void,
-  ): void {
+  /** The batch no longer counts as pending. @returns a function that resolves its promises */
+  published({ token, batch, neighbors }: Extract<PeerEvent, { type: "published" }>): () => undefined {
     const publications = this.#take(token);
-    if (later === undefined) resolveAll(publications, batch, neighbors);
-    else later(() => resolveAll(publications, batch, neighbors));
+    return () => {
+      for (let i = 0; i < publications.length; i++) publications[i]!.resolve(new PublishedMessage(batch, i, neighbors));
+    };
   }
 
   failed({ token, code, message }: Extract<PeerEvent, { type: "publish-failed" }>): void {
     // One error for the batch: a stack trace for each refused message of a burst blocks until neighbors give up.
-    const error = errorOf(code, message);
+    const error = code === "left" ? closedError() : new HearsayError(code, message);
     for (const publication of this.#take(token)) publication.reject(error);
   }
 
@@ -165,10 +162,6 @@ export class Publications {
     this.#pending.delete(token);
     return batch?.publications ?? [];
   }
-}
-
-function resolveAll(publications: readonly Publication[], batch: Batch, neighbors: number): void {
-  for (let i = 0; i < publications.length; i++) publications[i]!.resolve(new PublishedMessage(batch, i, neighbors));
 }
 
 /** Makes the `id` only when it is read: most applications never read it. */
@@ -206,8 +199,4 @@ function hasRoom(
   if (topics.size >= (retain ? batchTopicsMax : 1) && !topics.has(topic)) return false;
   const noteBytes = batch.noteBytes + (note?.length ?? 0);
   return bytes + payload.length <= batchMaxBytes && hasRoomForNotes(contents.length + 1, topics.size + 1, noteBytes);
-}
-
-function errorOf(code: PublishFailure, message: string): HearsayError {
-  return code === "left" ? closedError() : new HearsayError(code, message);
 }

@@ -96,9 +96,9 @@ export class Sender {
     const { allowAlone = false, ack = true, retain = true, signal } = options;
     const parts = this.#contentsOf(topic, payload, options, true);
     const how = { allowAlone, ack, retain };
-    const { publications, schedule } = this.#sources;
+    const { publications } = this.#sources;
     const begin = (wait: Wait<Published>): void => {
-      if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(schedule.runner, parts[0]!, how, wait);
+      if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(parts[0]!, how, wait);
       else this.#toAll.add(new Outgoing(this.#toAll, parts, this.#publisher(how), wait as Wait<unknown>));
     };
     if (signal === undefined) {
@@ -208,11 +208,11 @@ export class Sender {
   }
 
   #publisher(how: HowToPublish): Transmit {
-    const { publications, schedule } = this.#sources;
+    const { publications } = this.#sources;
     return (content, isPart, wait) => {
-      if (isPart) publications.flush(schedule.runner);
-      publications.add(schedule.runner, content, how, wait);
-      if (isPart) publications.flush(schedule.runner);
+      if (isPart) publications.flush();
+      publications.add(content, how, wait);
+      if (isPart) publications.flush();
     };
   }
 

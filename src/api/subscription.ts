@@ -14,7 +14,7 @@ import type { HandlerSlices } from "./handler-slices.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { isExpired } from "./message-note.js";
 import type { ReceivedMessage } from "./received-message.js";
-import { onlookers, type Reader as TopicReader } from "./routes.js";
+import { onlookers, type Routes, type Reader as TopicReader } from "./routes.js";
 import type { TopicFilter, TopicMatch } from "./topic-filter.js";
 import { onAbort, type Wait } from "./waiting.js";
 
@@ -110,15 +110,14 @@ export interface ReaderInterest extends Pick<Subscription, "ready"> {
   markApproximate(): void;
 }
 
-/** Gets the events of a subscription. */
-export interface SubscriptionOwner {
+/** What a subscription needs of its peer. */
+export interface SubscriptionSources {
+  readonly routes: Routes;
   /** The time of the machine's clock. */
   readonly clockMs: () => number;
   readonly slices: HandlerSlices;
-  /** Messages were lost. Not called again before {@link LiveSubscription.takeLosses}. */
-  overflowed(subscription: LiveSubscription): void;
-  /** The subscription has ended, and takes no more messages. */
-  ended(subscription: LiveSubscription): void;
+  /** So many messages were lost since the last call. */
+  overflowed(dropped: number): void;
 }
 
 type Next = IteratorResult<ReceivedMessage, undefined>;
@@ -129,7 +128,7 @@ type Reader = Wait<Next | Promise<Next>>;
 export class LiveSubscription implements Subscription, TopicReader {
   readonly filter: TopicFilter;
   readonly request: SubscriptionRequest;
-  readonly #owner: SubscriptionOwner;
+  readonly #sources: SubscriptionSources;
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
   /** Calls of `next` that have their message, and wait for a slice. */
@@ -143,12 +142,13 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** The buffer was cleared. After that, no `overflow` error is reported. */
   #isOver = false;
 
-  /** Begins with the messages of `past`. The owner gives it later ones until it has ended. */
-  constructor(request: SubscriptionRequest, past: readonly Batch[], owner: SubscriptionOwner) {
+  /** Begins with the messages of `past`. Its routes give it later ones until it has ended. */
+  constructor(request: SubscriptionRequest, past: readonly Batch[], sources: SubscriptionSources) {
     this.request = request;
-    this.#owner = owner;
+    this.#sources = sources;
     this.filter = request.filter;
-    this.#buffer = new MessageBuffer(request, past, request.filter, owner.clockMs());
+    this.#buffer = new MessageBuffer(request, past, request.filter, sources.clockMs());
+    sources.routes.add(this);
     const { signal } = request;
     this.#stopListening = onAbort(signal, () => this.#fail(abortError(signal!)));
   }
@@ -165,14 +165,10 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#buffer.lost;
   }
 
-  get isEnded(): boolean {
-    return this.#isEnded;
-  }
-
   /** Takes a message that came to the network at `arrivedAt`. */
   take(message: ReceivedMessage, arrivedAt: number): void {
-    if (arrivedAt < this.request.since || isExpired(message, this.#owner.clockMs)) return;
-    const { slices } = this.#owner;
+    if (arrivedAt < this.request.since || isExpired(message, this.#sources.clockMs)) return;
+    const { slices } = this.#sources;
     if (this.#readers.length > 0) {
       const reader = this.#readers.shift()!;
       const isResumed = this.#held.length === 0 && slices.tryResume(reader.resolve, { done: false, value: message });
@@ -185,15 +181,9 @@ export class LiveSubscription implements Subscription, TopicReader {
     // A pause must not cause an overflow. Without pauses, the peer reads only as fast as the subscriber works.
     if (isPaused && this.#buffer.isAtLimit) this.#release();
     if (lost === 0) return;
-    if (this.#untoldLosses === 0) this.#owner.overflowed(this);
+    // One event for all losses of a burst.
+    if (this.#untoldLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
     this.#untoldLosses += lost;
-  }
-
-  /** Number of messages lost since the last call. */
-  takeLosses(): number {
-    const losses = this.#untoldLosses;
-    this.#untoldLosses = 0;
-    return losses;
   }
 
   /** Ends the subscription. Messages in the buffer can still be read. */
@@ -201,7 +191,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#stopListening?.();
-    this.#owner.ended(this);
+    this.#sources.routes.remove(this);
     this.request.interest.end();
     this.#dismissReaders();
   }
@@ -212,8 +202,8 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
     let message = this.#buffer.shift();
-    while (isExpired(message, this.#owner.clockMs)) message = this.#buffer.shift();
-    const mustWait = this.#held.length > 0 || (this.#owner.slices.isOver() && !this.#buffer.isAtLimit);
+    while (isExpired(message, this.#sources.clockMs)) message = this.#buffer.shift();
+    const mustWait = this.#held.length > 0 || (this.#sources.slices.isOver() && !this.#buffer.isAtLimit);
     if (message !== undefined) {
       if (!mustWait) return Promise.resolve({ done: false, value: message });
       return new Promise((resolve, reject) => this.#hold({ resolve, reject }, message));
@@ -250,13 +240,18 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#stop();
   }
 
+  #reportLosses(): void {
+    this.#sources.overflowed(this.#untoldLosses);
+    this.#untoldLosses = 0;
+  }
+
   #hold(reader: Reader, message: ReceivedMessage): void {
-    if (this.#held.push({ reader, message }) === 1) this.#owner.slices.run(() => this.#release());
+    if (this.#held.push({ reader, message }) === 1) this.#sources.slices.run(() => this.#release());
   }
 
   #release(): void {
     for (const { reader, message } of this.#held.splice(0)) {
-      reader.resolve(isExpired(message, this.#owner.clockMs) ? this.next() : { done: false, value: message });
+      reader.resolve(isExpired(message, this.#sources.clockMs) ? this.next() : { done: false, value: message });
     }
   }
 
