@@ -8,6 +8,7 @@
  * | | replies | an answer is replaced by a short failure |
  * | drop-oldest | broadcasts | the oldest is dropped. Gossip repairs it, or the reader is told of its loss |
  *
+ * A session also holds one incomplete payload that it receives: see `slicer.ts`.
  * In front of these, `api/send-line.ts` holds what the application has queued.
  */
 import { broken } from "../invariant.js";

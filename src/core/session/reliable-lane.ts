@@ -98,6 +98,7 @@ export class ReliableLane {
   receivedSeq = 0;
   /** Whether it holds only failures for an absent asker. These cause no dials. */
   isParked = false;
+  readonly joiner = new SliceJoiner();
   readonly #remote: RemoteProcess;
   readonly #context: LaneContext;
   readonly #queue = new Lane<Entry>();
@@ -105,10 +106,7 @@ export class ReliableLane {
   readonly #bulk = new Queue<Entry>();
   readonly #lastOfFlow = new Map<Flow | undefined, Entry>();
   readonly #slices = new SliceWindow(limits.windowBytes);
-  readonly #joiner = new SliceJoiner();
   #writtenOn: Route | undefined;
-  /** The tokens of queued questions that must not be written. */
-  #withdrawn: Set<Outcome | undefined> | undefined;
   #retries = 0;
   #retryAt = never;
   #expiresAt = never;
@@ -156,14 +154,6 @@ export class ReliableLane {
     else this.#restart(now);
   }
 
-  /** Takes back a question that has no number yet. @returns false if there is a route, and so it is about to get one */
-  withdraw(token: number): boolean {
-    if (this.#writtenOn !== undefined) return false;
-    this.#withdrawn ??= new Set();
-    this.#withdrawn.add(token);
-    return true;
-  }
-
   /** The process has shown that it runs, so it gets the parked replies. */
   resume(now: number): void {
     if (this.isParked) this.#restart(now);
@@ -179,12 +169,15 @@ export class ReliableLane {
     if (route !== this.#writtenOn) {
       this.#writtenOn = route;
       queue.rewind();
-      this.#dropWithdrawn();
-      this.#slice(now);
       if (route !== undefined && !isRelayed) this.#retryLater(now);
     }
     if (route === undefined) return;
     while (queue.next && queue.writtenBytes < limits.windowBytes && queue.writtenCount < limits.windowFrames) {
+      if (this.#isGivenUp(queue.next)) {
+        for (const entry of queue.takeUnwritten((one) => this.#isGivenUp(one))) this.#release(entry);
+        this.#slice(now);
+        continue;
+      }
       const { kind, about } = queue.next.messages;
       const batch = queue.next.batch ?? this.#number(queue.next);
       if (batch === undefined) return;
@@ -204,8 +197,7 @@ export class ReliableLane {
     const before = queue.size;
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
       const { bytes, slicedAt } = queue.first;
-      // A slice and its ack wait for four turns of busy event loops. That is no delay of the link.
-      if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt - 4 * this.#context.io.timers.lagMs);
+      if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt, this.#context.io.timers.lagMs);
       this.#tell(now, this.#release(queue.shift()));
     }
     if (queue.size === before) return;
@@ -219,7 +211,7 @@ export class ReliableLane {
     const { batch, first, kind } = frame;
     this.receivedSeq = Math.max(this.receivedSeq, first - 1);
     const isNext = batch.seq === this.receivedSeq + 1 && (kind !== "question" || this.replies.count < limits.replies);
-    const taken = isNext ? this.#joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
+    const taken = isNext ? this.joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
     if (taken !== "refused") this.receivedSeq = lastOfBatch(batch);
     // The window of slices measures the delay of its acks.
     const isPrompt = kind === "message" || taken !== frame || batch.payloadBytes > smallMaxBytes;
@@ -269,7 +261,6 @@ export class ReliableLane {
 
   /** Fails everything. Replies stay while their asker may run. They get new numbers; the asker ignores a second one. */
   giveUp(now: number, failure: DirectFailure): void {
-    this.#dropWithdrawn();
     const keepsReplies = failure !== "left" && !this.#remote.isOver;
     while (this.#bulk.size > 0) this.#queue.push(this.#shiftBulk());
     for (let left = this.#queue.size; left > 0; left--) {
@@ -310,13 +301,6 @@ export class ReliableLane {
     return entry;
   }
 
-  #dropWithdrawn(): void {
-    const withdrawn = this.#withdrawn;
-    if (withdrawn === undefined) return;
-    this.#withdrawn = undefined;
-    for (const entry of this.#queue.takeUnwritten(({ outcome }) => withdrawn.has(outcome))) this.#release(entry);
-  }
-
   #release(entry: Entry): Entry {
     if (entry.slicedAt !== never) this.#slices.usedBytes -= entry.bytes;
     return this.#count(entry, -1);
@@ -331,16 +315,17 @@ export class ReliableLane {
     return (link.hello.capabilities & sessionCapability) !== 0;
   }
 
-  #isAwaited({ outcome }: Entry): boolean {
-    return typeof outcome === "number" && this.#context.questions.get(outcome) !== undefined;
+  /** A call that nobody waits for is not sent any more. So its cancellation may pass it. */
+  #isGivenUp({ messages, batch, outcome }: Entry): boolean {
+    if (messages.kind !== "question" || messages.isControl || batch !== undefined) return false;
+    return typeof outcome === "number" && this.#context.questions.get(outcome) === undefined;
   }
 
   /** Moves slices into the queue while their window has room. */
   #slice(now: number): void {
     for (let rest = this.#bulk.first; rest !== undefined; rest = this.#bulk.first) {
       const { hasRoom, sliceBytes } = this.#slices;
-      // A question that was given up must not arrive: its cancellation may have passed it.
-      if (rest.messages.kind === "question" && !this.#isAwaited(rest)) this.#release(this.#shiftBulk());
+      if (this.#isGivenUp(rest)) this.#release(this.#shiftBulk());
       else if (!this.#isSliced(rest)) this.#queue.push(this.#shiftBulk());
       else if (!hasRoom) return;
       else {
@@ -422,8 +407,9 @@ export class ReliableLane {
   #expire(now: number): void {
     const { isListed } = this.#remote;
     const all = [...this.#queue.toArray(), ...this.#bulk.toArray()];
+    const isAwaited = ({ outcome }: Entry) => typeof outcome === "number" && this.#context.questions.get(outcome);
     // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
-    if (!isListed || !all.some((entry) => this.#isAwaited(entry))) this.giveUp(now, "timeout");
+    if (!isListed || !all.some(isAwaited)) this.giveUp(now, "timeout");
     else for (const entry of all) if (entry.messages.kind !== "question") this.#tell(now, entry, "timeout");
     if (this.#queue.size === 0) return;
     if (isListed) this.#restart(now);

@@ -118,7 +118,9 @@ export class SessionTable {
       else if (link === undefined && now - session.presentAt > endedMs && session.isOver) this.#forget(session);
       else absent.push(session);
     }
-    if (absent.length > absentMax) absent.sort((a, b) => a.presentAt - b.presentAt);
+    // Those with half a payload go last: their sender no longer has the slices that were acknowledged.
+    const rankOf = ({ reliable }: Session): number => Math.sign(reliable.joiner.bytes);
+    if (absent.length > absentMax) absent.sort((a, b) => rankOf(a) - rankOf(b) || a.presentAt - b.presentAt);
     for (const session of absent.splice(0, absent.length - absentMax)) this.#forget(session);
     this.absent = [...this.all].filter(({ isPresent, isReader }) => isReader && !isPresent);
     // Each peer has an order of its own. Otherwise all would dial the same peer first, and ask it for their acks.

@@ -117,14 +117,12 @@ export class Sessions {
     this.#questions.delete(token);
   }
 
-  /** Takes back a question that still waits for a route. @returns false if it may have left this process */
+  /** Takes back a question that has not been written. @returns false if it may have left this process */
   withdraw(token: number): boolean {
     const question = this.#questions.get(token);
-    const record = question && this.context.members.get(question.to);
-    if (record === undefined || question?.processKey !== undefined) return false;
-    const isWithdrawn = this.table.find(record.id, record.epoch)?.reliable.withdraw(token) === true;
-    if (isWithdrawn) this.#questions.delete(token);
-    return isWithdrawn;
+    if (question === undefined || question.processKey !== undefined) return false;
+    this.#questions.delete(token);
+    return true;
   }
 
   /** Whether messages or questions for a peer are unacknowledged. */

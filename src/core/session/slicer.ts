@@ -45,14 +45,15 @@ export class SliceWindow {
     return this.usedBytes < this.#bytes;
   }
 
-  /** A slice has its ack. In a round trip the window grows or shrinks to the size that meets the target, but at most doubles. */
-  measured(now: number, bytes: number, delayMs: number): void {
+  /** A slice has its ack. In a round trip the window takes the size that meets the target, but at most doubles. */
+  measured(now: number, bytes: number, delayMs: number, lagMs = 0): void {
     // On a slow link even the first slice queues behind itself, so the base has a limit.
     this.#baseDelayMs = Math.min(this.#baseDelayMs, Math.max(0, delayMs));
     if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
     // A slow link spaces its acks. If a whole window has them at once, it has waited for a busy receiver.
     const isSpaced = this.#ackedBeforeAt > now - delayMs + bunchMs;
-    const gain = (this.#baseDelayMs + targetDelayMs) / Math.max(1, delayMs) - 1;
+    // A slice and its ack wait for four turns of busy event loops. That is no delay of the link.
+    const gain = (this.#baseDelayMs + targetDelayMs + 4 * lagMs) / Math.max(1, delayMs) - 1;
     const step = bytes * (gain < 0 && !isSpaced ? 1 : Math.min(1, gain));
     // A window that is not used proves nothing (RFC 7661).
     if (step > 0 && 2 * this.usedBytes < this.#bytes) return;
@@ -68,8 +69,9 @@ export function sliceOf({ topic, payload, note = "" }: Content, offset: number, 
 
 /** Joins the slices of one session. Their sender cuts one message at a time, and may give it up at any point. */
 export class SliceJoiner {
+  /** What has come of an incomplete payload. Only this class changes it. */
+  bytes = 0;
   #payload: Uint8Array | undefined;
-  #bytes = 0;
 
   /** @returns the whole message, `more` before its last slice, or `refused` for a slice that continues nothing */
   take(frame: Direct, maxPayloadBytes: number): Direct | "more" | "refused" {
@@ -78,13 +80,13 @@ export class SliceJoiner {
     const [offset, total] = [Number(head[1]), Number(head[2])];
     const { topic, payload: slice } = frame.batch.messages[0]!;
     if (offset + slice.length > total || total > maxPayloadBytes) return "refused";
-    if (offset === 0) [this.#payload, this.#bytes] = [new Uint8Array(total), 0];
+    if (offset === 0) [this.#payload, this.bytes] = [new Uint8Array(total), 0];
     const payload = this.#payload;
-    if (payload?.length !== total || offset !== this.#bytes) return "refused";
+    if (payload?.length !== total || offset !== this.bytes) return "refused";
     payload.set(slice, offset);
-    this.#bytes += slice.length;
-    if (this.#bytes < total) return "more";
-    this.#payload = undefined;
+    this.bytes += slice.length;
+    if (this.bytes < total) return "more";
+    [this.#payload, this.bytes] = [undefined, 0];
     return { ...frame, batch: new NewBatch(frame.batch, [{ topic, payload, note: head[3] || undefined }]) };
   }
 }

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { NewBatch } from "../../../src/core/batch.js";
 import { reliableLimits } from "../../../src/core/session/lane.js";
+import { sliceOf } from "../../../src/core/session/slicer.js";
 import { processOf, sessionsWith } from "./scene.js";
 
 const other = processOf(2);
@@ -39,4 +40,19 @@ test("sessions with strangers are forgotten, and a frame that comes again is sti
   receiveAll();
   expect(sessions.table.all.size).toBe(256);
   expect(events.filter(({ type }) => type === "direct")).toHaveLength(1_000);
+});
+
+test("a payload arrives whole though its sender is the longest absent of too many", () => {
+  const { sessions, events, run } = sessionsWith([], { of: () => undefined });
+  const receive = (number, seq, content) => {
+    const { id, address, epoch } = processOf(number);
+    const batch = new NewBatch({ origin: id, epoch, address, seq, publishedAt: 0 }, [content]);
+    sessions.receive(0, 7, id, { type: "direct", ...toSelf, kind: "message", about: 0, first: seq, heard: 0, batch });
+  };
+  const whole = { topic: "large", payload: Uint8Array.of(1, 2, 3, 4), note: "{}" };
+  receive(2, 1, sliceOf(whole, 0, 2));
+  for (let number = 3; number < 300; number++) receive(number, 1, contents[0]);
+  run(1_000);
+  receive(2, 2, sliceOf(whole, 2, 2));
+  expect(events.at(-1).message.batch.messages).toMatchObject([whole]);
 });
