@@ -266,7 +266,8 @@ describe("streams", () => {
   test("a reader that was taken for dead gets no piece twice", async () => {
     const { world, peers } = await peersOf(2);
     peers[1].answer("t", async function* () {
-      for (let i = 0; ; i++) yield world.sleep(100).then(() => `${i}`);
+      // So slowly that the credit is still open when the unconfirmed pieces come again.
+      for (let i = 0; ; i++) yield world.sleep(800).then(() => `${i}`);
     });
     const got: number[] = [];
     const read = async () => {
