@@ -65,6 +65,7 @@ export class ReconcilePeer {
   readonly links: (Link | undefined)[] = [];
   readonly timers = new Timers();
   readonly #world: ReconcileWorld;
+  readonly #neighbors: Neighbor[] = [];
   readonly #broadcast: Broadcast;
   readonly #serve: Serve;
   readonly #gaps: Gaps;
@@ -86,19 +87,20 @@ export class ReconcilePeer {
     const io: PartIo<BroadcastEvent | GapsEvent | ServeEvent | ComparisonEvent> = {
       timers: this.timers,
       random,
+      neighbors: this.#neighbors,
       dial: () => 0 as LinkId,
       send: (link, message) => world.send(this, link, message),
       close: () => {},
       emit: (now, event) => this.#on(now, event),
     };
     const pace = new Pace();
-    const neighbors = () => this.links.flatMap((link) => link?.neighbor ?? []);
     this.fetch = new Fetch(this.history, pace, this.timers);
     const self = idOf(random.below(0x1_0000_0000));
     this.#broadcast = new Broadcast(self, broadcastDefaults, this.history, this.fetch, pace, io);
     this.#serve = new Serve(this.history, io);
-    this.#gaps = new Gaps(config, this.history, this.fetch, neighbors, io);
-    this.#inventory = new Inventory(this.history, this.fetch, this.#gaps, io);
+    this.#gaps = new Gaps(config, this.history, this.fetch, io);
+    const parts = { history: this.history, fetch: this.fetch, gaps: this.#gaps, isCaughtUp: () => true };
+    this.#inventory = new Inventory(parts, io);
     const sets = {
       directory: nothing,
       messages: this.#inventory,
@@ -113,12 +115,14 @@ export class ReconcilePeer {
   }
 
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
+    this.#neighbors.splice(neighbor.slot, 0, neighbor);
     this.#broadcast.neighborUp(neighbor);
     this.#serve.neighborUp(neighbor);
     this.#comparison.neighborUp(now, neighbor, goesFirst || this.#gaps.isNew);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
+    this.#neighbors.splice(this.#neighbors.indexOf(neighbor), 1);
     this.#broadcast.neighborDown(now, neighbor);
     this.#serve.neighborDown(neighbor);
     this.#comparison.neighborDown(neighbor);

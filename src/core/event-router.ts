@@ -78,7 +78,15 @@ export class EventRouter {
       case "taken":
         parts.publisher.taken(now, event.neighbor, event.mark);
         break;
+      // These matter only to the application.
       case "published":
+      case "sent":
+      case "send-failed":
+      case "answered":
+      case "unanswered":
+      case "entry":
+      case "caught-up":
+      case "undialable":
         parts.effects.notify(event);
         break;
       case "publish-failed": {
@@ -115,9 +123,6 @@ export class EventRouter {
         break;
       case "held-collected":
         event.end(now);
-        break;
-      case "caught-up":
-        parts.effects.notify(event);
         break;
 
       // Neighbors
@@ -226,9 +231,6 @@ export class EventRouter {
         this.#setRelays(now, event.relays);
         this.#callRelayIfAlone(now);
         break;
-      case "undialable":
-        parts.effects.notify(event);
-        break;
 
       // Failure detection
       case "dial-failed":
@@ -309,9 +311,6 @@ export class EventRouter {
         break;
 
       // Shared maps
-      case "entry":
-        parts.effects.notify(event);
-        break;
       case "state-known":
         // Files may have brought entries that the neighbors lack.
         if (parts.state.size > 0)
@@ -326,12 +325,6 @@ export class EventRouter {
       case "direct":
         if (event.message.about === 0) parts.effects.notify(event);
         else parts.straight.receiveRelayed(now, event.message);
-        break;
-      case "sent":
-      case "send-failed":
-      case "answered":
-      case "unanswered":
-        parts.effects.notify(event);
         break;
       case "corresponds":
         parts.sessions.accept(now, event.link, event.contact, event.message);

@@ -1,6 +1,6 @@
 import type { Address } from "./address.js";
 import type { LinkId } from "./effects.js";
-import type { PeerId } from "./identity.js";
+import type { Neighbor, PeerId } from "./identity.js";
 import type { Message } from "./message.js";
 import type { Random } from "./random.js";
 import type { Timers } from "./timers.js";
@@ -9,6 +9,8 @@ import type { Timers } from "./timers.js";
 export interface PartIo<Event> {
   readonly timers: Timers;
   readonly random: Random;
+  /** The neighbors that the parts were told of, by slot. The overlay's own list is ahead while its events wait. */
+  readonly neighbors: readonly Neighbor[];
   /**
    * Opens a link in Hearsay's own protocol. With the peer's id, it may share a connection that exists, unless
    * `isFresh`. And only with its id is a peer reached that can't be dialed.

@@ -191,7 +191,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** See {@link CatchUp.repeat}. */
   syncBeforeLeaving(now: number): () => boolean {
-    const origins = Array.from(this.#parts.directory.table.records(), ({ id }) => id);
+    const origins = [...this.#parts.directory.table.ids()];
     this.#linksAt(now);
     return this.#parts.catchUp.repeat(now, origins);
   }

@@ -107,7 +107,7 @@ export class PeerParts {
   readonly alarms = new Alarms(this.timers);
   /** Events that parts have emitted, oldest first, until the router takes them. */
   readonly outbox: PartEvent[] = [];
-  /** The neighbors that the parts were told of, by slot. The overlay's own list is ahead while its events wait. */
+  /** See {@link PartIo.neighbors}. The router keeps it up to date. */
   readonly neighbors: Neighbor[] = [];
   readonly broadcast: Broadcast;
   readonly comparison: Comparison;
@@ -174,6 +174,7 @@ export class PeerParts {
     const io: PartIo<PartEvent> = {
       timers: this.timers,
       random,
+      neighbors: this.neighbors,
       dial: (address, id, isFresh) => links.dial(address, id, isFresh),
       send: (link, message) => links.send(link, message),
       close: (link) => links.close(link),
@@ -181,7 +182,6 @@ export class PeerParts {
     };
     this.keepalive = new Keepalive(config.links, health, io);
     const { history } = this;
-    const neighbors = () => this.neighbors;
     const fetch = new Fetch(
       history,
       this.pace,
@@ -191,12 +191,12 @@ export class PeerParts {
     );
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, this.pace, io);
     this.serve = new Serve(history, io, this.signatures);
-    this.gaps = new Gaps(config.reconcile, history, fetch, neighbors, io);
+    this.gaps = new Gaps(config.reconcile, history, fetch, io);
     const isCaughtUp = () => this.catchUp.isDone;
-    this.inventory = new Inventory(history, fetch, this.gaps, io, isCaughtUp);
+    this.inventory = new Inventory({ history, fetch, gaps: this.gaps, isCaughtUp }, io);
     const { gaps, inventory, sequencer } = this;
     const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
-    const past = { history, fetch, gaps, inventory, sequencer, neighbors, isSearching, isCaughtUp };
+    const past = { history, fetch, gaps, inventory, sequencer, isSearching, isCaughtUp };
     this.catchUp = new CatchUp(
       config.reconcile,
       {
@@ -214,7 +214,6 @@ export class PeerParts {
       { contact, epoch, profile: profileOf(self), signatures, retainedMaxAgeMs: config.history.retainedMaxAgeMs },
       config.directory,
       stillness,
-      neighbors,
       io,
     );
     if (this.holdsAll) this.firstCopy = new FirstCopy(() => this.overlay.searchingSince, io);
@@ -242,7 +241,6 @@ export class PeerParts {
         signatures,
         pace: this.promptPace,
         patience: () => health.patience,
-        neighbors,
         isDirectoryKnown,
         isSendingTo: (id) => this.sessions.isSendingTo(id),
       },
@@ -259,21 +257,18 @@ export class PeerParts {
       io,
     );
     const { suspicion } = this;
-    const sources = { members, suspicion, keepalive: this.keepalive, health, stillness, neighbors, links };
+    const sources = { members, suspicion, keepalive: this.keepalive, health, stillness, links };
     this.checker = new Checker(config.directory, self, sources, io);
     const { checkTimeoutMs } = config.directory;
     const dialing = { links, members, health, checkTimeoutMs, pace: this.promptPace, meetings: effects.meetings };
     this.calls = new Calls(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
     this.requestedDials = new RequestedDials(self, dialing, io);
-    this.relays = new Relays(
-      self,
-      { members, neighbors, isObserver, probeIntervalMs: config.links.probeIntervalMs },
-      io,
-    );
+    this.relays = new Relays(self, { members, isObserver, probeIntervalMs: config.links.probeIntervalMs }, io);
     const anyRelay = () => this.relays.first;
-    this.dialability = new Dialability(self, self.testsAddress ?? false, { ...dialing, anyRelay, neighbors }, io);
+    this.dialability = new Dialability(self, self.testsAddress ?? false, { ...dialing, anyRelay }, io);
     const { topics } = this;
     const { maxPayloadBytes } = config;
+    const neighbors = () => this.neighbors;
     this.sessions = new Sessions(self, { links, members, topics, signatures, neighbors, maxPayloadBytes }, io);
     this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);
     this.straight = new StraightWay(

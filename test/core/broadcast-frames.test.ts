@@ -29,34 +29,36 @@ function beacon(root: number, distance = 1): Beacon {
 }
 
 /** Peer 0, with neighbors 0, 1, … in the slots of these numbers. */
-function peerWith(neighbors: number) {
+function peerWith(count: number) {
   const delivered: number[] = [];
-  const { io, sent, run } = partIo<BroadcastEvent>((_now, event) => {
+  const { io, sent, run, neighbors } = partIo<BroadcastEvent>((_now, event) => {
     if (event.type === "delivered") delivered.push(event.batch.seq);
   });
   const history = new History(historyDefaults);
   const pace = new Pace();
   const fetch = new Fetch(history, pace, io.timers);
   const broadcast = new Broadcast(idOf(0), broadcastDefaults, history, fetch, pace, io);
-  const links = Array.from({ length: neighbors }, (_, slot) => neighborOf(slot, (100 + slot) as LinkId));
-  for (const neighbor of links) broadcast.neighborUp(neighbor);
+  for (let slot = 0; slot < count; slot++) {
+    neighbors.push(neighborOf(slot, (100 + slot) as LinkId));
+    broadcast.neighborUp(neighbors[slot]!);
+  }
   const take = () => sent.splice(0).map(([link, message]) => ({ slot: link - 100, message }));
   take();
   return {
     broadcast,
-    neighbors: links,
+    neighbors,
     delivered,
     take,
     receive: (now: number, slot: number, message: Parameters<Broadcast["receive"]>[2]) =>
-      broadcast.receive(now, links[slot]!, message),
+      broadcast.receive(now, neighbors[slot]!, message),
     /** Publishes a message, and tells the slots that it was sent to. */
     publish: (now: number, one: Batch) => broadcast.publish(now, one).map(({ slot }) => slot),
     gossip: (now: number, slot: number, tree: number, round: number, one: Batch) =>
-      broadcast.receive(now, links[slot]!, { type: "gossip", tree: idOf(tree), round, batch: one }),
+      broadcast.receive(now, neighbors[slot]!, { type: "gossip", tree: idOf(tree), round, batch: one }),
     ihave: (now: number, slot: number, ...entries: Announcement[]) =>
-      broadcast.receive(now, links[slot]!, { type: "ihave", entries }),
+      broadcast.receive(now, neighbors[slot]!, { type: "ihave", entries }),
     beacons: (now: number, slot: number, ...beacons: Beacon[]) =>
-      broadcast.receive(now, links[slot]!, { type: "beacons", beacons }),
+      broadcast.receive(now, neighbors[slot]!, { type: "beacons", beacons }),
     /** Like `runTo`, while the peer is overloaded. */
     overloadedTo(from: number, to: number) {
       for (let now = from; now <= to; now += 100) {
@@ -263,7 +265,7 @@ describe("trees", () => {
     ] as const)
       beacons(5, slot, beacon(9, round));
     runTo(10_000);
-    broadcast.neighborDown(10_000, neighbors[1]!);
+    broadcast.neighborDown(10_000, neighbors.splice(1, 1)[0]!);
     const grafts = runTo(10_000).filter(({ message }) => message.type === "graft");
     expect(grafts).toEqual([{ slot: 3, message: { type: "graft", tree: idOf(9) } }]);
   });

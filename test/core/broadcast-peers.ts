@@ -22,6 +22,7 @@ class TreeCore extends ToyCore {
   duplicates = 0;
   readonly #self: PeerId;
   readonly #neighbors = new Map<LinkId, Neighbor>();
+  readonly #bySlot: Neighbor[] = [];
   readonly #history = new History(historyDefaults);
   #seq = 0;
 
@@ -31,7 +32,10 @@ class TreeCore extends ToyCore {
     const pace = new Pace();
     const fetch = new Fetch(this.#history, pace, this.timers);
     const io = this.partIo<BroadcastEvent>(seededRandom(index), (_now, event) => this.#on(event));
-    this.broadcast = new Broadcast(this.#self, broadcastDefaults, this.#history, fetch, pace, io);
+    this.broadcast = new Broadcast(this.#self, broadcastDefaults, this.#history, fetch, pace, {
+      ...io,
+      neighbors: this.#bySlot,
+    });
   }
 
   #on(event: BroadcastEvent): void {
@@ -56,6 +60,7 @@ class TreeCore extends ToyCore {
     while (taken.includes(slot)) slot++;
     const neighbor = neighborOf(slot, link);
     this.#neighbors.set(link, neighbor);
+    this.#bySlot.splice(slot, 0, neighbor);
     this.broadcast.neighborUp(neighbor);
   }
 
@@ -68,6 +73,7 @@ class TreeCore extends ToyCore {
     const neighbor = this.#neighbors.get(link);
     if (neighbor === undefined) return;
     this.#neighbors.delete(link);
+    this.#bySlot.splice(this.#bySlot.indexOf(neighbor), 1);
     this.broadcast.neighborDown(now, neighbor);
   }
 

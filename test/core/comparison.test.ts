@@ -40,9 +40,9 @@ class Pair {
         if (!isOfOthers) this.said.push(message);
         this.#onTheWay.push({ to: own === 0 ? 1 : 0, message });
       };
-      const io: PartIo<never> = { ...partIo().io, random, send };
+      const io: PartIo<never> = { ...partIo().io, random, send, neighbors: [neighbor] };
       const table = this.tables[own];
-      const news = new NewsSpreader(50, table, () => [neighbor], io);
+      const news = new NewsSpreader(50, table, io);
       const directory: ComparedSet = {
         versionsFor: () => table.versions,
         isOver: (id: PeerId) => table.get(id) !== undefined,

@@ -1,6 +1,7 @@
 /** What one part of a peer needs, for a test of that part alone. */
 import type { Address } from "../../src/core/address.js";
 import type { LinkId } from "../../src/core/effects.js";
+import type { Neighbor } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import type { PartIo } from "../../src/core/part.js";
 import { seededRandom } from "../../src/core/random.js";
@@ -11,9 +12,11 @@ export function partIo<Event>(emit: (now: number, event: Event) => void = () => 
   const sent: [link: LinkId, message: Message][] = [];
   const dialed: Address[] = [];
   const closed: LinkId[] = [];
+  const neighbors: Neighbor[] = [];
   const io: PartIo<Event> = {
     timers: new Timers(),
     random: seededRandom(1),
+    neighbors,
     dial: (address) => (dialed.push(address) - 1) as LinkId,
     send: (link, message) => void sent.push([link, message]),
     close: (link) => void closed.push(link),
@@ -24,6 +27,7 @@ export function partIo<Event>(emit: (now: number, event: Event) => void = () => 
     /** Everything that was sent, in order. */
     sent,
     dialed,
+    neighbors,
     closed,
     /** Lets time pass: runs the part's timers when they are due. */
     run(until: number, from = 0): void {

@@ -32,11 +32,11 @@ describe("versions", () => {
   test("add up to the sums of the page, and what is taken out leaves nothing", () => {
     const versions = new Versions();
     const chosen = sums.hashes.map((index) => hashes[index]!);
-    for (const one of chosen) versions.add(one.id, one);
+    for (const one of chosen) versions.tally(one.id, one, 1);
     const { lower, upper, count, parts } = sums;
     expect(versions).toMatchObject({ lower, upper, count });
     for (const part of parts) expect(versions.sums([part.prefix])).toEqual([part]);
-    for (const one of chosen) versions.remove(one.id, one);
+    for (const one of chosen) versions.tally(one.id, one, -1);
     expect(versions).toMatchObject({ lower: 0, upper: 0, count: 0 });
   });
 });

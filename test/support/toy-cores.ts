@@ -43,6 +43,7 @@ export class ToyCore<Event = never> implements Core<AnyMessage> {
     return {
       timers: this.timers,
       random,
+      neighbors: [],
       dial: (address) => this.effects.dial(address, "native"),
       send: (link, message) => this.effects.send(link, message),
       close: (link) => this.effects.close(link),

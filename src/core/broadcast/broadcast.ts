@@ -35,7 +35,6 @@ export class Broadcast {
   readonly #history: History;
   readonly #io: PartIo<BroadcastEvent>;
   readonly #inquiryTimer: Timer;
-  readonly #neighbors: Neighbor[] = [];
   readonly #trees: Trees;
   readonly #announcements: Announcements;
   readonly #fetch: Fetch;
@@ -54,7 +53,7 @@ export class Broadcast {
     this.#history = history;
     this.#fetch = fetch;
     this.#io = io;
-    this.#trees = new Trees(self, this.#neighbors, io);
+    this.#trees = new Trees(self, io);
     const jitter = Number.parseInt(self.slice(-2), 16) / 255;
     this.#announcements = new Announcements(config, pace, jitter, io.timers, (now) => {
       for (const neighbor of this.#announcements.due(now)) this.#flush(neighbor);
@@ -65,12 +64,12 @@ export class Broadcast {
 
   /** Ordered by slot. */
   get neighbors(): readonly Neighbor[] {
-    return this.#neighbors;
+    return this.#io.neighbors;
   }
 
   /** Whether any neighbor's link is free for a message. */
   get hasRoom(): boolean {
-    for (const neighbor of this.#neighbors) if (!neighbor.isCongested) return true;
+    for (const neighbor of this.#io.neighbors) if (!neighbor.isCongested) return true;
     return false;
   }
 
@@ -80,8 +79,6 @@ export class Broadcast {
   }
 
   neighborUp(neighbor: Neighbor): void {
-    this.#neighbors.push(neighbor);
-    this.#neighbors.sort((a, b) => a.slot - b.slot);
     this.#announcements.neighborUp(neighbor);
     this.#trees.neighborUp(neighbor);
   }
@@ -91,7 +88,6 @@ export class Broadcast {
    * parent got its messages from this peer.
    */
   neighborDown(now: number, neighbor: Neighbor): void {
-    this.#neighbors.splice(this.#neighbors.indexOf(neighbor), 1);
     this.#announcements.neighborDown(neighbor);
     this.#fetch.neighborDown(now, neighbor);
     this.#trees.neighborDown(now, neighbor);
@@ -104,7 +100,7 @@ export class Broadcast {
 
   /** Asks all neighbors for missing messages. Repeated with growing pauses: they may have been cut off as well. */
   #inquire(now: number): void {
-    for (const neighbor of this.#neighbors) this.#flush(neighbor, true);
+    for (const neighbor of this.#io.neighbors) this.#flush(neighbor, true);
     this.#inquiriesLeft--;
     const waits = 2 ** (inquiriesMax - this.#inquiriesLeft + 1);
     this.#inquiryTimer.set(this.#inquiriesLeft === 0 ? Number.POSITIVE_INFINITY : now + waits * this.#fetch.waitMs);
@@ -146,13 +142,13 @@ export class Broadcast {
 
   /** Passes a batch that went straight on to the neighbors that did not get it so. One from a tree has gone on already. */
   relay(now: number, id: MessageId, root: PeerId, isFor: (id: PeerId, epoch: number) => boolean): void {
-    const lacking = this.#neighbors.filter(({ contact, epoch }) => isFor(contact.id, epoch));
+    const lacking = this.#io.neighbors.filter(({ contact, epoch }) => isFor(contact.id, epoch));
     const kept = lacking.length === 0 ? undefined : this.#history.get(id);
     if (kept === undefined || kept.from >= 0) return;
     const tree = this.#trees.use(now, root);
     // If the root has the batch, it reaches every peer from above.
     const spared = tree.epoch === 0 || isFor(root, tree.epoch) ? undefined : tree.parent;
-    const holders = this.#neighbors.filter((neighbor) => !lacking.includes(neighbor));
+    const holders = this.#io.neighbors.filter((neighbor) => !lacking.includes(neighbor));
     this.#spread(now, tree, kept.batch, kept.round, spared, { holders });
     if (spared !== undefined && lacking.includes(spared)) this.#announce(now, [spared], kept.batch, root);
   }
@@ -161,7 +157,7 @@ export class Broadcast {
   announce(now: number, messages: Omit<Announcement, "tree">): void {
     const { origin, epoch, seq, count } = messages;
     const kept = count === 0 ? [] : intersect(this.#history.kept(origin, epoch), [seq, lastOfBatch(messages)]);
-    const others = this.#neighbors.filter(({ contact }) => contact.id !== origin);
+    const others = this.#io.neighbors.filter(({ contact }) => contact.id !== origin);
     if (kept.length > 0) this.#announcements.unrest(now);
     for (let i = 0; i < kept.length; i += 2) {
       this.#announce(now, others, { origin, epoch, seq: kept[i]!, count: kept[i + 1]! - kept[i]! + 1 }, untreed);
@@ -209,7 +205,7 @@ export class Broadcast {
     if (expected?.isAsked && expected.tree !== untreed) {
       this.#spread(now, this.#trees.use(now, expected.tree), batch, round, neighbor, expected);
     } else {
-      const lacking = this.#neighbors.filter((other) => other !== neighbor && !expected?.holders.includes(other));
+      const lacking = this.#io.neighbors.filter((other) => other !== neighbor && !expected?.holders.includes(other));
       this.#announce(now, lacking, batch, untreed);
       // Peers behind this one most likely lack the same messages.
       this.#announcements.unrest(now);
@@ -222,7 +218,7 @@ export class Broadcast {
     if (!this.#history.add(now, batch, round, neighbor.slot)) {
       this.#io.emit(now, { type: "duplicate" });
       const slot = this.#history.from(batch);
-      const from = this.#neighbors.find((other) => other.slot === slot);
+      const from = this.#io.neighbors.find((other) => other.slot === slot);
       this.#trees.heardTwice(now, tree, neighbor, from);
       return;
     }

@@ -94,8 +94,7 @@ const never = Number.NEGATIVE_INFINITY;
 /** All trees that one peer knows. */
 export class Trees {
   readonly #self: PeerId;
-  readonly #neighbors: readonly Neighbor[];
-  readonly #io: Pick<PartIo<never>, "send" | "timers" | "random">;
+  readonly #io: PartIo<never>;
   readonly #growTimer: Timer;
   readonly #pruneTimer: Timer;
   readonly #trees = new Map<PeerId, Tree>();
@@ -109,10 +108,8 @@ export class Trees {
   #share = 0;
   #epoch = 0;
 
-  /** @param neighbors - ordered by slot; always up to date */
-  constructor(self: PeerId, neighbors: readonly Neighbor[], io: Pick<PartIo<never>, "send" | "timers" | "random">) {
+  constructor(self: PeerId, io: PartIo<never>) {
     this.#self = self;
-    this.#neighbors = neighbors;
     this.#io = io;
     this.#growTimer = io.timers.add("grow-tree", (now) => this.grow(now));
     this.#pruneTimer = io.timers.add("prune-former-parents", (now) => this.pruneFormerParents(now));
@@ -311,7 +308,7 @@ export class Trees {
    * first neighbor is asked for all messages, because no other one sends them.
    */
   neighborUp(neighbor: Neighbor): void {
-    const isFirst = this.#neighbors.length === 1;
+    const isFirst = this.#io.neighbors.length === 1;
     for (const tree of this.#trees.values()) {
       tree.edges.push(newEdge(neighbor, isFirst));
       tree.edges.sort(bySlot);
@@ -364,7 +361,7 @@ export class Trees {
 
   /** The average delay to a neighbor, in milliseconds. */
   get #averageMs(): number {
-    return this.#neighbors.reduce((sumMs, neighbor) => sumMs + latencyMs(neighbor), 0) / this.#neighbors.length;
+    return this.#io.neighbors.reduce((sumMs, neighbor) => sumMs + latencyMs(neighbor), 0) / this.#io.neighbors.length;
   }
 
   /** Changes the parent. The old one sends for a moment longer, so that no message is lost between the two. */
@@ -395,7 +392,7 @@ export class Trees {
   }
 
   #tell(trees: readonly Tree[]): void {
-    for (const neighbor of this.#neighbors) this.#tellOne(neighbor, trees);
+    for (const neighbor of this.#io.neighbors) this.#tellOne(neighbor, trees);
   }
 
   /** Tells a neighbor this peer's distance from some roots. A neighbor that is nearer to a root does not need it. */
@@ -482,7 +479,7 @@ export class Trees {
     const tree: Tree = {
       id,
       epoch,
-      edges: this.#neighbors.map((neighbor) => newEdge(neighbor, isEager)),
+      edges: this.#io.neighbors.map((neighbor) => newEdge(neighbor, isEager)),
       distance: Number.POSITIVE_INFINITY,
       parent: undefined,
       readyAt,

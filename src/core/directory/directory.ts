@@ -59,7 +59,6 @@ export class Directory implements ComparedSet {
   readonly table: DirectoryTable;
   readonly news: NewsSpreader;
   readonly partitions: Partitions;
-  readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<DirectoryEvent>;
   readonly #own: OwnRecord;
   readonly #signatures: Signatures;
@@ -73,21 +72,14 @@ export class Directory implements ComparedSet {
   /** Undefined while this peer can be dialed. */
   #relays: readonly Address[] | undefined;
 
-  constructor(
-    self: DirectorySelf,
-    config: DirectoryConfig,
-    stillness: Stillness,
-    neighbors: () => readonly Neighbor[],
-    io: PartIo<DirectoryEvent>,
-  ) {
-    this.#neighbors = neighbors;
+  constructor(self: DirectorySelf, config: DirectoryConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
     this.#io = io;
     this.#holdsAll = config.directory === "full";
     this.#own = new OwnRecord(self, io.timers, (now) => this.#say(now, this.#own.refute(now)));
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.table = new DirectoryTable(config, io.timers, changed, self.retainedMaxAgeMs);
-    this.news = new NewsSpreader(config.newsHoldMs, this.table, neighbors, io);
+    this.news = new NewsSpreader(config.newsHoldMs, this.table, io);
     this.partitions = new Partitions(self.contact.id, this.table, stillness, io);
     io.timers.add("send-pulse", (now) => {
       if (this.partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));
@@ -164,7 +156,7 @@ export class Directory implements ComparedSet {
   neighborDown(now: number, neighbor: Neighbor, hasEnded: boolean): void {
     const { id } = neighbor.contact;
     this.#introductions.neighborDown(neighbor);
-    if (this.#neighbors().length === 0) this.#aloneSince = now;
+    if (this.#io.neighbors.length === 0) this.#aloneSince = now;
     if (hasEnded && !this.#holdsAll && !this.#isOver && this.table.isPresent(id)) this.table.remove(id);
   }
 

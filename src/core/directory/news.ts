@@ -31,7 +31,6 @@ const accusationBytes = 44 + proofBytes;
 export class NewsSpreader {
   readonly #holdMs: number;
   readonly #table: DirectoryTable;
-  readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<never>;
   readonly #timer: Timer;
   readonly #topicsTimer: Timer;
@@ -40,10 +39,9 @@ export class NewsSpreader {
   readonly #throttle = new Throttle(burst);
 
   /** @param holdMs - the shortest time between two sends. News is collected meanwhile */
-  constructor(holdMs: number, table: DirectoryTable, neighbors: () => readonly Neighbor[], io: PartIo<never>) {
+  constructor(holdMs: number, table: DirectoryTable, io: PartIo<never>) {
     this.#holdMs = holdMs;
     this.#table = table;
-    this.#neighbors = neighbors;
     this.#io = io;
     this.#timer = io.timers.add("send-news", (now) => this.flush(now));
     this.#topicsTimer = io.timers.get("send-topics");
@@ -79,7 +77,7 @@ export class NewsSpreader {
     const accusations = [...this.#accusations.values()];
     this.#records.clear();
     this.#accusations.clear();
-    for (const neighbor of this.#neighbors()) {
+    for (const neighbor of this.#io.neighbors) {
       this.#tell(neighbor, wordsFor(neighbor, records), [], wordsFor(neighbor, accusations));
     }
   }
@@ -101,7 +99,7 @@ export class NewsSpreader {
   }
 
   #spread<Word>(now: number, rumors: Map<string, Rumor<Word>>, key: string, word: Word, from?: Neighbor): void {
-    const to = this.#neighbors().filter((neighbor) => neighbor !== from);
+    const to = this.#io.neighbors.filter((neighbor) => neighbor !== from);
     if (to.length === 0) return;
     rumors.set(key, { word, to });
     this.#timer.setBy(this.#throttle.nextAt(now));

@@ -98,6 +98,10 @@ export class DirectoryTable implements Members {
     return this.#records.values();
   }
 
+  ids(): Iterable<PeerId> {
+    return this.#records.keys();
+  }
+
   get(id: PeerId): PeerRecord | undefined {
     return this.#records.get(id);
   }
@@ -256,7 +260,7 @@ export class DirectoryTable implements Members {
   }
 
   #untell(id: PeerId, note: Note): void {
-    this.versions.remove(id, versionOf(this.#records.get(id)!, note.status === "dead"));
+    this.versions.tally(id, versionOf(this.#records.get(id)!, note.status === "dead"), -1);
     note.isTold = false;
   }
 
@@ -265,7 +269,7 @@ export class DirectoryTable implements Members {
     const note = this.#notes.get(record.id);
     if (note !== undefined && note.status !== "suspect") this.#ended += sign;
     if (note?.isTold === false) return;
-    this.versions[sign === 1 ? "add" : "remove"](record.id, versionOf(record, note?.status === "dead"));
+    this.versions.tally(record.id, versionOf(record, note?.status === "dead"), sign);
   }
 
   #tellPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {

@@ -56,7 +56,6 @@ export interface CheckerSources {
     StandingLinks,
     "isConnecting" | "isStandingTo" | "isTransferringWith" | "takeRedial" | "wasHeardSince"
   >;
-  neighbors(): readonly Neighbor[];
 }
 
 interface Check extends Conversation {
@@ -404,17 +403,17 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   #accuse(now: number, record: PeerRecord, evidence: Evidence, isUrgent: boolean): void {
-    const { suspicion, neighbors } = this.#sources;
+    const { suspicion } = this.#sources;
     suspicion.accuse(now, record, evidence);
     if (!isUrgent || suspicion.hasEnoughAccusers(record.id)) return;
-    const others = neighbors().filter(({ contact }) => contact.id !== record.id);
+    const others = this.io.neighbors.filter(({ contact }) => contact.id !== record.id);
     for (const { link } of sample(this.io.random, others, indirectProbesMax)) {
       this.io.send(link, { type: "probe-request", subject: record.id });
     }
   }
 
   #neighbor(id: PeerId): Neighbor | undefined {
-    return this.#sources.neighbors().find(({ contact }) => contact.id === id);
+    return this.io.neighbors.find(({ contact }) => contact.id === id);
   }
 
   #nextInSweep(): PeerRecord | undefined {

@@ -15,6 +15,7 @@ import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
 import { type Pace, smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
+import { setRecent } from "../recent.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import type { Signatures } from "../signatures.js";
 import { never, type Timer } from "../timers.js";
@@ -348,12 +349,7 @@ export class Credibility {
   /** A peer has refuted although enough observers accused it. `isGone`: they said that its process was gone. */
   refuted(now: number, id: PeerId, isGone: boolean): void {
     if (isGone) this.#goneRefutedAt = now;
-    this.#refuters.delete(id);
-    this.#refuters.set(id, now);
-    for (const [refuter, at] of this.#refuters) {
-      if (now - at <= memoryMs && this.#refuters.size <= refutersMax) break;
-      this.#refuters.delete(refuter);
-    }
+    setRecent(this.#refuters, id, now, refutersMax);
   }
 
   /** The factor by which the time to refute grows. `others`: peers that can be accused. */

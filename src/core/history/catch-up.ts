@@ -14,9 +14,7 @@ import { type CatchingUp, epochKey, historyCapability, type InventoryList, type 
 import type { PartIo } from "../part.js";
 import { countOf, lastOf, subtract } from "../ranges.js";
 import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
-import type { Fetch } from "./fetch.js";
-import { type Gaps, patience } from "./gaps.js";
-import type { History } from "./history.js";
+import { type HistoryParts, patience } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
 import type { Sequencer } from "./sequencer.js";
 
@@ -33,13 +31,9 @@ export interface CatchUpEvent {
 }
 
 /** The parts that catching up uses. */
-interface CatchUpParts {
-  readonly history: History;
-  readonly fetch: Fetch;
-  readonly gaps: Gaps;
+interface CatchUpParts extends HistoryParts {
   readonly inventory: Inventory;
   readonly sequencer: Sequencer;
-  neighbors(): readonly Neighbor[];
   /** Whether a seed or a dial may still bring another neighbor. */
   isSearching(): boolean;
   /** Calls back when the batches have come that publishers hold for this peer. */
@@ -102,14 +96,14 @@ export class CatchUp extends InitialSync {
 
   /** Asks all neighbors what they have of these peers. @returns a function that says whether all of that is here */
   repeat(now: number, origins: readonly PeerId[]): () => boolean {
-    const { fetch, gaps, neighbors } = this.#parts;
+    const { fetch, gaps } = this.#parts;
     // A peer that lacks the past would wait for all of it.
     if (!this.isDone || origins.length === 0) return () => true;
     this.#lastOrigin = origins.at(-1);
-    this.#asked = [...neighbors()];
+    this.#asked = [...this.#io.neighbors];
     fetch.hurry(now);
     gaps.askAbout(origins.map((origin) => ({ origin, epoch: 0 })));
-    const isAnswered = (): boolean => !this.#asked.some((one) => neighbors().includes(one));
+    const isAnswered = (): boolean => !this.#asked.some((one) => this.#io.neighbors.includes(one));
     return () => isAnswered() && [...this.#past.values()].every((past) => this.#isHere(past));
   }
 

@@ -35,6 +35,15 @@ export type GapsEvent =
    */
   | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number; readonly frontier?: number };
 
+/** What inventories, watermarks and catching up all use. */
+export interface HistoryParts {
+  readonly history: History;
+  readonly fetch: Fetch;
+  readonly gaps: Gaps;
+  /** Whether this peer has the past. */
+  isCaughtUp(): boolean;
+}
+
 interface Hole {
   /** When `holes` was recorded. */
   since: number;
@@ -63,24 +72,16 @@ export class Gaps {
   readonly #config: ReconcileConfig;
   readonly #history: History;
   readonly #fetch: Fetch;
-  readonly #neighbors: () => readonly Neighbor[];
   readonly #io: PartIo<GapsEvent>;
   readonly #timer: Timer;
   readonly #holes = new Map<EpochView, Hole>();
   /** By epoch: numbers that were not given up, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
 
-  constructor(
-    config: ReconcileConfig,
-    history: History,
-    fetch: Fetch,
-    neighbors: () => readonly Neighbor[],
-    io: PartIo<GapsEvent>,
-  ) {
+  constructor(config: ReconcileConfig, history: History, fetch: Fetch, io: PartIo<GapsEvent>) {
     this.#config = config;
     this.#history = history;
     this.#fetch = fetch;
-    this.#neighbors = neighbors;
     this.#io = io;
     this.isNew = config.history === "none";
     this.#timer = io.timers.add("give-up-holes", (now) => this.timeout(now));
@@ -92,7 +93,7 @@ export class Gaps {
     for (const log of this.#holes.keys()) {
       if (log.seen.isWhole || this.#history.epoch(log.origin, log.epoch) !== log) this.#holes.delete(log);
     }
-    const unclear = new Map<Neighbor, Set<PeerId>>(this.#neighbors().map((neighbor) => [neighbor, new Set()]));
+    const unclear = new Map<Neighbor, Set<PeerId>>(this.#io.neighbors.map((neighbor) => [neighbor, new Set()]));
     for (const log of [...this.#history.holed]) {
       while (this.#history.hasTooManyHoles(log)) this.giveUp(now, log, log.seen.lowestHole!);
       for (const neighbor of this.#look(now, log)) unclear.get(neighbor)!.add(log.origin);
@@ -104,7 +105,7 @@ export class Gaps {
   /** Asks all neighbors what they have of these epochs. What they offer is fetched. */
   askAbout(epochs: readonly Epoch[]): void {
     const ids = [...new Set(epochs.map(({ origin }) => origin))];
-    for (const neighbor of this.#neighbors()) this.#ask(neighbor, ids);
+    for (const neighbor of this.#io.neighbors) this.#ask(neighbor, ids);
   }
 
   #ask({ link }: Neighbor, ids: readonly PeerId[]): void {
@@ -159,7 +160,7 @@ export class Gaps {
       hole.told.add(neighbor);
       const { seen, kept } = epochs.find(({ epoch }) => epoch === log.epoch) ?? { seen: noRanges, kept: noRanges };
       hole.gone = union(hole.gone, subtract(seen, kept));
-      if (!this.#neighbors().every((one) => hole.told.has(one))) continue;
+      if (!this.#io.neighbors.every((one) => hole.told.has(one))) continue;
       const gone = intersect(union(hole.gone, this.settled(log)), holesOf(log.seen.bounds));
       this.giveUp(now, log, subtract(gone, this.#fetch.known(log.origin, log.epoch)));
     }
@@ -204,7 +205,7 @@ export class Gaps {
       hole.told.clear();
       hole.gone = noRanges;
     }
-    return this.#neighbors().filter((neighbor) => !hole.told.has(neighbor));
+    return this.#io.neighbors.filter((neighbor) => !hole.told.has(neighbor));
   }
 
   /** Gives up these numbers of an epoch, and emits the events. */

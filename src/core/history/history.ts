@@ -318,9 +318,9 @@ export class History {
   /** Versions for comparisons. The version of an origin covers what was seen of its epochs that have kept messages. */
   get versions(): Versions {
     for (const log of this.#changed) {
-      if (log.version !== undefined) this.#versions.remove(log.origin, log.version);
+      if (log.version !== undefined) this.#versions.tally(log.origin, log.version, -1);
       log.version = log.count === 0 ? undefined : hashOf(log.origin, log.epoch, log.seen.bounds);
-      if (log.version !== undefined) this.#versions.add(log.origin, log.version);
+      if (log.version !== undefined) this.#versions.tally(log.origin, log.version, 1);
     }
     this.#changed.clear();
     return this.#versions;

@@ -9,8 +9,8 @@ import type { PartIo } from "../part.js";
 import { isRanges, lastOf, noRanges, subtract } from "../ranges.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Versions } from "../sync/versions.js";
-import { type Fetch, untreed } from "./fetch.js";
-import type { Gaps, GapsEvent } from "./gaps.js";
+import { untreed } from "./fetch.js";
+import type { GapsEvent, HistoryParts } from "./gaps.js";
 import type { History } from "./history.js";
 
 /** A message that a neighbor has may still arrive by itself for this long. Then this peer asks for it. */
@@ -24,18 +24,11 @@ const messageMaxBytes = 32_768;
 
 /** One peer's messages, as its neighbors see them. */
 export class Inventory implements ComparedSet {
-  readonly #history: History;
-  readonly #fetch: Fetch;
-  readonly #gaps: Gaps;
+  readonly #parts: HistoryParts;
   readonly #io: PartIo<GapsEvent>;
-  readonly #isCaughtUp: () => boolean;
 
-  /** @param isCaughtUp - whether this peer has the past */
-  constructor(history: History, fetch: Fetch, gaps: Gaps, io: PartIo<GapsEvent>, isCaughtUp = () => true) {
-    this.#isCaughtUp = isCaughtUp;
-    this.#history = history;
-    this.#fetch = fetch;
-    this.#gaps = gaps;
+  constructor(parts: HistoryParts, io: PartIo<GapsEvent>) {
+    this.#parts = parts;
     this.#io = io;
   }
 
@@ -46,7 +39,7 @@ export class Inventory implements ComparedSet {
 
   /** See {@link ComparedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
   versionsFor(): Versions {
-    return this.#gaps.isNew ? noVersions : this.#history.versions;
+    return this.#parts.gaps.isNew ? noVersions : this.#parts.history.versions;
   }
 
   /** See {@link ComparedSet}. */
@@ -57,14 +50,15 @@ export class Inventory implements ComparedSet {
     isAll: boolean,
     mayEnd = !isCapable(neighbor, historyCapability),
   ): number {
+    const { history, gaps, isCaughtUp } = this.#parts;
     const { link } = neighbor;
     let epochs: EpochInventory[] = [];
     let bytes = 0;
     let told = 0;
     // Includes origins without kept messages. A peer that wants no past learns from them where the past ends.
-    const origins = isAll ? new Set(Array.from(this.#history.allEpochs(), ({ origin }) => origin)) : ids;
+    const origins = isAll ? new Set(Array.from(history.allEpochs(), ({ origin }) => origin)) : ids;
     for (const id of origins) {
-      const its = inventoryOf(id, this.#history, neighbor);
+      const its = inventoryOf(id, history, neighbor);
       const itsBytes = its.reduce((sum, item) => sum + bytesOf(item), 0);
       if (bytes + itsBytes > messageMaxBytes || epochs.length + its.length > listMax) {
         this.#io.send(link, { type: "inventory", isAll: false, epochs });
@@ -76,7 +70,7 @@ export class Inventory implements ComparedSet {
       told += itsBytes;
     }
     // A peer that does not have the past can't tell where it ends.
-    const isEnd = isAll && mayEnd && !this.#gaps.isNew && this.#isCaughtUp();
+    const isEnd = isAll && mayEnd && !gaps.isNew && isCaughtUp();
     if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
     return told;
   }
@@ -92,24 +86,25 @@ export class Inventory implements ComparedSet {
     }
     for (const [origin, its] of byOrigin) {
       for (const item of its) this.#learn(now, neighbor, item);
-      this.#gaps.told(now, neighbor, origin, its);
+      this.#parts.gaps.told(now, neighbor, origin, its);
     }
-    if (isAll) this.#gaps.forgive(now);
+    if (isAll) this.#parts.gaps.forgive(now);
     return true;
   }
 
   #learn(now: number, neighbor: Neighbor, item: EpochInventory): void {
+    const { history, fetch, gaps } = this.#parts;
     const { origin, epoch, seen, kept } = item;
-    if (this.#gaps.isNew) {
-      if (seen.length > 0) this.#history.skip(now, origin, epoch, [1, lastOf(seen)]);
+    if (gaps.isNew) {
+      if (seen.length > 0) history.skip(now, origin, epoch, [1, lastOf(seen)]);
       this.#io.emit(now, { type: "skipped", origin, epoch });
       return;
     }
-    this.#fetch.told(now, neighbor, item, kept);
-    const lacking = subtract(kept, this.#history.seen(origin, epoch));
-    const heardAt = this.#history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
+    fetch.told(now, neighbor, item, kept);
+    const lacking = subtract(kept, history.seen(origin, epoch));
+    const heardAt = history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
     const isOld = now - neighbor.since < youngMs && now - heardAt > quietMs;
-    this.#fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : Math.max(waitMs, this.#fetch.overloadWaitMs));
+    fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : Math.max(waitMs, fetch.overloadWaitMs));
   }
 }
 

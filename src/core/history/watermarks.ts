@@ -17,9 +17,8 @@ import type { PeerSelf } from "../peer-events.js";
 import { lastOf } from "../ranges.js";
 import type { Timer } from "../timers.js";
 import { Absence } from "./absence.js";
-import type { Fetch } from "./fetch.js";
-import { type Gaps, patience } from "./gaps.js";
-import type { History, Retained } from "./history.js";
+import { type HistoryParts, patience } from "./gaps.js";
+import type { Retained } from "./history.js";
 
 /** Watermarks remembered. Far more than a neighbor is told, so that a forgotten one does not come back as news. */
 const marksMax = 20_000;
@@ -34,20 +33,12 @@ interface Mark extends Omit<Watermark, "ageMs" | "last"> {
   at: number;
 }
 
-/** The parts that watermarks use. */
-export interface WatermarkParts {
-  readonly history: History;
-  readonly fetch: Fetch;
-  readonly gaps: Gaps;
-  isCaughtUp(): boolean;
-}
-
 /** The watermarks that one peer knows. */
 export class Watermarks {
   readonly absence: Absence;
   readonly #ownKey: string;
   readonly #config: PeerConfig;
-  readonly #parts: WatermarkParts;
+  readonly #parts: HistoryParts;
   readonly #io: PartIo<never>;
   readonly #timer: Timer;
   /** The one that changed last is at the end. */
@@ -61,7 +52,7 @@ export class Watermarks {
   /** The earliest start of all processes whose watermarks have reached this one. */
   #knownSince = 0;
 
-  constructor(self: PeerSelf, config: PeerConfig, parts: WatermarkParts, io: PartIo<never>) {
+  constructor(self: PeerSelf, config: PeerConfig, parts: HistoryParts, io: PartIo<never>) {
     this.#ownKey = epochKey({ origin: self.contact.id, epoch: self.epoch });
     this.#config = config;
     this.#parts = parts;

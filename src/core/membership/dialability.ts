@@ -34,7 +34,6 @@ export interface DialabilitySources {
   readonly health: LocalHealth;
   /** A relay of this peer, to replace a witness that is gone. */
   anyRelay(): Contact | undefined;
-  neighbors(): readonly Neighbor[];
 }
 
 interface Test extends Conversation {
@@ -160,11 +159,11 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
    * forward a port for those inside.
    */
   #nextWitness(witness: Contact): Contact {
-    const { members, anyRelay, neighbors } = this.#sources;
+    const { members, anyRelay } = this.#sources;
     const record = members.isPresent(witness.id) ? members.get(witness.id) : undefined;
     const present = record === undefined ? undefined : { id: record.id, address: record.address };
     if (present !== undefined && !isUndialable(record)) return present;
-    const capable = neighbors().flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
+    const capable = this.io.neighbors.flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
     const ownSite = siteOf(this.self.contact.address);
     return anyRelay() ?? present ?? capable.find(({ address }) => siteOf(address) !== ownSite) ?? capable[0] ?? witness;
   }

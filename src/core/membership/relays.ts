@@ -28,7 +28,6 @@ export interface RelaysEvent {
 export interface RelaysSources {
   readonly members: Pick<Members, "get" | "statusOf" | "next">;
   readonly probeIntervalMs: number;
-  neighbors(): readonly Neighbor[];
   isObserver(record: PeerRecord): boolean;
 }
 
@@ -151,7 +150,7 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
   }
 
   #capableNeighbors(): Contact[] {
-    const capable = this.#sources.neighbors().filter((one) => isCapable(one, relayCapability));
+    const capable = this.io.neighbors.filter((one) => isCapable(one, relayCapability));
     return this.#othersFirst(capable.map(({ contact: { id, address } }) => ({ id, address })));
   }
 

@@ -39,27 +39,16 @@ export class Versions {
     return this.#entries.size;
   }
 
-  /** Adds to the version of an id. */
-  add(id: PeerId, { lower, upper }: Version): void {
-    const entry = this.#entries.get(id);
-    if (entry === undefined) this.#entries.set(id, { lower, upper, parts: 1 });
-    else {
-      entry.lower = (entry.lower + lower) >>> 0;
-      entry.upper = (entry.upper + upper) >>> 0;
-      entry.parts++;
-    }
-    this.lower = (this.lower + lower) >>> 0;
-    this.upper = (this.upper + upper) >>> 0;
-  }
-
-  /** Subtracts what was added. When all is subtracted, the id has no version. */
-  remove(id: PeerId, { lower, upper }: Version): void {
-    const entry = this.#entries.get(id)!;
-    if (--entry.parts === 0) this.#entries.delete(id);
-    entry.lower = (entry.lower - lower) >>> 0;
-    entry.upper = (entry.upper - upper) >>> 0;
-    this.lower = (this.lower - lower) >>> 0;
-    this.upper = (this.upper - upper) >>> 0;
+  /** Adds to the version of an id (1), or subtracts what was added (-1). When all is subtracted, the id has none. */
+  tally(id: PeerId, { lower, upper }: Version, sign: 1 | -1): void {
+    const entry = this.#entries.get(id) ?? { lower: 0, upper: 0, parts: 0 };
+    entry.parts += sign;
+    if (entry.parts === 0) this.#entries.delete(id);
+    else this.#entries.set(id, entry);
+    entry.lower = (entry.lower + sign * lower) >>> 0;
+    entry.upper = (entry.upper + sign * upper) >>> 0;
+    this.lower = (this.lower + sign * lower) >>> 0;
+    this.upper = (this.upper + sign * upper) >>> 0;
   }
 
   /** The lower half of an id's version; undefined if it has none. */

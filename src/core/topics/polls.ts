@@ -5,14 +5,15 @@
  * these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
  */
 import { backoffMs } from "../backoff.js";
+import type { DirectoryTable } from "../directory/table.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import type { Members } from "../members.js";
 import type { Poll, PollAck, PollKind, TopicHead } from "../message.js";
 import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { setRecent } from "../recent.js";
 import { never, type Timer } from "../timers.js";
 import type { TopicFeed } from "./topic-feed.js";
+import type { TopicTable } from "./topic-table.js";
 
 /** Polls whose way back is remembered. Acks come within seconds, and all peers of a large network may poll at once. */
 const routesMax = 16_384;
@@ -31,16 +32,13 @@ const repeatMaxMs = 8_000;
 
 /** What polls need of the other parts. */
 export interface PollSources {
-  readonly members: Members;
+  readonly members: DirectoryTable;
+  readonly table: TopicTable;
   readonly feed: TopicFeed;
   /** The end of this peer's log. */
   ownHead(): TopicHead;
-  /** All peers of the directory, and whether the ack of one of them counts. */
-  ids(): Iterable<PeerId>;
+  /** Whether the ack of a peer counts. */
   isTarget(id: PeerId): boolean;
-  hasNeighbors(): boolean;
-  /** Whether this peer has a log up to this page. */
-  has(head: TopicHead): boolean;
   /** Writes this peer's last changes into its log. */
   writeChanges(now: number): void;
   /** Whether direct messages to a peer are unconfirmed. */
@@ -140,12 +138,12 @@ export class Polls {
 
   /** The log or the status of a peer has changed. */
   changed(now: number, id: PeerId): void {
-    const { has, members } = this.#sources;
+    const { table, members } = this.#sources;
     for (const { kind, rounds } of this.#series.values()) {
       for (const round of rounds) {
         if (!round.awaited.has(id)) continue;
         const head = round.awaited.get(id);
-        if (!members.isPresent(id) || (head !== undefined && has(head))) round.awaited.delete(id);
+        if (!members.isPresent(id) || (head !== undefined && table.has(head))) round.awaited.delete(id);
         if (!this.#isOpen(kind, round)) this.#timer.setBy(now);
       }
     }
@@ -161,9 +159,9 @@ export class Polls {
 
   /** @returns false if the ack must wait */
   #acknowledge(now: number, poll: Poll): boolean {
-    const { feed, has, isSendingTo, ownHead } = this.#sources;
+    const { feed, table, isSendingTo, ownHead } = this.#sources;
     const { nonce, kind } = poll;
-    if (kind !== "read" && !has(poll)) return false;
+    if (kind !== "read" && !table.has(poll)) return false;
     // Requests take another way than the ack. A peer that drains must get them first, so that it can refuse them.
     if (kind === "drain" && isSendingTo(poll.id)) return false;
     const back = this.#routes.get(nonce);
@@ -200,14 +198,14 @@ export class Polls {
 
   /** A suspect may be cleared, and must then know what was written. But a peer without neighbors buries nobody. */
   #awaitsAny(kind: PollKind, ids: Iterable<PeerId>): boolean {
-    const { members, isTarget, hasNeighbors } = this.#sources;
-    const awaitsSuspects = kind === "write" && hasNeighbors();
+    const { members, isTarget } = this.#sources;
+    const awaitsSuspects = kind === "write" && this.#io.neighbors.length > 0;
     for (const id of ids) if (isTarget(id) && (awaitsSuspects || members.statusOf(id) === "alive")) return true;
     return false;
   }
 
   #beginRound(now: number, series: Series): void {
-    const { members, ids, isTarget, writeChanges, pauseMs, spreadMs } = this.#sources;
+    const { members, isTarget, writeChanges, pauseMs, spreadMs } = this.#sources;
     const { kind, rounds } = series;
     // Each poll may cost every peer the check of a signature. So callers that overlap share one after a pause.
     if (kind !== "read" && rounds.size > 0 && now < series.polledAt + pauseMs()) {
@@ -215,12 +213,12 @@ export class Polls {
       return;
     }
     if (kind !== "read") writeChanges(now);
-    if (!this.#awaitsAny(kind, ids())) this.#end(now, series.waiters, true);
+    if (!this.#awaitsAny(kind, members.ids())) this.#end(now, series.waiters, true);
     else if (kind === "read" && !this.#budget.take(now, members.present)) {
       this.#end(now, series.waiters, false);
       this.#timer.setBy(now + lookMs);
     } else {
-      const awaited = new Map([...ids()].filter(isTarget).map((id) => [id, undefined]));
+      const awaited = new Map([...members.ids()].filter(isTarget).map((id) => [id, undefined]));
       const waiters = series.waiters.splice(0);
       if (kind === "read") for (const waiter of waiters) waiter.deadline = Math.min(waiter.deadline, now + spreadMs());
       series.repeats = 0;

@@ -150,8 +150,7 @@ export class TopicTable {
     if (log.isCompared === isCompared) return;
     log.isCompared = isCompared;
     const { version, hasLegacyNeighbor } = log.pages.at(-1)!;
-    if (isCompared) this.versions.add(id, hashOf(id, log.epoch, [version]));
-    else this.versions.remove(id, hashOf(id, log.epoch, [version]));
+    this.versions.tally(id, hashOf(id, log.epoch, [version]), isCompared ? 1 : -1);
     if (isCompared && hasLegacyNeighbor) this.#besideLegacy.add(id);
     else this.#besideLegacy.delete(id);
   }

@@ -44,7 +44,6 @@ export interface TopicsSources {
   /** Round trips to the neighbors. */
   readonly pace: Pace;
   patience(): number;
-  neighbors(): readonly Neighbor[];
   isDirectoryKnown(): boolean;
   isSendingTo(id: PeerId): boolean;
 }
@@ -109,12 +108,10 @@ export class Topics implements ComparedSet {
     this.#polls = new Polls(
       {
         members: this.#members,
+        table: this.#table,
         feed: this.#feed,
         ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
-        ids: () => this.#ids(),
         isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
-        hasNeighbors: () => sources.neighbors().length > 0,
-        has: (head) => this.#table.has(head),
         writeChanges: (now) => this.#write(now),
         isSendingTo: sources.isSendingTo,
         spreadMs: () => this.#spreadMs,
@@ -219,7 +216,7 @@ export class Topics implements ComparedSet {
       const record = isCapable(neighbor, topicsCapability) ? undefined : this.#members.get(neighbor.contact.id);
       return record !== undefined && !isObserver(record);
     };
-    if (this.#sources.neighbors().some(isLegacy)) {
+    if (this.#io.neighbors.some(isLegacy)) {
       this.#legacyUntil = never;
       if (this.#ownLast?.hasLegacyNeighbor !== true) this.#write(now);
     } else if (this.#legacyUntil === never) {
@@ -292,10 +289,6 @@ export class Topics implements ComparedSet {
     const { pace, patience } = this.#sources;
     const hops = Math.ceil(Math.log2(this.#members.present) / 2) + 1;
     return pace.atLeast(spreadMinMs, hops) * patience();
-  }
-
-  *#ids(): Generator<PeerId> {
-    for (const { id } of this.#members.records()) yield id;
   }
 
   #heard(now: number, neighbor: Neighbor, head: TopicHead): void {

@@ -26,7 +26,7 @@ function scene(config: Partial<typeof directoryDefaults> = {}) {
 function expectSums(table: DirectoryTable): void {
   const anew = new Versions();
   for (const one of table.records()) {
-    if (table.isTold(one.id)) anew.add(one.id, versionOf(one, table.statusOf(one.id) === "dead"));
+    if (table.isTold(one.id)) anew.tally(one.id, versionOf(one, table.statusOf(one.id) === "dead"), 1);
   }
   const { lower, upper, count } = anew;
   expect(table.versions).toMatchObject({ lower, upper, count });

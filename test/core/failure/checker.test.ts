@@ -48,7 +48,6 @@ function scene() {
     keepalive: { isUnresponsive: () => false },
     health: new LocalHealth(),
     stillness: new Stillness(),
-    neighbors: () => neighbors,
     links: {
       isStandingTo: () => links.isStanding,
       takeRedial: () => links.hasRedials,
@@ -58,12 +57,13 @@ function scene() {
     },
   } as unknown as CheckerSources;
   const part = partIo<CheckerEvent>();
+  part.neighbors.push(...neighbors);
   const self = { contact: helloOf().self, epoch: 1, network: "test" };
   const checker = new Checker(directoryDefaults, self, sources, part.io);
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);
-  return { checker, health: sources.health, table, links, neighbors, accused, found, ...part, run };
+  return { checker, health: sources.health, table, links, accused, found, ...part, run };
 }
 
 /** The first link that is dialed. */

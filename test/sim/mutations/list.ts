@@ -285,7 +285,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "a subscription is ready before any other peer knows of it",
     file: "core/topics/polls.js",
-    from: "if (!this.#awaitsAny(kind, ids()))",
+    from: "if (!this.#awaitsAny(kind, members.ids()))",
     to: "if (now >= 0)",
     promise: "all of it, or told",
     foundBy: 1,
