@@ -430,7 +430,6 @@ export class EventRouter {
     parts.state.neighborDown(now, neighbor);
     parts.effects.notify({ type: "unlink", neighbor: state, reason });
     parts.publisher.neighborDown(now, neighbor);
-    parts.flapDamping.neighborDown(neighbor);
     const record = parts.directory.table.get(neighbor.contact.id);
     parts.directory.neighborDown(now, neighbor, how === "parted");
     if (reason === "unresponsive" && record !== undefined) parts.suspicion.accuse(now, record, "unresponsive");

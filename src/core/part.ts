@@ -2,8 +2,13 @@ import type { Address } from "./address.js";
 import type { LinkId } from "./effects.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import type { Message } from "./message.js";
+import type { PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
+import type { Signatures } from "./signatures.js";
 import type { Timers } from "./timers.js";
+
+/** A peer as its own parts see it. */
+export type PartSelf = PeerSelf & { readonly signatures: Signatures };
 
 /** What a part of a peer may do. `event-router.ts` passes each emitted event on to the parts that need it. */
 export interface PartIo<Event> {

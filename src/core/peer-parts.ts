@@ -38,7 +38,7 @@ import { Pace, Stillness, smallNetworkMax } from "./pace.js";
 import type { PartIo } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
-import { type PeerState, profileOf } from "./record.js";
+import type { PeerState } from "./record.js";
 import { type SessionEvent, Sessions } from "./session/sessions.js";
 import { noSignatures, type Signatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
@@ -144,9 +144,10 @@ export class PeerParts {
   readonly stillness = new Stillness();
 
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
-    const self = { ...given, contact: { ...given.contact } };
+    const signatures = given.signatures ?? noSignatures;
+    const self = { ...given, contact: { ...given.contact }, signatures };
     this.self = self;
-    this.signatures = self.signatures ?? noSignatures;
+    this.signatures = signatures;
     this.config = config;
     this.effects = effects;
     // Logs count only behind their records, so a peer without the whole directory can pass none on.
@@ -208,14 +209,8 @@ export class PeerParts {
     );
     this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch } = self;
-    const { signatures } = this;
-    const stillness = this.stillness;
-    this.directory = new Directory(
-      { contact, epoch, profile: profileOf(self), signatures, retainedMaxAgeMs: config.history.retainedMaxAgeMs },
-      config.directory,
-      stillness,
-      io,
-    );
+    const { stillness } = this;
+    this.directory = new Directory(self, config, stillness, io);
     if (this.holdsAll) this.firstCopy = new FirstCopy(() => this.overlay.searchingSince, io);
     const members = this.directory.table;
     this.state = new SharedState(
@@ -238,7 +233,6 @@ export class PeerParts {
       config.directory,
       {
         directory: this.directory,
-        signatures,
         pace: this.promptPace,
         patience: () => health.patience,
         isDirectoryKnown,
@@ -248,14 +242,7 @@ export class PeerParts {
     );
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
-    this.suspicion = new Suspicion(
-      { id: contact.id, epoch, signatures },
-      config.directory,
-      members,
-      health,
-      this.promptPace,
-      io,
-    );
+    this.suspicion = new Suspicion(self, config.directory, { members, health, pace: this.promptPace }, io);
     const { suspicion } = this;
     const sources = { members, suspicion, keepalive: this.keepalive, health, stillness, links };
     this.checker = new Checker(config.directory, self, sources, io);

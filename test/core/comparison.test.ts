@@ -19,7 +19,7 @@ import { neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
 /** The other side, to each of two. */
-const neighbor: Neighbor = neighborOf(0, 1 as LinkId);
+const neighbor: Neighbor = { ...neighborOf(0, 1 as LinkId), since: 1_000_000 };
 
 /** Two directories, and what they say to each other until they are done. */
 class Pair {

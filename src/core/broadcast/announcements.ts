@@ -30,12 +30,7 @@ export const announcementsMax = 1_024;
 type Entry = { -readonly [Name in keyof Announcement]: Announcement[Name] };
 
 /** Consecutive messages of one epoch, announced together. */
-interface Run {
-  readonly origin: PeerId;
-  readonly epoch: number;
-  seq: number;
-  count: number;
-  readonly tree: PeerId;
+interface Run extends Entry {
   /** Neighbors that do not know of it yet, ordered by slot. */
   untold: readonly Neighbor[];
   /** When its first message arrived. */

@@ -8,12 +8,12 @@
  */
 
 import type { Address } from "../address.js";
-import type { DirectoryConfig } from "../config.js";
+import type { PeerConfig } from "../config.js";
 import { accusersMax, isAbout, outweighs, type SuspicionEvent, saysUnresponsive } from "../failure/suspicion.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import type { News } from "../message.js";
 import type { Stillness } from "../pace.js";
-import type { PartIo } from "../part.js";
+import type { PartIo, PartSelf } from "../part.js";
 import { type Accusation, canBeOutdone, isNewer, type PeerProfile, type PeerRecord } from "../record.js";
 import type { Signatures, Statement } from "../signatures.js";
 import type { ComparedSet } from "../sync/comparison.js";
@@ -21,7 +21,7 @@ import { noVersions, type Version, type Versions } from "../sync/versions.js";
 import { withRelays } from "../undialable.js";
 import { Introductions } from "./introductions.js";
 import { NewsSpreader } from "./news.js";
-import { type DirectorySelf, OwnRecord } from "./own-record.js";
+import { OwnRecord } from "./own-record.js";
 import { type PartitionEvent, Partitions } from "./partitions.js";
 import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
 
@@ -72,14 +72,14 @@ export class Directory implements ComparedSet {
   /** Undefined while this peer can be dialed. */
   #relays: readonly Address[] | undefined;
 
-  constructor(self: DirectorySelf, config: DirectoryConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
+  constructor(self: PartSelf, config: PeerConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
     this.#io = io;
-    this.#holdsAll = config.directory === "full";
+    this.#holdsAll = config.directory.directory === "full";
     this.#own = new OwnRecord(self, io.timers, (now) => this.#say(now, this.#own.refute(now)));
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
-    this.table = new DirectoryTable(config, io.timers, changed, self.retainedMaxAgeMs);
-    this.news = new NewsSpreader(config.newsHoldMs, this.table, io);
+    this.table = new DirectoryTable(config.directory, io.timers, changed, config.history.retainedMaxAgeMs);
+    this.news = new NewsSpreader(config.directory.newsHoldMs, this.table, io);
     this.partitions = new Partitions(self.contact.id, this.table, stillness, io);
     io.timers.add("send-pulse", (now) => {
       if (this.partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));

@@ -2,22 +2,10 @@
  * A peer's own record. If others say something wrong about the peer, it refutes: it renews the record, with a higher
  * incarnation than any that was claimed for it.
  */
-import type { Contact } from "../identity.js";
-import type { PeerProfile, PeerRecord } from "../record.js";
+import type { PartSelf } from "../part.js";
+import { type PeerProfile, type PeerRecord, profileOf } from "../record.js";
 import type { Signatures } from "../signatures.js";
 import type { Timer, TimerHandler, Timers } from "../timers.js";
-
-/** What a directory needs to know of its own peer. */
-export interface DirectorySelf {
-  readonly contact: Contact;
-  /** When this process started, in milliseconds since 1970. */
-  readonly epoch: number;
-  /** The caller has checked it: see `tagsFault`. */
-  readonly profile: PeerProfile;
-  readonly signatures: Signatures;
-  /** How long this peer keeps messages. */
-  readonly retainedMaxAgeMs?: number;
-}
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
 const pauseMinMs = 100;
@@ -35,12 +23,12 @@ export class OwnRecord {
   #above = 0;
 
   /** The first incarnation is the epoch. `refute` calls {@link refute}, and spreads the result. */
-  constructor(self: DirectorySelf, timers: Timers, refute: TimerHandler) {
-    const { contact, epoch, profile, signatures } = self;
+  constructor(self: PartSelf, timers: Timers, refute: TimerHandler) {
+    const { contact, epoch, signatures } = self;
     const { id, address } = contact;
     this.#signatures = signatures;
     this.#refuteTimer = timers.add("refute-claims", refute);
-    this.#record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, ...profile });
+    this.#record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, ...profileOf(self) });
   }
 
   get record(): PeerRecord {

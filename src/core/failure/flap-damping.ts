@@ -63,7 +63,7 @@ export class FlapDamping {
   readonly #config: DirectoryConfig;
   readonly #keepalive: Pick<Keepalive, "probeNow">;
   readonly #io: Pick<PartIo<FlapDampingEvent>, "emit">;
-  readonly #trials = new Map<Neighbor, Trial>();
+  readonly #trials = new WeakMap<Neighbor, Trial>();
   readonly #deaths = new Map<PeerId, Death>();
 
   constructor(
@@ -122,10 +122,6 @@ export class FlapDamping {
     if (trial === undefined) return;
     trial.score = Math.max(0, trial.score - delayCost);
     if (trial.score === 0) trial.wellSince = now;
-  }
-
-  neighborDown(neighbor: Neighbor): void {
-    this.#trials.delete(neighbor);
   }
 
   #calmMs({ wasUnresponsive, count }: Death): number {

@@ -14,10 +14,9 @@ import type { LocalHealth } from "../local-health.js";
 import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
 import { type Pace, smallNetworkMax } from "../pace.js";
-import type { PartIo } from "../part.js";
+import type { PartIo, PartSelf } from "../part.js";
 import { setRecent } from "../recent.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
-import type { Signatures } from "../signatures.js";
 import { never, type Timer } from "../timers.js";
 import { isUndialable } from "../undialable.js";
 
@@ -37,6 +36,13 @@ export type SuspicionEvent =
   /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
   | { readonly type: "unclear"; readonly record: PeerRecord }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
+
+/** Parts of the peer that the suspicion reads. */
+export interface SuspicionSources {
+  readonly members: Members;
+  readonly health: LocalHealth;
+  readonly pace: Pace;
+}
 
 /** The open case against one peer. */
 interface Case {
@@ -102,34 +108,19 @@ export function accusersNeeded(most: number, others: number): number {
 
 /** Decides for one peer which others are dead. */
 export class Suspicion {
-  readonly #ownId: PeerId;
-  readonly #ownEpoch: number;
-  readonly #signatures: Signatures;
+  readonly #self: PartSelf;
   readonly #config: DirectoryConfig;
-  readonly #members: Members;
-  readonly #health: LocalHealth;
-  readonly #pace: Pace;
+  readonly #sources: SuspicionSources;
   readonly #io: PartIo<SuspicionEvent>;
   readonly #timer: Timer;
   readonly #credibility = new Credibility();
   readonly #cases = new Map<PeerId, Case>();
   #hasSeenUndialable = false;
 
-  constructor(
-    { id, epoch, signatures }: { readonly id: PeerId; readonly epoch: number; readonly signatures: Signatures },
-    config: DirectoryConfig,
-    members: Members,
-    health: LocalHealth,
-    pace: Pace,
-    io: PartIo<SuspicionEvent>,
-  ) {
-    this.#ownId = id;
-    this.#ownEpoch = epoch;
-    this.#signatures = signatures;
+  constructor(self: PartSelf, config: DirectoryConfig, sources: SuspicionSources, io: PartIo<SuspicionEvent>) {
+    this.#self = self;
     this.#config = config;
-    this.#members = members;
-    this.#health = health;
-    this.#pace = pace;
+    this.#sources = sources;
     this.#io = io;
     this.#timer = io.timers.add("judge-suspects", (now) => this.timeout(now));
   }
@@ -142,21 +133,23 @@ export class Suspicion {
 
   /** How long a peer may stand still: what it has announced, or the allowance of a newcomer to a large network. */
   maxPauseMsOf(now: number, record: PeerRecord): number {
-    const isLater = record.epoch > this.#ownEpoch + newcomerPauseMs && this.#members.present > smallNetworkMax;
+    const isLater =
+      record.epoch > this.#self.epoch + newcomerPauseMs && this.#sources.members.present > smallNetworkMax;
     const isNewcomer = isLater && Math.abs(now - record.epoch) < newcomerMs;
     return Math.max(maxPauseMsOf(record), isNewcomer ? newcomerPauseMs : 0);
   }
 
   accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
-    const accusation = { subject: id, incarnation, accuser: this.#ownId, evidence };
-    this.weigh(now, this.#signatures.sign(accusation), undefined);
+    const accusation = { subject: id, incarnation, accuser: this.#self.contact.id, evidence };
+    this.weigh(now, this.#self.signatures.sign(accusation), undefined);
   }
 
   /** Adds an accusation. It must be about the newest record of its subject. */
   weigh(now: number, accusation: Accusation, from: Neighbor | undefined): void {
-    const record = this.#members.get(accusation.subject);
+    const { members } = this.#sources;
+    const record = members.get(accusation.subject);
     if (record === undefined) return;
-    const accusations = this.#members.isPresent(record.id) ? this.#add(now, accusation) : this.#addLate(accusation);
+    const accusations = members.isPresent(record.id) ? this.#add(now, accusation) : this.#addLate(accusation);
     if (accusations !== undefined) this.#io.emit(now, { type: "accused", record, accusation, accusations, from });
   }
 
@@ -175,8 +168,9 @@ export class Suspicion {
     this.#cases.delete(record.id);
     // An announced pause is no mistake of its accusers, and must not slow down the cases of other peers.
     if (record.hasLeft || decisive(one).length === 0) return;
-    const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === this.#ownId && evidence !== "refused");
-    if (wasWrong) this.#health.wasWrong(now);
+    const { id } = this.#self.contact;
+    const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === id && evidence !== "refused");
+    if (wasWrong) this.#sources.health.wasWrong(now);
     if (hasRestarted || one.agreedAt === undefined) return;
     this.#credibility.refuted(now, record.id, this.#isGone(one.accusations));
   }
@@ -195,11 +189,11 @@ export class Suspicion {
   timeout(now: number): void {
     this.#timer.clear();
     for (const [id, one] of this.#cases) {
-      const record = this.#members.get(id);
+      const record = this.#sources.members.get(id);
       if (one.decideAt <= now) one.decideAt = this.#decisionAt(now, one);
       if (record === undefined || one.decideAt <= now) {
         this.#cases.delete(id);
-        if (!this.#members.isPresent(id)) continue;
+        if (!this.#sources.members.isPresent(id)) continue;
         this.#io.emit(now, { type: "died", record: record!, accusations: one.accusations });
       } else {
         if (one.checkAt <= now) {
@@ -216,9 +210,9 @@ export class Suspicion {
    * often decide first and know only of silence. The difference matters to flap damping.
    */
   #addLate(accusation: Accusation): readonly Accusation[] | undefined {
-    const known = this.#members.accusationsOf(accusation.subject);
+    const known = this.#sources.members.accusationsOf(accusation.subject);
     const isNews = saysUnresponsive(accusation) && !known.some(saysUnresponsive);
-    return isNews && this.#members.statusOf(accusation.subject) === "dead" ? [...known, accusation] : undefined;
+    return isNews && this.#sources.members.statusOf(accusation.subject) === "dead" ? [...known, accusation] : undefined;
   }
 
   /** @returns all accusations of the subject; undefined if this one adds nothing */
@@ -227,7 +221,7 @@ export class Suspicion {
     let one = this.#cases.get(subject);
     if (one === undefined || one.incarnation !== incarnation) {
       if (one === undefined && this.#cases.size >= casesMax) return undefined;
-      const maxPauseMs = this.maxPauseMsOf(now, this.#members.get(subject)!);
+      const maxPauseMs = this.maxPauseMsOf(now, this.#sources.members.get(subject)!);
       const decideAt = now + Math.max(suspicionMaxMs, maxPauseMs);
       const checkAt = this.#nextCheckAt(now);
       const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never };
@@ -263,14 +257,14 @@ export class Suspicion {
   #decisionAt(now: number, { since, decideAt, agreedAt, firstAgreedAt, accusations }: Case): number {
     if (agreedAt !== undefined) {
       const isGone = this.#isGone(accusations);
-      const factor = this.#credibility.factor(now, isGone, this.#members.observers);
+      const factor = this.#credibility.factor(now, isGone, this.#sources.members.observers);
       // An overload may have shown only after the accusations that it has caused.
       const isLate = !isGone && this.#io.timers.isOverloaded;
       const lateAt = isLate ? firstAgreedAt + (this.#graceMs(accusations) ?? 0) : decideAt;
       if (factor === 1) return Math.max(decideAt, lateAt);
       return Math.max(decideAt, lateAt, agreedAt + Math.min(doubtMaxMs, this.#refutesInMs(isGone) * factor));
     }
-    const hearingSince = this.#health.hearingSince(now);
+    const hearingSince = this.#sources.health.hearingSince(now);
     const heardAt = hearingSince === Number.POSITIVE_INFINITY ? now + recheckMs : hearingSince + suspicionMaxMs;
     return Math.max(decideAt, Math.min(heardAt, since + unheardFactor * suspicionMaxMs));
   }
@@ -280,13 +274,13 @@ export class Suspicion {
    * are gone, each observer checks for itself. The lie may never reach the accused, which then can't refute.
    */
   #mustCheck(now: number, { accusations }: Case): boolean {
-    const { observers } = this.#members;
+    const { observers } = this.#sources.members;
     if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
   }
 
   #nextCheckAt(now: number): number {
-    const spreadMs = Math.min(15_000, Math.max(2_000, this.#members.observers * checkSpacingMs));
+    const spreadMs = Math.min(15_000, Math.max(2_000, this.#sources.members.observers * checkSpacingMs));
     return now + checkAfterMs + this.#io.random.below(spreadMs);
   }
 
@@ -294,9 +288,12 @@ export class Suspicion {
   #graceMs(accusations: readonly Accusation[]): number | undefined {
     const { silentGraceMs } = this.#config;
     if (this.#isGone(accusations)) return this.#refutesInMs(true);
-    if (accusations.length < accusersNeeded(silentAccusersMin, this.#members.observers)) return undefined;
+    if (accusations.length < accusersNeeded(silentAccusersMin, this.#sources.members.observers)) return undefined;
     // If this peer is slow, a refutation may have arrived and wait unread.
-    const factor = Math.max(this.#health.patience, this.#isSettling(accusations[0]!.subject) ? settlingFactor : 1);
+    const factor = Math.max(
+      this.#sources.health.patience,
+      this.#isSettling(accusations[0]!.subject) ? settlingFactor : 1,
+    );
     return Math.max(this.#refutesInMs(false), silentGraceMs * factor);
   }
 
@@ -305,18 +302,18 @@ export class Suspicion {
    * checks fail. Refutations then cross a sparse overlay, through relays that are busy with handshakes.
    */
   #isSettling(id: PeerId): boolean {
-    if (!this.#hasSeenUndialable || this.#members.present <= smallNetworkMax) return false;
-    return Math.abs(this.#io.timers.ranAt - (this.#members.get(id)?.epoch ?? -never)) < settlingMs;
+    if (!this.#hasSeenUndialable || this.#sources.members.present <= smallNetworkMax) return false;
+    return Math.abs(this.#io.timers.ranAt - (this.#sources.members.get(id)?.epoch ?? -never)) < settlingMs;
   }
 
   #refutesInMs(isGone: boolean): number {
     const { refusedGraceMs, silentGraceMs } = this.#config;
-    return this.#pace.atLeast(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
+    return this.#sources.pace.atLeast(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
   }
 
   /** Whether enough accusers say that the process is gone. */
   #isGone(accusations: readonly Accusation[]): boolean {
-    const needed = accusersNeeded(goneAccusersMin, this.#members.observers);
+    const needed = accusersNeeded(goneAccusersMin, this.#sources.members.observers);
     return accusations.filter(saysGone).length >= needed;
   }
 }

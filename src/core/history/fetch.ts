@@ -74,14 +74,7 @@ export interface Expected {
 }
 
 /** A request to send to a neighbor. */
-export interface Request {
-  readonly neighbor: Neighbor;
-  readonly origin: PeerId;
-  readonly epoch: number;
-  readonly seqs: Ranges;
-  readonly tree: PeerId;
-  readonly knownSince: number;
-}
+export type Request = Pick<Missing, "origin" | "epoch"> & Pick<Source, "neighbor" | "seqs" | "tree" | "knownSince">;
 
 /** Whether a publisher will most likely send its messages from `seq` on by itself. `knownSince`: since when they lack. */
 export type IsComing = (id: MessageId, knownSince?: number) => boolean;

@@ -12,24 +12,20 @@
  */
 import type { Address } from "../address.js";
 import { backoffMs } from "../backoff.js";
-import type { DownReason, LinkId, MeetingEffects } from "../effects.js";
+import type { DownReason, LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
-import type { Members } from "../members.js";
 import { type Call, type CallFailed, type Message, relayCapability } from "../message.js";
 import { Budget, type Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { setRecent } from "../recent.js";
 import { relaysMax, relaysOf, siteOf } from "../undialable.js";
 import { type Conversation, Conversations, type HelloSelf } from "./handshake.js";
-import type { StandingLink, StandingLinks } from "./standing-links.js";
+import type { RequestedDialsSources } from "./requested-dials.js";
+import type { StandingLink } from "./standing-links.js";
 
 /** What the calls need of the other parts. */
-export interface CallsSources {
-  readonly links: StandingLinks;
-  readonly members: Pick<Members, "get">;
+export interface CallsSources extends Omit<RequestedDialsSources, "health"> {
   readonly pace: Pace;
-  readonly meetings: MeetingEffects | undefined;
-  readonly checkTimeoutMs: number;
   /** Whether nothing has shown yet that this peer can be dialed. */
   isUntested(): boolean;
 }

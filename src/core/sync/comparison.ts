@@ -50,7 +50,6 @@ export interface ComparisonEvent {
 
 /** The state of one neighbor. */
 interface Side {
-  readonly upAt: number;
   /** Answers that the neighbor may still get in this interval: a question of a few bytes can ask for everything. */
   answersLeft: number;
   readonly toldAllAt: Map<SetName, number>;
@@ -99,9 +98,7 @@ export class Comparison {
 
   /** Adds a neighbor. `goesFirst`: whether this side starts the comparison. */
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
-    const answersLeft = answersMax;
-    const toldAllAt = new Map<SetName, number>();
-    this.#sides.set(neighbor, { upAt: now, answersLeft, toldAllAt, last: undefined, lastAt: 0 });
+    this.#sides.set(neighbor, { answersLeft: answersMax, toldAllAt: new Map(), last: undefined, lastAt: 0 });
     this.stir(now);
     if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
     if (goesFirst) this.compare(neighbor);
@@ -195,7 +192,7 @@ export class Comparison {
     if (lower === versions.lower && upper === versions.upper) return;
     this.stir(now);
     this.#io.emit(now, { type: "differs", set });
-    if (now - side.upAt >= youngMs && !this.#passedOver.has(set)) {
+    if (now - neighbor.since >= youngMs && !this.#passedOver.has(set)) {
       this.#passedOver.add(set);
       return;
     }

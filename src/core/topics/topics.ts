@@ -18,9 +18,7 @@ import {
   topicsCapability,
 } from "../message.js";
 import { type Pace, smallNetworkMax, Throttle } from "../pace.js";
-import type { PartIo } from "../part.js";
-import type { PeerSelf } from "../peer-events.js";
-import type { Signatures } from "../signatures.js";
+import type { PartIo, PartSelf } from "../part.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import type { ComparedVersions } from "../sync/versions.js";
 import { never, type Timer } from "../timers.js";
@@ -40,7 +38,6 @@ export type TopicsEvent =
 /** What the table needs of the other parts. */
 export interface TopicsSources {
   readonly directory: Pick<Directory, "table" | "news">;
-  readonly signatures: Signatures;
   /** Round trips to the neighbors. */
   readonly pace: Pace;
   patience(): number;
@@ -69,7 +66,7 @@ export class Topics implements ComparedSet {
   /** The topics of this process. A change of them is no input: see {@link announce}. */
   readonly own = new OwnTopics();
   #firstUsers: ((now: number) => void)[] | undefined;
-  readonly #self: PeerSelf;
+  readonly #self: PartSelf;
   readonly #config: DirectoryConfig;
   readonly #sources: TopicsSources;
   readonly #members: Directory["table"];
@@ -89,7 +86,7 @@ export class Topics implements ComparedSet {
   #wasMixed: boolean;
   #endsSincePrune = 0;
 
-  constructor(self: PeerSelf, config: DirectoryConfig, sources: TopicsSources, io: PartIo<TopicsEvent>) {
+  constructor(self: PartSelf, config: DirectoryConfig, sources: TopicsSources, io: PartIo<TopicsEvent>) {
     this.#self = self;
     this.#config = config;
     this.#sources = sources;
@@ -246,7 +243,7 @@ export class Topics implements ComparedSet {
     if (this.versionsFor(neighbor) === undefined) return true;
     for (const page of pages) {
       const isNext = page.id !== this.#self.contact.id && this.#table.isNext(page);
-      const verdict = isNext ? this.#sources.signatures.judge(page) : undefined;
+      const verdict = isNext ? this.#self.signatures.judge(page) : undefined;
       if (verdict === "forged") return false;
       if (verdict === "believed") this.#append(now, page, neighbor);
       else if (!isNext) this.#heard(now, neighbor, page);
@@ -322,7 +319,7 @@ export class Topics implements ComparedSet {
     for (const [index, entries] of chunks.entries()) {
       const place = { version: before + index + 1, isSnapshot: isSnapshot && index === 0 };
       const page = { id: contact.id, epoch, ...place, isLast: index === chunks.length - 1, hasLegacyNeighbor, entries };
-      this.#append(now, this.#sources.signatures.sign<TopicPage>(page));
+      this.#append(now, this.#self.signatures.sign<TopicPage>(page));
     }
   }
 

@@ -14,7 +14,7 @@ import { Pace } from "../../../src/core/pace.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
 import { noSignatures } from "../../../src/core/signatures.js";
 import { relaysTag } from "../../../src/core/undialable.js";
-import { idOf } from "../../support/numbered.js";
+import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
 const { refusedGraceMs, silentGraceMs } = directoryDefaults;
@@ -51,14 +51,13 @@ class Scene {
       accusationsOf: () => [],
     };
     if (hears) for (let now = -suspicionMaxMs; now <= 0; now += 1_000) this.health.heard(now);
-    this.suspicion = new Suspicion(
-      { id: idOf(99), epoch: 5, signatures: noSignatures },
-      directoryDefaults,
-      members,
-      this.health,
-      pace,
-      this.#io.io,
-    );
+    const self = {
+      contact: { id: idOf(99), address: addressOf(99) },
+      epoch: 5,
+      network: "test",
+      signatures: noSignatures,
+    };
+    this.suspicion = new Suspicion(self, directoryDefaults, { members, health: this.health, pace }, this.#io.io);
   }
 
   /** @returns whether it is news */
