@@ -199,6 +199,7 @@ export class Suspicion {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
           if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record });
+          else if (this.#hasLostAccusers(one)) this.found(now, record);
         }
         this.#timer.setBy(Math.min(one.checkAt, one.decideAt));
       }
@@ -273,10 +274,17 @@ export class Suspicion {
    * A few accusers decide: if all observers dialed a slow peer, it would get slower. But while a liar says that peers
    * are gone, each observer checks for itself. The lie may never reach the accused, which then can't refute.
    */
-  #mustCheck(now: number, { accusations }: Case): boolean {
+  #mustCheck(now: number, { accusations, agreedAt, since }: Case): boolean {
     const { observers } = this.#sources.members;
+    // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
+    if (agreedAt === undefined && now - since >= suspicionMaxMs / 2) return true;
     if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
+  }
+
+  /** Nobody passes on the accusation of a peer that has died, so the accused may never get to refute it. */
+  #hasLostAccusers({ accusations, agreedAt }: Case): boolean {
+    return agreedAt === undefined && !accusations.some(({ accuser }) => this.#sources.members.isPresent(accuser));
   }
 
   #nextCheckAt(now: number): number {

@@ -3,8 +3,9 @@
  * sequence of frames. The core sees neither fragments nor their acks.
  */
 
-/** The types of these frames. */
+/** The type of a fragment. */
 export const fragmentCode = 139;
+/** The reader of a fragment answers with this type. */
 export const fragmentAckCode = 142;
 
 /** Smaller frames travel whole. A full batch of small payloads is one of them. */

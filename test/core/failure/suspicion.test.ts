@@ -212,6 +212,23 @@ describe("an accused peer", () => {
     expect(checks()).toBeGreaterThanOrEqual(3);
   });
 
+  test("that one peer of many accuses is checked by this peer before its death", () => {
+    const scene = new Scene(100_000);
+    scene.accuse(by(1, "silent"));
+    scene.run(suspicionMaxMs / 2 - 1);
+    expect(scene.told.map(({ type }) => type)).toEqual(["accused"]);
+    scene.run(suspicionMaxMs);
+    expect(scene.told.map(({ type }) => type).slice(0, 2)).toEqual(["accused", "unclear"]);
+  });
+
+  test("whose only accuser has died is suspected no longer, and costs no check", () => {
+    const scene = new Scene(1_000);
+    scene.accuse(by(1, "silent"));
+    scene.died.push([idOf(1), 0]);
+    scene.run(2 * suspicionMaxMs);
+    expect(scene.told.map(({ type }) => type)).toEqual(["accused", "cleared"]);
+  });
+
   test("has more time when this peer was away itself", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
