@@ -87,12 +87,10 @@ export class MessageBuffer {
   add(message: ReceivedMessage): number {
     const before = this.#lost;
     const bytes = message.payload.length;
-    if (this.#isFull(bytes) || this.isBroken) {
-      if (this.#limits.overflow === "drop-oldest") this.#makeRoom(bytes);
-      else {
-        this.#lost++;
-        return 1;
-      }
+    while (this.#isFull(bytes) || this.isBroken) {
+      this.#lost++;
+      if (this.#limits.overflow !== "drop-oldest") return 1;
+      this.#shiftQueue();
     }
     this.#queue.push(message);
     this.#bytes += bytes;
@@ -136,13 +134,6 @@ export class MessageBuffer {
     if (queued === 0) return false;
     const { bufferMax, bufferMaxBytes } = this.#limits;
     return queued >= bufferMax * this.#scale || this.#bytes + moreBytes > bufferMaxBytes * this.#scale;
-  }
-
-  #makeRoom(moreBytes: number): void {
-    while (this.#isFull(moreBytes)) {
-      this.#shiftQueue();
-      this.#lost++;
-    }
   }
 
   #shiftQueue(): ReceivedMessage {

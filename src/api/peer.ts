@@ -642,7 +642,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   setTags(tags: Tags): void {
     const checked = ownTags(tags, this.#isObserver, this.#maxPauseMs);
     this.#mustBeOpen();
-    this.#runner.call((core, now) => core.setTags(now, checked));
+    this.#runner.call((core, now) => core.setProfile(now, { tags: checked }));
     // The peer's own record causes no event.
     this.#inbox.caller.providers.outdate();
     this.#followers.update();

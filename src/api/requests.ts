@@ -155,12 +155,12 @@ export class Requests {
 
   /** Nobody waits for this reply any more. */
   forget(token: number): void {
-    if (this.#asked.delete(token)) this.#schedule.runner.call((core) => core.forget(token));
+    if (this.#asked.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
   }
 
   /** Takes back a question that still waits for a link. @returns false if its peer may get it */
   withdraw(token: number): boolean {
-    return this.#schedule.runner.call((core) => core.withdraw(token)) && this.#asked.delete(token);
+    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#asked.delete(token);
   }
 
   /** Tells a peer that nobody waits for some calls any more. Not for code that the core has called. */

@@ -1,40 +1,11 @@
 /** What the public API needs from the program that runs a core: the real driver, or a virtual process. */
 import type { Address } from "../core/address.js";
+import type { Core } from "../core/effects.js";
 import type { Entry } from "../core/message.js";
 import type { PeerCore } from "../core/peer-core.js";
 
-/** The part of a core that the API uses. */
-export type PeerRequests = Pick<
-  PeerCore,
-  | "alarms"
-  | "counters"
-  | "forget"
-  | "withdraw"
-  | "inspection"
-  | "isAlone"
-  | "isBusy"
-  | "isCaughtUp"
-  | "isDirectoryKnown"
-  | "isLinkedTo"
-  | "isTransferringWith"
-  | "leave"
-  | "neighbors"
-  | "peer"
-  | "peers"
-  | "prepareLink"
-  | "present"
-  | "publish"
-  | "publishPauseMs"
-  | "restoreEntries"
-  | "retained"
-  | "send"
-  | "setEntry"
-  | "setTags"
-  | "state"
-  | "straight"
-  | "syncBeforeLeaving"
-  | "topics"
->;
+/** A core without the inputs that only its driver may give. */
+export type PeerRequests = Omit<PeerCore, keyof Core<never> | "start" | "work">;
 
 /** A shared map, as its file sees it. Deleted keys have entries too. */
 export interface SavedMap {

@@ -99,7 +99,7 @@ export class NewBatch implements Batch {
   readonly notes: readonly string[] | undefined;
   readonly payloadBytes: number;
   /** Its encoded form, once it is made. A `WeakMap` for that would slow down each collection of garbage. */
-  #bytes: Uint8Array | undefined;
+  bytes: Uint8Array | undefined = undefined;
 
   /** @param contents - at least one; must not change afterwards */
   constructor(head: BatchHead, contents: readonly Content[]) {
@@ -123,14 +123,6 @@ export class NewBatch implements Batch {
     this.topics = topics;
     this.notes = noteBytes === 0 ? undefined : contents.map(({ note }) => note ?? "");
     this.payloadBytes = payloadBytes + noteBytes;
-  }
-
-  get bytes(): Uint8Array | undefined {
-    return this.#bytes;
-  }
-
-  set bytes(bytes: Uint8Array | undefined) {
-    this.#bytes = bytes;
   }
 
   get messages(): readonly Envelope[] {

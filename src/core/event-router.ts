@@ -351,7 +351,7 @@ export class EventRouter {
   #plantTree(now: number): void {
     const { directory, broadcast, straight, self } = this.#parts;
     if (!straight.isSmall || directory.table.present <= smallNetworkMax) return;
-    broadcast.plantTree(now, self.epoch, () => directory.partitions.hasLowestId);
+    broadcast.trees.plant(now, self.epoch, () => directory.partitions.hasLowestId);
   }
 
   #setRelays(now: number, relays: readonly Address[] | undefined): void {

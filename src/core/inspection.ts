@@ -79,7 +79,7 @@ export class Inspection {
   }
 
   trees(now: number): TreeState[] {
-    return this.#parts.broadcast.trees.map((tree) => treeState(now, tree));
+    return Array.from(this.#parts.broadcast.trees.all(), (tree) => treeState(now, tree));
   }
 
   inventory(): EpochState[] {

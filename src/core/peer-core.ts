@@ -31,7 +31,8 @@ import {
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
 import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
-import type { PeerRecord, PeerState, Tags } from "./record.js";
+import type { PeerProfile, PeerRecord, PeerState } from "./record.js";
+import type { Questions } from "./session/questions.js";
 import type { DirectRequest, Sessions } from "./session/sessions.js";
 import { feedNonceMin } from "./state/feed.js";
 import type { EntryRequest } from "./state/replica.js";
@@ -48,12 +49,6 @@ interface LinkUser {
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void;
 }
-
-/** The part of the table of topics that the API uses. */
-export type TopicsOfCore = Pick<
-  Topics,
-  "announce" | "isBehind" | "isLegacy" | "isMixed" | "knowsPeers" | "of" | "onChange" | "own" | "poll" | "refreshOnce"
->;
 
 /** Limit for messages that wait for their publisher's record. If it is reached, all are dropped, and repaired later. */
 const earlyMaxBytes = 4_194_304;
@@ -184,9 +179,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** The caller no longer waits for the answer to this question. */
-  forget(token: number): void {
-    this.#parts.sessions.forget(token);
+  /** The open questions. Ending one is no input. */
+  get questions(): Pick<Questions, "delete" | "withdraw"> {
+    return this.#parts.sessions.context.questions;
   }
 
   /** See {@link CatchUp.repeat}. */
@@ -196,18 +191,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.catchUp.repeat(now, origins);
   }
 
-  /** See {@link Sessions.withdraw}. */
-  withdraw(token: number): boolean {
-    return this.#parts.sessions.withdraw(token);
-  }
-
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
   get straight(): Pick<StraightWay, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
     return this.#parts.straight;
   }
 
   /** Who serves what. The methods that take the time are inputs, but emit nothing. */
-  get topics(): TopicsOfCore {
+  get topics(): Topics {
     return this.#parts.topics;
   }
 
@@ -287,15 +277,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.peer(id);
   }
 
-  /** Changes this peer's tags. The caller checks them. */
-  setTags(now: number, tags: Tags): void {
-    this.#parts.directory.change(now, { tags });
-    this.#router.drain(now);
-  }
-
-  /** Changes the secrets that this peer accepts: see {@link PeerSelf.secrets}. */
-  setSecrets(now: number, secrets: readonly string[]): void {
-    this.#parts.directory.change(now, { secrets });
+  /** Changes this peer's tags, or the secrets that it accepts. The caller checks them. */
+  setProfile(now: number, changes: Partial<PeerProfile>): void {
+    this.#parts.directory.change(now, changes);
     this.#router.drain(now);
   }
 
@@ -467,10 +451,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
    * batch waits for it.
    */
   #take(now: number, neighbor: Neighbor, message: NativeGossip | Repair): void {
-    const { history, classic, own, signatures, directory, config } = this.#parts;
+    const { history, classic, own, self, directory, config } = this.#parts;
     const { batch } = message;
     if (!history.has(batch) && !classic.isText(batch)) {
-      const verdict = signatures.judge(batch);
+      const verdict = self.signatures.judge(batch);
       if (verdict === "forged") this.#router.drop(now, neighbor, "misbehaved");
       if (verdict !== "believed" || own.isImpersonated(now, batch)) return;
       if (config.directory.directory === "full" && directory.table.get(batch.origin) === undefined) {

@@ -35,12 +35,12 @@ import { Registration, type RegistrationEvent } from "./membership/registration.
 import { Relays, type RelaysEvent } from "./membership/relays.js";
 import { type Message, peerCapabilities, topicsCapability } from "./message.js";
 import { Pace, Stillness, smallNetworkMax } from "./pace.js";
-import type { PartIo } from "./part.js";
+import type { PartIo, PartSelf } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
 import type { PeerState } from "./record.js";
 import { type SessionEvent, Sessions } from "./session/sessions.js";
-import { noSignatures, type Signatures } from "./signatures.js";
+import { noSignatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
 import { type StraightEvent, StraightWay } from "./straight/straight.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
@@ -133,8 +133,7 @@ export class PeerParts {
   readonly registration: Registration;
   readonly publisher: Publisher;
   /** All parts share its contact, and so follow a change of the address. */
-  readonly self: PeerSelf & { readonly contact: { address: Address } };
-  readonly signatures: Signatures;
+  readonly self: PartSelf & { readonly contact: { address: Address } };
   readonly config: PeerConfig;
   readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
   readonly states = new PeerStates(this);
@@ -147,7 +146,6 @@ export class PeerParts {
     const signatures = given.signatures ?? noSignatures;
     const self = { ...given, contact: { ...given.contact }, signatures };
     this.self = self;
-    this.signatures = signatures;
     this.config = config;
     this.effects = effects;
     // Logs count only behind their records, so a peer without the whole directory can pass none on.
@@ -160,7 +158,7 @@ export class PeerParts {
       (now, gap) => this.gaps.tell(now, gap),
       (now, retained, isLast) => this.watermarks.dropped(now, retained, isLast),
     );
-    this.own = new OwnEpoch(self, this.signatures, this.history);
+    this.own = new OwnEpoch(self, this.history);
     this.sequencer = new Sequencer(
       config.history,
       this.history,
@@ -191,7 +189,7 @@ export class PeerParts {
       ({ link }) => links.isTransferringOn(link),
     );
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, this.pace, io);
-    this.serve = new Serve(history, io, this.signatures);
+    this.serve = new Serve(history, io, signatures);
     this.gaps = new Gaps(config.reconcile, history, fetch, io);
     const isCaughtUp = () => this.catchUp.isDone;
     this.inventory = new Inventory({ history, fetch, gaps: this.gaps, isCaughtUp }, io);
@@ -203,7 +201,7 @@ export class PeerParts {
       {
         ...past,
         collectHeld: (now, end) =>
-          this.straight.collectHeld(now, (then) => emit(then, { type: "held-collected", end })),
+          this.straight.rounds.collectHeld(now, (then) => emit(then, { type: "held-collected", end })),
       },
       io,
     );
@@ -255,8 +253,7 @@ export class PeerParts {
     this.dialability = new Dialability(self, self.testsAddress ?? false, { ...dialing, anyRelay }, io);
     const { topics } = this;
     const { maxPayloadBytes } = config;
-    const neighbors = () => this.neighbors;
-    this.sessions = new Sessions(self, { links, members, topics, signatures, neighbors, maxPayloadBytes }, io);
+    this.sessions = new Sessions(self, { links, members, topics, maxPayloadBytes }, io);
     this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);
     this.straight = new StraightWay(
       config,
@@ -264,7 +261,8 @@ export class PeerParts {
         sessions: this.sessions,
         keepalive: this.keepalive,
         isDirectoryKnown,
-        chooseTree: (now) => this.broadcast.chooseTree(now, epoch),
+        // Soon all batches will go straight, so no tree grows for these.
+        chooseTree: (now) => this.broadcast.trees.choose(now, epoch, false).id,
       },
       io,
     );
@@ -273,7 +271,7 @@ export class PeerParts {
     const isLarge = () => this.holdsAll && members.present > smallNetworkMax;
     this.publisher = new Publisher(
       config.publish,
-      { own, broadcast, straight, keepalive, links, isAlone, isLarge },
+      { own, broadcast, treeDelay: fetch.treeDelay, straight, keepalive, links, isAlone, isLarge },
       io,
     );
     this.registration = new Registration(self, io);
@@ -283,7 +281,7 @@ export class PeerParts {
       {
         answerTo: (now, message) => this.states.answer(now, message),
         isWaitingForSeeds: () => !this.registration.isSettled,
-        usesOf: (now, neighbor) => this.broadcast.usesOf(now, neighbor),
+        usesOf: (now, neighbor) => this.broadcast.trees.usesOf(now, neighbor),
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),
         knowsAll: this.holdsAll,

@@ -164,7 +164,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     },
   );
   if (security !== undefined) {
-    security.onMarks = () => driver.call((core, at) => core.setSecrets(at, security.secrets));
+    security.onMarks = () => driver.call((core, at) => core.setProfile(at, { secrets: security.secrets }));
     security.onTrouble = (event) => inbox.notify(event);
   }
   const { id } = driver.core.self.contact;

@@ -28,6 +28,7 @@ export class CoreStandIn implements PeerRequests {
   tags: Tags = {};
   hasLeft = false;
   isAlone = false;
+  questions = { delete() {}, withdraw: () => false };
   alarms = {} as PeerRequests["alarms"];
   topics = { onChange() {}, announce() {}, own: { withdraw: () => false } };
   straight = { subscribed() {}, unsubscribed() {}, tellAll() {}, drain: () => 0 };
@@ -44,8 +45,6 @@ export class CoreStandIn implements PeerRequests {
   send(_now: number, request: DirectRequest): void {
     this.sent.push(request);
   }
-
-  forget(): void {}
 
   setEntry(): undefined {}
 
@@ -68,7 +67,7 @@ export class CoreStandIn implements PeerRequests {
     return this.peerStates.find((state) => state.id === wanted);
   }
 
-  setTags(_now: number, tags: Tags): void {
+  setProfile(_now: number, { tags }: { tags: Tags }): void {
     this.tags = tags;
   }
 

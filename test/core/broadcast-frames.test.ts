@@ -190,7 +190,7 @@ describe("announcements", () => {
     ihave(30_000, 1, ...entries, entry(9, 7, { count: most }), entry(9, most - 1, { count: 3 }));
     const asked = runTo(30_300).filter(({ message }) => message.type === "want");
     expect(asked.length).toBeLessThanOrEqual(entries.length + 2);
-    expect(broadcast.trees.length).toBeLessThanOrEqual(treesMax);
+    expect([...broadcast.trees.all()].length).toBeLessThanOrEqual(treesMax);
   });
 });
 
@@ -292,7 +292,7 @@ describe("trees", () => {
     const { beacons, broadcast, gossip, take } = peerWith(2);
     gossip(1, 0, 9_999, 1, batch(9_999, 1));
     for (let root = 1; root <= 3_000; root++) beacons(5, 0, beacon(root));
-    expect(broadcast.trees.length).toBe(treesMax);
+    expect([...broadcast.trees.all()].length).toBe(treesMax);
     take();
   });
 });

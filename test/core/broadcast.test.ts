@@ -28,7 +28,7 @@ describe("the broadcast", () => {
       const origin = forest.random.below(60);
       expect(forest.lacking(forest.publish(origin), origin)).toBe(0);
     }
-    expect(forest.peers[0]!.core.broadcast.trees.length).toBeLessThan(30);
+    expect([...forest.peers[0]!.core.broadcast.trees.all()].length).toBeLessThan(30);
     expect((forest.duplicates - before) / (50 * 59)).toBeLessThan(0.1);
   });
 
@@ -52,7 +52,7 @@ describe("the broadcast", () => {
       for (let more = 0; more < 15; more++) forest.publish(origin, { runMs: 1 });
       expect(forest.lacking(forest.publish(origin), origin)).toBe(0);
     }
-    expect(forest.peers[0]!.core.broadcast.trees.length).toBeGreaterThan(5);
+    expect([...forest.peers[0]!.core.broadcast.trees.all()].length).toBeGreaterThan(5);
     expect(forest.duplicates - before).toBeLessThan(0.0075 * 80 * 149);
   });
 
@@ -61,7 +61,7 @@ describe("the broadcast", () => {
     forest.publish(0, { runMs: 10_000 });
     const before = forest.sent("beacons");
     for (let origin = 1; origin <= 25; origin++) expect(forest.lacking(forest.publish(origin), origin)).toBe(0);
-    expect([forest.peers[0]!.core.broadcast.trees.length, forest.sent("beacons")]).toEqual([1, before]);
+    expect([[...forest.peers[0]!.core.broadcast.trees.all()].length, forest.sent("beacons")]).toEqual([1, before]);
   });
 
   seededRuns("keeps its trees whole under a busy stream: nothing is fetched, hardly a copy sent", 3, (randomSeed) => {

@@ -25,12 +25,13 @@ const all = [0, 1, 2].map((slot) => neighborOf(slot, (100 + slot) as LinkId));
 function scene(config: Partial<PublishConfig> = {}): Scene {
   const log: string[] = [];
   const world = { slots: [0, 1], isAlone: false, hasRoom: true, log } as unknown as Scene;
-  const neighbors = () => world.slots.map((slot) => all[slot]!);
+  const neighbors = () => world.slots.map((slot) => Object.assign(all[slot]!, { isCongested: !world.hasRoom }));
   let seq = 0;
   const { io, run } = partIo<PublisherEvent>((_now, event) => {
     if (event.type === "publish-failed") log.push(`failed ${event.token} ${event.code}`);
     else log.push(`published ${event.token} #${event.batch.seq} to ${event.neighbors}`);
   });
+  Object.defineProperty(io, "neighbors", { get: neighbors });
   const publisher = new Publisher(
     { ...publishDefaults, ...config },
     {
@@ -40,12 +41,6 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
         has: ({ origin }) => origin === ("0" as PeerId),
       },
       broadcast: {
-        get neighbors() {
-          return neighbors();
-        },
-        get hasRoom() {
-          return world.hasRoom;
-        },
         publish(_now, batch) {
           log.push(`spread #${batch.seq}`);
           return neighbors();
@@ -55,7 +50,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
       },
       straight: {
         uplink: new Uplink(5),
-        hasRoom: () => true,
+        dispatch: { hasRoom: () => true },
         publish: () => undefined,
         publishUnretained: () => 0,
       },

@@ -74,8 +74,6 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
   const [lost, next] = [{ slot: 0 }, { slot: 1 }] as Neighbor[];
   const resent: unknown[] = [];
   const broadcast = {
-    neighbors: [next!],
-    hasRoom: true,
     publish: () => [lost!],
     keep() {},
     resend: (_now: number, _to: Neighbor, batch: Batch) => void resent.push(numberOf(batch)),
@@ -85,11 +83,16 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
   const parts = {
     own,
     broadcast,
-    straight: { hasRoom: () => true, publish: () => undefined, publishUnretained: () => 0, uplink: new Uplink(5) },
+    straight: {
+      dispatch: { hasRoom: () => true },
+      publish: () => undefined,
+      publishUnretained: () => 0,
+      uplink: new Uplink(5),
+    },
     keepalive: { request() {} },
     isAlone: () => false,
   };
-  const publisher = new Publisher(publishDefaults, parts, { timers: new Timers() } as never);
+  const publisher = new Publisher(publishDefaults, parts, { timers: new Timers(), neighbors: [next] } as never);
   await add(history, numbers, (batch) => {
     latest = batch;
     publisher.publish(0, { token: batch.seq, contents: [], allowAlone: false });

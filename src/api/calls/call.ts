@@ -76,9 +76,10 @@ export abstract class Call<Result> implements Asked {
   protected readonly sources: CallSources;
   /** The provider that has the open question. */
   protected provider: Provider | undefined;
+  /** That of the open question. */
+  protected token = 0;
   protected isSettled = false;
   #resolve!: (result: Result | PromiseLike<never>) => void;
-  #token = 0;
   #stopTimer: (() => void) | undefined;
   #stopWatching: (() => void) | undefined;
 
@@ -108,13 +109,8 @@ export abstract class Call<Result> implements Asked {
   /** Gives up the open question. Not for code that the core has called. */
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
-    this.sources.requests.forget(this.#token);
+    this.sources.requests.forget(this.token);
     if (!provider.isMute) this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call });
-  }
-
-  /** Takes back the open question, unless it may have left this process. Not for code that the core has called. */
-  protected withdraw(): boolean {
-    return this.sources.requests.withdraw(this.#token);
   }
 
   /** Starts the time limit. The signal must not have fired yet. */
@@ -131,7 +127,7 @@ export abstract class Call<Result> implements Asked {
   protected send(provider: Provider, content: Content, flow?: "job"): void {
     this.provider = provider;
     provider.wasCalled = true;
-    this.#token = this.sources.requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, this, flow);
+    this.token = this.sources.requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, this, flow);
   }
 
   protected succeed(result: Result): void {

@@ -1,8 +1,8 @@
 /** The peers that may take this peer's requests and jobs. The table of topics says what each of them offers. */
 import type { PeerId } from "../../core/identity.js";
-import type { TopicsOfCore } from "../../core/peer-core.js";
 import { setRecent } from "../../core/recent.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
+import type { Topics } from "../../core/topics/topics.js";
 import type { NativePeerState } from "../peer-choice.js";
 import type { Requests } from "../requests.js";
 import type { Schedule } from "../schedule.js";
@@ -61,7 +61,7 @@ export class Provider {
 export interface ProviderSources {
   readonly schedule: Schedule;
   readonly requests: Requests;
-  readonly topics: TopicsOfCore;
+  readonly topics: Topics;
   readonly ownOffers: Offers;
   /** Whether calls wait for a provider. */
   isWaiting(): boolean;

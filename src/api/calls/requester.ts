@@ -144,7 +144,7 @@ export class Request extends Call<Answer | AnswerStream> {
         // It comes from the application's `where`.
         this.fail(error);
       }
-      if (this.isSettled || !this.withdraw()) return;
+      if (this.isSettled || !this.sources.requests.withdraw(this.token)) return;
       provider.busy--;
       this.provider = undefined;
       this.#needsLink = true;

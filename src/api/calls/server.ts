@@ -2,9 +2,9 @@
 import type { Batch } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
 import { epochKey, type TopicRole } from "../../core/message.js";
-import type { TopicsOfCore } from "../../core/peer-core.js";
 import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
+import type { Topics } from "../../core/topics/topics.js";
 import { closedError, HearsayError } from "../errors.js";
 import { json } from "../payload.js";
 import { isBroad } from "../topic.js";
@@ -29,7 +29,7 @@ import { WorkerSlots } from "./worker-slots.js";
 /** What the server needs of its peer. */
 export interface ServerSources extends RunSources {
   readonly id: PeerId;
-  readonly table: TopicsOfCore;
+  readonly table: Topics;
   /** The responders or workers have changed. */
   changed(): void;
   subscribes(topic: string): boolean;

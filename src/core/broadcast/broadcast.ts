@@ -17,8 +17,7 @@ import type { PartIo } from "../part.js";
 import { intersect, subtract } from "../ranges.js";
 import type { Timer } from "../timers.js";
 import { Announcements } from "./announcements.js";
-import type { Tree } from "./trees.js";
-import { Trees } from "./trees.js";
+import { type Tree, Trees } from "./trees.js";
 
 /** Events of the broadcast. */
 export type BroadcastEvent =
@@ -32,10 +31,10 @@ const inquiriesMax = 3;
 
 /** One peer's part in the broadcast. */
 export class Broadcast {
+  readonly trees: Trees;
   readonly #history: History;
   readonly #io: PartIo<BroadcastEvent>;
   readonly #inquiryTimer: Timer;
-  readonly #trees: Trees;
   readonly #announcements: Announcements;
   readonly #fetch: Fetch;
   /** How many more times neighbors are asked for missing messages. */
@@ -53,7 +52,7 @@ export class Broadcast {
     this.#history = history;
     this.#fetch = fetch;
     this.#io = io;
-    this.#trees = new Trees(self, io);
+    this.trees = new Trees(self, io);
     const jitter = Number.parseInt(self.slice(-2), 16) / 255;
     this.#announcements = new Announcements(config, pace, jitter, io.timers, (now) => {
       for (const neighbor of this.#announcements.due(now)) this.#flush(neighbor);
@@ -62,25 +61,9 @@ export class Broadcast {
     this.#inquiryTimer = io.timers.add("ask-for-announcements", (now) => this.#inquire(now));
   }
 
-  /** Ordered by slot. */
-  get neighbors(): readonly Neighbor[] {
-    return this.#io.neighbors;
-  }
-
-  /** Whether any neighbor's link is free for a message. */
-  get hasRoom(): boolean {
-    for (const neighbor of this.#io.neighbors) if (!neighbor.isCongested) return true;
-    return false;
-  }
-
-  /** All trees that this peer knows, in no particular order. */
-  get trees(): readonly Readonly<Tree>[] {
-    return [...this.#trees.all()];
-  }
-
   neighborUp(neighbor: Neighbor): void {
     this.#announcements.neighborUp(neighbor);
-    this.#trees.neighborUp(neighbor);
+    this.trees.neighborUp(neighbor);
   }
 
   /**
@@ -90,11 +73,11 @@ export class Broadcast {
   neighborDown(now: number, neighbor: Neighbor): void {
     this.#announcements.neighborDown(neighbor);
     this.#fetch.neighborDown(now, neighbor);
-    this.#trees.neighborDown(now, neighbor);
+    this.trees.neighborDown(now, neighbor);
     this.#announcements.unrest(now);
     // Ask for messages that were under way. Neighbors answer an `ihave`, even an empty one, with what it lacks.
     // Without any tree, nothing depended on that neighbor, so once is enough.
-    this.#inquiriesLeft = this.trees.length === 0 ? 1 : inquiriesMax + 1;
+    this.#inquiriesLeft = [...this.trees.all()].length === 0 ? 1 : inquiriesMax + 1;
     this.#inquire(now);
   }
 
@@ -106,38 +89,16 @@ export class Broadcast {
     this.#inquiryTimer.set(this.#inquiriesLeft === 0 ? Number.POSITIVE_INFINITY : now + waits * this.#fetch.waitMs);
   }
 
-  /** See {@link TreeDelay.delayMs}. */
-  treeDelayMs(now: number): number {
-    return this.#fetch.treeDelay.delayMs(now);
-  }
-
-  /** How many trees in use would need a repair without this neighbor. */
-  usesOf(now: number, neighbor: Neighbor): number {
-    return this.#trees.usesOf(now, neighbor);
-  }
-
   /** Spreads a batch of this peer. @returns the neighbors that it was sent to */
   publish(now: number, batch: Batch): readonly Neighbor[] {
-    this.#history.add(now, batch, 0, -1);
-    const sentTo = this.#spread(now, this.#trees.choose(now, batch.epoch), batch, 0);
-    this.#io.emit(now, { type: "delivered", batch, round: 0, arrivedAt: now });
-    return sentTo;
+    this.keep(now, batch);
+    return this.#spread(now, this.trees.choose(now, batch.epoch), batch, 0);
   }
 
-  /** Keeps a batch of this peer that has gone straight to all others. */
+  /** Keeps a batch of this peer, whichever way it takes. */
   keep(now: number, batch: Batch): void {
     this.#history.add(now, batch, 0, -1);
     this.#io.emit(now, { type: "delivered", batch, round: 0, arrivedAt: now });
-  }
-
-  /** See {@link Trees.plant}. */
-  plantTree(now: number, epoch: number, isChosen: () => boolean): void {
-    this.#trees.plant(now, epoch, isChosen);
-  }
-
-  /** The root of the tree for a batch that goes straight to most peers. Soon it will to all, so no tree grows for that. */
-  chooseTree(now: number, epoch: number): PeerId {
-    return this.#trees.choose(now, epoch, false).id;
   }
 
   /** Passes a batch that went straight on to the neighbors that did not get it so. One from a tree has gone on already. */
@@ -145,7 +106,7 @@ export class Broadcast {
     const lacking = this.#io.neighbors.filter(({ contact, epoch }) => isFor(contact.id, epoch));
     const kept = lacking.length === 0 ? undefined : this.#history.get(id);
     if (kept === undefined || kept.from >= 0) return;
-    const tree = this.#trees.use(now, root);
+    const tree = this.trees.use(now, root);
     // If the root has the batch, it reaches every peer from above.
     const spared = tree.epoch === 0 || isFor(root, tree.epoch) ? undefined : tree.parent;
     const holders = this.#io.neighbors.filter((neighbor) => !lacking.includes(neighbor));
@@ -182,13 +143,13 @@ export class Broadcast {
         this.#announced(now, neighbor, message.entries);
         break;
       case "beacons":
-        this.#trees.offered(now, neighbor, message.beacons);
+        this.trees.offered(now, neighbor, message.beacons);
         break;
       case "graft":
         this.#graft(now, neighbor, message.tree);
         break;
       case "prune":
-        this.#trees.pruned(now, neighbor, message.tree);
+        this.trees.pruned(now, neighbor, message.tree);
         break;
     }
   }
@@ -200,10 +161,10 @@ export class Broadcast {
       return;
     }
     const expected = this.#fetch.arrived(now, neighbor, batch);
-    this.#trees.othersPublished();
+    this.trees.othersPublished();
     this.#io.emit(now, { type: "delivered", batch, round, arrivedAt: now - ageMs });
     if (expected?.isAsked && expected.tree !== untreed) {
-      this.#spread(now, this.#trees.use(now, expected.tree), batch, round, neighbor, expected);
+      this.#spread(now, this.trees.use(now, expected.tree), batch, round, neighbor, expected);
     } else {
       const lacking = this.#io.neighbors.filter((other) => other !== neighbor && !expected?.holders.includes(other));
       this.#announce(now, lacking, batch, untreed);
@@ -213,18 +174,18 @@ export class Broadcast {
   }
 
   #gossip(now: number, neighbor: Neighbor, { tree: id, round, batch }: NativeGossip): void {
-    const tree = this.#trees.use(now, id);
+    const tree = this.trees.use(now, id);
     this.#fetch.treeDelay.arrived(now, batch);
     if (!this.#history.add(now, batch, round, neighbor.slot)) {
       this.#io.emit(now, { type: "duplicate" });
       const slot = this.#history.from(batch);
       const from = this.#io.neighbors.find((other) => other.slot === slot);
-      this.#trees.heardTwice(now, tree, neighbor, from);
+      this.trees.heardTwice(now, tree, neighbor, from);
       return;
     }
-    this.#trees.heard(now, tree, neighbor);
-    if (batch.origin === id) this.#trees.heardRoot(now, tree, neighbor, batch.epoch);
-    this.#trees.othersPublished();
+    this.trees.heard(now, tree, neighbor);
+    if (batch.origin === id) this.trees.heardRoot(now, tree, neighbor, batch.epoch);
+    this.trees.othersPublished();
     const expected = this.#fetch.arrived(now, neighbor, batch);
     this.#io.emit(now, { type: "delivered", batch, round, arrivedAt: expected?.knownSince ?? now });
     this.#spread(now, tree, batch, round, neighbor, expected);
@@ -290,7 +251,7 @@ export class Broadcast {
    * itself: it has passed there before the link joined the tree.
    */
   #hasBypassed(tree: PeerId, announcer: Neighbor): boolean {
-    return this.#io.timers.isOverloaded && this.#trees.isEager(tree, announcer);
+    return this.#io.timers.isOverloaded && this.trees.isEager(tree, announcer);
   }
 
   /** Asks for batches that have not arrived, and repairs the trees on which they should have come. */
@@ -298,10 +259,10 @@ export class Broadcast {
     const grafted = new Set<PeerId>();
     for (const { neighbor, origin, epoch, seqs, tree: id, knownSince } of this.#fetch.takeDue(now)) {
       const needsNoGraft = id === untreed || grafted.has(id) || this.#hasBypassed(id, neighbor);
-      const tree = needsNoGraft ? undefined : this.#trees.use(now, id);
-      if (tree !== undefined && this.#trees.isBroken(now, tree, knownSince)) {
+      const tree = needsNoGraft ? undefined : this.trees.use(now, id);
+      if (tree !== undefined && this.trees.isBroken(now, tree, knownSince)) {
         grafted.add(id);
-        this.#trees.graft(now, tree, neighbor);
+        this.trees.graft(now, tree, neighbor);
         this.#announcements.unrest(now);
       }
       this.#io.send(neighbor.link, { type: "want", origin, epoch, seqs });
@@ -309,8 +270,8 @@ export class Broadcast {
   }
 
   #graft(now: number, neighbor: Neighbor, id: PeerId | undefined): void {
-    if (id === undefined) this.#trees.graftedAll(now, neighbor);
-    else this.#trees.grafted(now, [this.#trees.use(now, id)], neighbor);
+    if (id === undefined) this.trees.graftedAll(now, neighbor);
+    else this.trees.grafted(now, [this.trees.use(now, id)], neighbor);
     // Its former parent may be seconds behind this peer, and will not send what lies between.
     if (this.#io.timers.isOverloaded) this.#flush(neighbor);
   }

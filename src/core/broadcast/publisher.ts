@@ -10,13 +10,13 @@
 import { type Batch, type Content, lastOfBatch, type MessageId, NewBatch, unretainedSeqMin } from "../batch.js";
 import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
+import type { TreeDelay } from "../history/tree-delay.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
-import type { PartIo } from "../part.js";
-import type { PeerEventOf, PeerSelf, PublishFailure } from "../peer-events.js";
+import type { PartIo, PartSelf } from "../part.js";
+import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import { Queue } from "../queue.js";
-import type { Signatures } from "../signatures.js";
 import type { StraightWay } from "../straight/straight.js";
 import { lateMs, never, overloadFactor, type Timer } from "../timers.js";
 import type { Broadcast } from "./broadcast.js";
@@ -51,8 +51,9 @@ export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 /** The parts that the publisher uses. */
 export interface PublisherParts {
   readonly own: Pick<OwnEpoch, "next" | "has">;
-  readonly broadcast: Pick<Broadcast, "neighbors" | "hasRoom" | "publish" | "keep" | "resend" | "treeDelayMs">;
-  readonly straight: Pick<StraightWay, "hasRoom" | "publish" | "publishUnretained" | "uplink">;
+  readonly broadcast: Pick<Broadcast, "publish" | "keep" | "resend">;
+  readonly treeDelay: TreeDelay;
+  readonly straight: Pick<StraightWay, "dispatch" | "publish" | "publishUnretained" | "uplink">;
   readonly keepalive: Pick<Keepalive, "queueingDelayMs" | "request">;
   readonly links: Pick<StandingLinks, "progressAt">;
   /** Whether there is no other peer. */
@@ -144,7 +145,7 @@ export class Publisher {
     const count = this.#waitingCount;
     if (this.#hasLeft) this.#fail(now, token, "left");
     else if (count === 0 && this.#mayGo(now, waiting)) this.#go(now, waiting);
-    else if (count === 0 && this.#parts.broadcast.neighbors.length === 0 && this.#parts.isAlone()) {
+    else if (count === 0 && this.#io.neighbors.length === 0 && this.#parts.isAlone()) {
       this.#fail(now, token, "alone");
     } else if (count >= waitingMax || this.#waitingBytes + bytes > Math.max(waitingMaxBytes, bytes)) {
       this.#fail(now, token, "busy", `${count} ${texts.busy}`);
@@ -162,8 +163,8 @@ export class Publisher {
    */
   pauseMs(now: number): number {
     if (!this.#io.timers.isOverloaded || !this.#parts.isLarge()) return 0;
-    const { keepalive, broadcast } = this.#parts;
-    const hopMs = Math.max(keepalive.queueingDelayMs(now), broadcast.treeDelayMs(now) / hopsMean);
+    const { keepalive, treeDelay } = this.#parts;
+    const hopMs = Math.max(keepalive.queueingDelayMs(now), treeDelay.delayMs(now) / hopsMean);
     const leftMs = this.#sentAt + Math.min(pauseMaxMs, pausePerDelay * (hopMs - targetDelayMs)) - now;
     // The queues may be gone much sooner, so the caller asks again.
     return Math.max(0, Math.min(leftMs, lateMs));
@@ -183,7 +184,7 @@ export class Publisher {
     }
     // While other batches are open, the timer may be too early, which does no harm.
     if (this.#sent.size === 0) this.#setTimer();
-    this.#drain(now);
+    this.roomMade(now);
   }
 
   /** A peer has a batch that went straight to `readers` peers. */
@@ -211,7 +212,7 @@ export class Publisher {
   /** A new neighbor gets the batches that no other neighbor may have. */
   neighborUp(now: number): void {
     this.#resendOrphans(now);
-    this.#drain(now);
+    this.roomMade(now);
   }
 
   /** A neighbor is gone. Batches that only it may have are sent again. */
@@ -228,7 +229,7 @@ export class Publisher {
 
   /** There may be room for waiting messages. */
   roomMade(now: number): void {
-    this.#drain(now);
+    while (this.#waiting.first !== undefined && this.#mayGo(now, this.#waiting.first)) this.#go(now, this.#takeFirst());
   }
 
   /** There is no other peer. Waiting requests fail, unless they allow that. */
@@ -268,7 +269,7 @@ export class Publisher {
     if (this.#patientUntil <= now) this.#failOverdue(now, now - extraMs);
     if (extraMs > 0) this.#patientUntil = Math.max(this.#patientUntil, now + lateMs);
     this.#setTimer();
-    this.#drain(now);
+    this.roomMade(now);
   }
 
   /** If a neighbor has not acknowledged a batch in time, asks the other holders. */
@@ -307,7 +308,7 @@ export class Publisher {
   }
 
   #failOverdue(now: number, dueBy: number): void {
-    const code = this.#parts.broadcast.neighbors.length === 0 ? "alone" : "timeout";
+    const code = this.#io.neighbors.length === 0 ? "alone" : "timeout";
     while (this.#waiting.first !== undefined && this.#waiting.first.deadline <= dueBy) {
       const waiting = this.#takeFirst();
       if (waiting.request.allowAlone) this.#go(now, waiting);
@@ -324,16 +325,12 @@ export class Publisher {
 
   #mayGo(now: number, { request, bytes }: Waiting): boolean {
     const { windowMax, windowMaxBytes } = this.#config;
-    const { neighbors, hasRoom } = this.#parts.broadcast;
+    const { neighbors } = this.#io;
     if (neighbors.length === 0) return request.allowAlone;
-    if (!this.#parts.straight.hasRoom(now)) return false;
+    if (!this.#parts.straight.dispatch.hasRoom(now)) return false;
     if (request.retain === false) return true;
     const { size } = this.#sent;
-    return hasRoom && size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
-  }
-
-  #drain(now: number): void {
-    while (this.#waiting.first !== undefined && this.#mayGo(now, this.#waiting.first)) this.#go(now, this.#takeFirst());
+    return neighbors.some(hasRoom) && size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
   }
 
   #takeFirst(): Waiting {
@@ -363,7 +360,7 @@ export class Publisher {
     const readers = straight.publish(now, batch, ack || isHalfFull);
     if (readers !== undefined) broadcast.keep(now, batch);
     const holders = readers === undefined ? this.#gossip(now, batch) : [];
-    const isAlone = broadcast.neighbors.length === 0;
+    const isAlone = this.#io.neighbors.length === 0;
     if (isAlone || !ack) {
       const neighbors = isAlone ? 0 : Math.max(1, readers ?? holders.length);
       this.#io.emit(now, { type: "published", token: request.token, batch, neighbors });
@@ -398,7 +395,7 @@ export class Publisher {
   /** Sends a batch on a tree. Over a narrow uplink only one neighbor gets it, and announces it. @returns its holders */
   #gossip(now: number, batch: Batch): readonly Neighbor[] {
     const { broadcast, straight } = this.#parts;
-    const neighbor = this.#lastTaker ?? broadcast.neighbors[0];
+    const neighbor = this.#lastTaker ?? this.#io.neighbors[0];
     if (neighbor === undefined || !straight.uplink.isNarrow(now)) return broadcast.publish(now, batch);
     broadcast.keep(now, batch);
     broadcast.resend(now, neighbor, batch);
@@ -424,14 +421,14 @@ export class Publisher {
   }
 
   #resendOrphans(now: number): void {
-    if (this.#parts.broadcast.neighbors.length === 0) return;
+    if (this.#io.neighbors.length === 0) return;
     const orphans = [...this.#sent.values()].filter(({ holders, resendAt }) => holders.length === 0 && now >= resendAt);
     for (const sent of orphans) this.#resend(now, sent);
   }
 
   /** Sends a batch to any neighbor: the tree has no link to send on, or it broke. */
   #resend(now: number, sent: Sent): void {
-    const neighbor = this.#parts.broadcast.neighbors[0]!;
+    const neighbor = this.#io.neighbors[0]!;
     sent.neighbors = 1;
     this.#parts.broadcast.resend(now, neighbor, sent.batch);
     this.#markAnew(now, sent, neighbor);
@@ -460,6 +457,8 @@ export class Publisher {
   }
 }
 
+const hasRoom = (neighbor: Neighbor): boolean => !neighbor.isCongested;
+
 const texts = {
   left: "the peer has left the network",
   alone: "no other Hearsay peer was found: start one, or check the addresses of seeds and peers",
@@ -474,17 +473,13 @@ const skippedMax = 1_000;
 
 /** Numbers this process's messages, and notices forged ones: without signatures, members can use another's name. */
 export class OwnEpoch {
-  readonly #self: PeerSelf;
-  readonly #signatures: Signatures;
-  readonly #epoch: number;
+  readonly #self: PartSelf;
   readonly #history: History;
   #seq = 0;
   #unretainedSeq = unretainedSeqMin;
 
-  constructor(self: PeerSelf, signatures: Signatures, history: History) {
+  constructor(self: PartSelf, history: History) {
     this.#self = self;
-    this.#signatures = signatures;
-    this.#epoch = self.epoch;
     this.#history = history;
   }
 
@@ -498,12 +493,12 @@ export class OwnEpoch {
     }
     const batch = new NewBatch({ origin, epoch, seq: this.#seq + 1, publishedAt, address }, contents);
     this.#seq += contents.length;
-    return this.#signatures.sign(batch);
+    return this.#self.signatures.sign(batch);
   }
 
   /** Whether this process published the message, as far as its id tells. */
   has({ origin, epoch }: MessageId): boolean {
-    return epoch === this.#epoch && origin === this.#self.contact.id;
+    return epoch === this.#self.epoch && origin === this.#self.contact.id;
   }
 
   /** Whether a batch claims to be from this process, but is not. Its numbers are skipped, unless they are far ahead. */

@@ -17,6 +17,7 @@ import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import type { Gap } from "../peer-events.js";
 import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../ranges.js";
+import { setRecent } from "../recent.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
 import { type Timer, Timers } from "../timers.js";
 import { Reserve, reserveMs } from "./reserve.js";
@@ -373,19 +374,15 @@ export class History {
   #limitEpochs(now: number, logs: EpochLog[]): void {
     for (const log of [...logs]) if (log.count === 0 && log.seen.isWhole) this.#end(now, logs, log);
     if (logs.length < epochsMax) return;
-    this.#end(
-      now,
-      logs,
-      logs.reduce((quietest, log) => (log.heardAt < quietest.heardAt ? log : quietest)),
-    );
+    const quietest = logs.reduce((one, log) => (log.heardAt < one.heardAt ? log : one));
+    this.#end(now, logs, quietest);
   }
 
   /** Forgets all of an epoch but its last number. */
   #end(now: number, logs: EpochLog[], log: EpochLog): void {
     logs.splice(logs.indexOf(log), 1);
     this.#letGo(now, log);
-    if (this.#ended.size >= endedMax) this.#ended.delete(this.#ended.keys().next().value!);
-    this.#ended.set(epochKey(log), log.seen.last);
+    setRecent(this.#ended, epochKey(log), log.seen.last, endedMax);
   }
 
   /** Forgets the origin that was silent for longest. Classic texts go first: anybody can make thousands of them. */

@@ -59,6 +59,13 @@ export class Questions {
     others.set(seq, question);
   }
 
+  /** Takes back a question that has not been written. @returns false if it may have left this process */
+  withdraw(token: number): boolean {
+    const isUnwritten = this.get(token)?.seq === 0;
+    if (isUnwritten) this.delete(token);
+    return isUnwritten;
+  }
+
   delete(token: number): void {
     const question = this.#byToken.get(token);
     if (question === undefined) return;

@@ -187,7 +187,7 @@ export class ReliableLane {
       const first = (queue.first?.batch ?? broken("frames are numbered in order")).seq;
       const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard: this.receivedSeq, batch };
       // The signature keeps a relay from forging frames in this peer's name.
-      this.#context.send(route, isRelayed ? this.#context.signatures.sign(frame) : frame);
+      this.#context.send(route, isRelayed ? this.#context.self.signatures.sign(frame) : frame);
     }
   }
 

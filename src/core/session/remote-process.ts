@@ -12,10 +12,9 @@ import type { DirectLinks } from "../legacy/direct-links.js";
 import type { OwnInterest } from "../legacy/interest.js";
 import { isTransferring, type StandingLink, type StandingLinks } from "../links/standing-links.js";
 import { type Direct, epochKey, type Receipt, sessionCapability } from "../message.js";
-import type { PartIo } from "../part.js";
-import type { DirectFailure, PeerSelf } from "../peer-events.js";
+import type { PartIo, PartSelf } from "../part.js";
+import type { DirectFailure } from "../peer-events.js";
 import { sample } from "../random.js";
-import type { Signatures } from "../signatures.js";
 import { hashOf } from "../sync/versions.js";
 import { never } from "../timers.js";
 import type { Topics } from "../topics/topics.js";
@@ -42,15 +41,13 @@ export interface SessionSources {
   readonly links: StandingLinks;
   readonly members: Directory["table"];
   readonly topics: Topics;
-  readonly signatures: Signatures;
   readonly maxPayloadBytes: number;
-  neighbors(): readonly Neighbor[];
 }
 
 /** What all sessions of a peer share. */
 export interface LaneContext extends SessionSources {
-  readonly self: PeerSelf;
-  readonly io: Pick<PartIo<never>, "timers" | "random">;
+  readonly self: PartSelf;
+  readonly io: Pick<PartIo<never>, "timers" | "random" | "neighbors">;
   readonly questions: Questions;
   readonly ownInterest: OwnInterest;
   readonly directLinks: DirectLinks;
@@ -151,7 +148,7 @@ export abstract class RemoteProcess {
       own = this.ownRoute;
     }
     if (own !== undefined) this.#relay = undefined;
-    return own ?? this.#context.neighbors().find((neighbor) => neighbor === this.#relay)?.link;
+    return own ?? this.#context.io.neighbors.find((neighbor) => neighbor === this.#relay)?.link;
   }
 
   /** The process has acknowledged frames that took the own route. */
@@ -167,13 +164,13 @@ export abstract class RemoteProcess {
    * @returns whether the frames must be written again
    */
   reroute(now: number, isRepeated: boolean): boolean {
-    const { neighbors, io, links, directLinks } = this.#context;
+    const { io, links, directLinks } = this.#context;
     const route = this.ownRoute;
     const seemsAlive = now - this.provenAt < reliableIdleMs || links.wasHeardSince(this.process.id, now - silenceMs);
     if (route !== undefined && !isRepeated && (seemsAlive || typeof route === "number")) return false;
     if (typeof route === "object") this.stuckUpTo = route.link;
     directLinks.closeTo(this.process);
-    const others = neighbors().filter(({ contact }) => contact.id !== this.process.id);
+    const others = io.neighbors.filter(({ contact }) => contact.id !== this.process.id);
     this.#relay = this.isListed ? sample(io.random, others, 1)[0] : undefined;
     return true;
   }

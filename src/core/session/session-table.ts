@@ -142,7 +142,7 @@ export class SessionTable {
       if (isReader && record.id !== self.contact.id) this.open(record).isReader = true;
     }
     const neighbors = new Set<Session>();
-    for (const neighbor of this.#context.neighbors()) {
+    for (const neighbor of this.#context.io.neighbors) {
       const session = this.open({ ...neighbor.contact, epoch: neighbor.epoch });
       neighbors.add(session);
       session.isCapable ||= isCapable(neighbor, straightCapability);

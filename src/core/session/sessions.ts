@@ -8,8 +8,8 @@ import { OwnInterest } from "../legacy/interest.js";
 import type { StandingLink } from "../links/standing-links.js";
 import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
 import { Budget } from "../pace.js";
-import type { PartIo } from "../part.js";
-import type { DirectFailure, PeerEventOf, PeerSelf, UnansweredReason } from "../peer-events.js";
+import type { PartIo, PartSelf } from "../part.js";
+import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-events.js";
 import { never, type Timer } from "../timers.js";
 import { Dialer, type DialerEvent } from "./dialer.js";
 import { reliableLimits } from "./lane.js";
@@ -57,7 +57,7 @@ export class Sessions {
   #ownSeq = 0;
   #hasLeft = false;
 
-  constructor(self: PeerSelf, sources: SessionSources, io: PartIo<SessionEvent>) {
+  constructor(self: PartSelf, sources: SessionSources, io: PartIo<SessionEvent>) {
     this.#io = io;
     this.#timer = io.timers.add("retransmit", (now) => this.#timeout(now));
     const checkTimer = io.timers.get("check-readers");
@@ -110,19 +110,6 @@ export class Sessions {
     const record = members.isPresent(id) ? members.get(id) : undefined;
     if (record === undefined || this.dialer.all.length > 0 || !this.#preparations.take(now, 1)) return;
     this.dialer.build(now, this.table.open(record));
-  }
-
-  /** The caller no longer waits for the answer. */
-  forget(token: number): void {
-    this.#questions.delete(token);
-  }
-
-  /** Takes back a question that has not been written. @returns false if it may have left this process */
-  withdraw(token: number): boolean {
-    const question = this.#questions.get(token);
-    if (question === undefined || question.processKey !== undefined) return false;
-    this.#questions.delete(token);
-    return true;
   }
 
   /** Whether messages or questions for a peer are unacknowledged. */
@@ -191,7 +178,7 @@ export class Sessions {
     if (frame.to !== contact.id) this.#forward(now, from, frame);
     else if (frame.toEpoch !== epoch) return;
     else if (frame.type === "receipt") this.table.find(frame.by, frame.byEpoch)?.reliable.acked(now, frame.seq);
-    else if (frame.batch.origin === from || this.context.signatures.judge(frame) === "believed") {
+    else if (frame.batch.origin === from || this.context.self.signatures.judge(frame) === "believed") {
       const { origin: id, epoch: itsEpoch, address } = frame.batch;
       if (id === contact.id) return;
       const session = this.table.open({ id, epoch: itsEpoch, address });
@@ -210,12 +197,12 @@ export class Sessions {
 
   /** Relays a frame to a peer that its sender can't reach, over one hop only. The sender retransmits what is lost. */
   #forward(now: number, from: PeerId, frame: Direct | Receipt): void {
-    const { members, links, neighbors } = this.context;
+    const { members, links } = this.context;
     const record = members.isPresent(frame.to) ? members.get(frame.to) : undefined;
     if (record === undefined || from !== (frame.type === "receipt" ? frame.by : frame.batch.origin)) return;
     // Under overload the sender's own dial is slow, and one from here would make it slower.
     if (this.#io.timers.isOverloaded && !links.isStandingTo(frame.to)) return;
-    const neighbor = neighbors().find(({ contact }) => contact.id === frame.to);
+    const neighbor = this.#io.neighbors.find(({ contact }) => contact.id === frame.to);
     if (neighbor !== undefined) this.#io.send(neighbor.link, frame);
     else this.table.open(record).forward(now, frame);
   }

@@ -59,10 +59,10 @@ export class InterestRounds {
 
   /** Ends the rounds that wait for nobody any more. */
   settle(now: number): void {
-    const { members, neighbors, checkBy } = this.#sessions.context;
+    const { members, io, checkBy } = this.#sessions.context;
     // A peer without neighbors declares nobody dead, so its suspects may stay forever.
     const seemsAlive = ({ reach, process }: Session): boolean =>
-      reach === "fine" || neighbors().length > 0 || members.statusOf(process.id) !== "suspect";
+      reach === "fine" || io.neighbors.length > 0 || members.statusOf(process.id) !== "suspect";
     for (const round of this.open.splice(0)) {
       // A suspect stays in the round, as it may be cleared. Without a deadline, one that the table serves again does not.
       round.sessions = round.sessions.filter(

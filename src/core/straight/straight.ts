@@ -69,15 +69,15 @@ const earlyMaxBytes = 16_777_216;
 /** One peer's part in the straight way. */
 export class StraightWay {
   readonly uplink: Uplink;
+  readonly dispatch: Dispatch;
+  readonly rounds: InterestRounds;
   readonly #config: PeerConfig;
   readonly #sources: StraightSources;
   readonly #context: SessionContext;
   readonly #table: SessionTable;
   readonly #io: PartIo<StraightEvent>;
   readonly #checkTimer: Timer;
-  readonly #dispatch: Dispatch;
   readonly #builder: LinkBuilder;
-  readonly #rounds: InterestRounds;
   readonly #early = new Map<StandingLink, StraightMessage[]>();
   #earlyBytes = 0;
   #hasUsedTable = false;
@@ -91,13 +91,13 @@ export class StraightWay {
     this.#table = sessions.table;
     this.#io = io;
     this.uplink = new Uplink(config.overlay.activeViewMax);
-    this.#dispatch = new Dispatch(sessions, this.uplink, config.overlay.activeViewMax, io);
+    this.dispatch = new Dispatch(sessions, this.uplink, config.overlay.activeViewMax, io);
     this.#builder = new LinkBuilder(sessions, sources.keepalive, io);
-    this.#rounds = new InterestRounds(sessions);
+    this.rounds = new InterestRounds(sessions);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
     sessions.context.observer = {
-      acked: this.#dispatch.acked,
-      unwanted: this.#dispatch.unwanted,
+      acked: this.dispatch.acked,
+      unwanted: this.dispatch.unwanted,
       linkLost: (now, session) => this.#linkLost(now, session),
       lost: (now, session) => this.#giveUp(now, session),
     };
@@ -123,25 +123,20 @@ export class StraightWay {
 
   // Publishing
 
-  /** See {@link Dispatch.hasRoom}. */
-  hasRoom(now: number): boolean {
-    return this.#dispatch.hasRoom(now);
-  }
-
   /** Sends a retained batch to all peers. @returns their number; undefined if a tree must carry the batch */
   publish(now: number, batch: Batch, isAwaited: boolean): number | undefined {
     const all = this.isSmall && this.#sources.isDirectoryKnown() && !this.#isVisit ? this.#table.present(now) : [];
     const readers = this.#shouldSendDirectly(now, batch, all)
       ? this.#publishOnLinks(now, batch, isAwaited, all)
       : undefined;
-    if (readers === undefined && this.#dispatch.isHolding) this.#dispatch.writeHeld(now);
+    if (readers === undefined && this.dispatch.isHolding) this.dispatch.writeHeld(now);
     return readers;
   }
 
   /** A tool that visits should not dial everybody for its one message. */
   get #isVisit(): boolean {
-    const { members, neighbors, self } = this.#context;
-    return self.tags !== undefined && isObserver({ tags: self.tags }) && members.present > neighbors().length + 1;
+    const { members, io, self } = this.#context;
+    return self.tags !== undefined && isObserver({ tags: self.tags }) && members.present > io.neighbors.length + 1;
   }
 
   #shouldSendDirectly(now: number, { payloadBytes }: Batch, all: readonly Session[]): boolean {
@@ -163,7 +158,7 @@ export class StraightWay {
     const { dialer } = this.#sources.sessions;
     const isServed = (one: Session): boolean => one.reach === "fine" && dialer.isLinked(now, one);
     if (members.present <= smallNetworkMax || all.every(isServed)) {
-      this.#dispatch.send(now, batch, true, isAwaited, all);
+      this.dispatch.send(now, batch, true, isAwaited, all);
       return all.length;
     }
     this.#builder.published(now);
@@ -177,7 +172,7 @@ export class StraightWay {
     // If the root lacks the batch, it travels up the tree as well, and each of the rest causes some two spare copies.
     if (4 * rest.length > all.length && rest.some(({ process }) => process.id === tree)) return undefined;
     const forward: Forward = { tree, to: rest.map(({ fingerprint }) => fingerprint >>> 0) };
-    this.#dispatch.send(now, batch, true, isAwaited, readers, forward);
+    this.dispatch.send(now, batch, true, isAwaited, readers, forward);
     this.#relay(now, batch, forward);
     return all.length;
   }
@@ -197,7 +192,7 @@ export class StraightWay {
     }
     const readers: Session[] = [];
     for (const session of this.#table.present(now)) if (session.broadcast.reads(batch.topics)) readers.push(session);
-    this.#dispatch.send(now, batch, false, isAwaited, readers);
+    this.dispatch.send(now, batch, false, isAwaited, readers);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
     return readers.length;
   }
@@ -212,7 +207,7 @@ export class StraightWay {
 
   /** Writes what is held, and asks for acks, because this peer will leave. @returns the unacknowledged parcels */
   drain(now: number): number {
-    this.#dispatch.askAll(now, true);
+    this.dispatch.askAll(now, true);
     let count = 0;
     for (const { broadcast, reach } of this.#table.all)
       count += broadcast.relayed + (reach === "fine" ? broadcast.queue.size : 0);
@@ -235,7 +230,7 @@ export class StraightWay {
     const { topics, ownInterest } = this.#context;
     topics.own.count("subscribes", topic, 1, isExact);
     topics.announce(now);
-    if (ownInterest.count(topic, 1)) this.#rounds.timer.setBy(now);
+    if (ownInterest.count(topic, 1)) this.rounds.timer.setBy(now);
   }
 
   /** A subscription has ended. Sets no timer: others are told when the next batch comes. */
@@ -246,12 +241,7 @@ export class StraightWay {
 
   /** Calls back when all living peers know this peer's interest, or send it everything. */
   tellAll(now: number, end: () => void): void {
-    this.#context.topics.poll(now, "write", (then) => this.#rounds.tellLegacy(then, end));
-  }
-
-  /** See {@link InterestRounds.collectHeld}. */
-  collectHeld(now: number, end: (now: number) => void): void {
-    this.#rounds.collectHeld(now, end);
+    this.#context.topics.poll(now, "write", (then) => this.rounds.tellLegacy(then, end));
   }
 
   /** See `IsComing`. The message is still to come on a link that works, so it is held or under way. */
@@ -265,10 +255,8 @@ export class StraightWay {
 
   receive(now: number, standing: StandingLink, frame: StraightMessage): void {
     const { self, members, links, topics, ownInterest } = this.#context;
-    const {
-      self: { id: origin },
-      epoch,
-    } = standing.hello;
+    const { self: sender, epoch } = standing.hello;
+    const origin = sender.id;
     // Without a secret, anybody can greet in this peer's name.
     if (this.#hasLeft || origin === self.contact.id) return;
     const isEarly = frame.type === "straight" && members.get(origin) === undefined;
@@ -296,7 +284,7 @@ export class StraightWay {
           } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
         }
         if (ownInterest.hasChanged) {
-          this.#rounds.timer.setBy(now + holdMs);
+          this.rounds.timer.setBy(now + holdMs);
           topics.announce(now + holdMs);
         }
         if (frame.heard > 0) broadcast.acked(now, frame.heard);
@@ -321,7 +309,7 @@ export class StraightWay {
         break;
     }
     if (broadcast.queue.bytes < queuedBytes) this.#io.emit(now, { type: "readers-have-room" });
-    if (this.#rounds.open.length > 0) this.#rounds.settle(now);
+    if (this.rounds.open.length > 0) this.rounds.settle(now);
   }
 
   /** The reliable lane has brought an unretained batch, or a warning: see {@link InterestRounds.warn}. */
@@ -411,7 +399,7 @@ export class StraightWay {
       for (const frame of this.#takeEarly(standing)) this.receive(now, standing, frame);
     }
     this.#table.refresh(now);
-    this.#rounds.beginUntold(now);
+    this.rounds.beginUntold(now);
     for (const session of this.#table.all) {
       const lane = session.broadcast;
       if (now >= lane.ackAt) lane.sendAck("nothing");
@@ -431,7 +419,7 @@ export class StraightWay {
       this.#context.checkBy(dueAt());
     }
     this.#io.emit(now, { type: "readers-have-room" });
-    this.#rounds.settle(now);
+    this.rounds.settle(now);
   }
 
   #overdue(now: number, session: Session): void {
@@ -445,7 +433,7 @@ export class StraightWay {
     }
     session.reach = "unreachable";
     this.#giveUp(now, session);
-    this.#rounds.warn(now, session);
+    this.rounds.warn(now, session);
     // The answer shows when a link works again.
     session.interest.ask(now);
     this.#context.connect(now, session);
@@ -459,7 +447,7 @@ export class StraightWay {
     if (isBehind && session.reach === "fine") this.#overdue(now, session);
     // The process may have died in the middle of sending.
     this.#announceFrom(now, session, 2 * stalledMs);
-    if (queue.toArray().some(({ isAwaited }) => isAwaited)) this.#dispatch.askAll(now, true);
+    if (queue.toArray().some(({ isAwaited }) => isAwaited)) this.dispatch.askAll(now, true);
   }
 
   /** Empties the lane of a process that has ended, or that no link reaches. */

@@ -238,7 +238,7 @@ export class Faults {
         break;
       case "tag":
         for (const life of chosen) {
-          life.call((core, now) => core.setTags(now, { turn: String(this.#world.below(1_000_000)) }));
+          life.call((core, now) => core.setProfile(now, { tags: { turn: String(this.#world.below(1_000_000)) } }));
         }
         break;
       case "corrupt":

@@ -8,7 +8,7 @@ test("a peer that accepts other secrets than before tells all others, and that i
   expect(seen()).toEqual(world.peers.map(() => []));
   for (const peer of world.peers) peer.events.length = 0;
   for (const secrets of [["3f9c1a2b"], ["0077aa01", "3f9c1a2b"]]) {
-    changed.call((core, now) => core.setSecrets(now, secrets));
+    changed.call((core, now) => core.setProfile(now, { secrets }));
     world.run(2_000);
     expect(seen()).toEqual(world.peers.map(() => secrets));
   }

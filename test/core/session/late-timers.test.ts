@@ -14,8 +14,7 @@ function sceneOf() {
   const { context } = scene.sessions;
   // An owner that ignores all events, and wants each link.
   context.links.owner = new Proxy({}, { get: (_owner, name) => () => name === "isWanted" });
-  const neighbors = [{ contact: processOf(3), link: 7 }];
-  context.neighbors = () => neighbors;
+  scene.io.neighbors.push({ contact: processOf(3), link: 7 });
   /** Runs the timers every `stepMs`, so that they are late by up to that much. */
   const runEvery = (stepMs: number, from: number, until: number) => {
     const pulse = scene.io.timers.add("send-pulse", (now) => pulse.set(now + 1));
@@ -44,7 +43,7 @@ test.each([
   const { sessions, runEvery } = sceneOf();
   sessions.send(0, { ...question, token: 1 });
   runEvery(stepMs, 0, 1_200);
-  expect(sessions.withdraw(1)).toBe(canMove);
+  expect(sessions.context.questions.withdraw(1)).toBe(canMove);
 });
 
 test.each([

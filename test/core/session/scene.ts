@@ -14,7 +14,7 @@ export const processOf = (number: number) => ({ id: idOf(number), address: addre
 /** Peer 1, whose directory has these others. */
 export function sessionsWith(others: readonly number[], topics = {}) {
   const config = peerConfig({});
-  const self = { contact: processOf(1), epoch: 1, network: "test" };
+  const self = { contact: processOf(1), epoch: 1, network: "test", signatures: noSignatures };
   const members = new DirectoryTable(config.directory, new Timers(), () => {});
   for (const number of others)
     members.put(0, { ...processOf(number), incarnation: 1, hasLeft: false, tags: {}, secrets: [] });
@@ -22,7 +22,7 @@ export function sessionsWith(others: readonly number[], topics = {}) {
   const part = partIo((_now, event) => events.push(event));
   const { io } = part;
   const links = new StandingLinks(self, { ...io, dial: (address) => io.dial(address) }, io.timers);
-  const sources = { links, members, topics, signatures: noSignatures, maxPayloadBytes: 100, neighbors: () => [] };
+  const sources = { links, members, topics, maxPayloadBytes: 100 };
   const sessions = new Sessions(self, sources, io);
   const straight = new StraightWay(config, { sessions, isDirectoryKnown: () => true }, io);
   return { ...part, members, events, sessions, straight };
