@@ -277,7 +277,8 @@ export class Suspicion {
   #mustCheck(now: number, { accusations, agreedAt, since }: Case): boolean {
     const { observers } = this.#sources.members;
     // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
-    if (agreedAt === undefined && now - since >= suspicionMaxMs / 2) return true;
+    const isStale = agreedAt === undefined && now - since >= suspicionMaxMs / 2;
+    if (isStale && !accusations.some(({ accuser }) => accuser === this.#self.contact.id)) return true;
     if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
   }
