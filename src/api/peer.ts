@@ -103,9 +103,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** Name of the network. */
   readonly network: string;
   readonly #copies: PayloadCopies;
-  readonly #knowsAll: boolean;
-  readonly #isObserver: boolean;
-  readonly #maxPauseMs: number;
+  readonly #traits: PeerTraits;
   readonly #runner: PeerRunner;
   readonly #inbox: PeerInbox;
   readonly #followers: Followers;
@@ -119,9 +117,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.id = traits.id;
     this.network = traits.network;
     this.#copies = new PayloadCopies(traits.maxPayloadBytes);
-    this.#knowsAll = traits.directory === "full";
-    this.#isObserver = traits.isObserver ?? false;
-    this.#maxPauseMs = traits.maxPauseMs ?? 0;
+    this.#traits = traits;
     this.#runner = runner;
     this.#inbox = inbox;
     Object.defineProperty(this, "address", Peer.#addressProperty);
@@ -300,7 +296,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     // JSON has no Infinity.
     const concurrency = Math.min(limit("concurrency", options.concurrency ?? 1), Number.MAX_SAFE_INTEGER);
     this.#mustKnowAll("work");
-    if (this.#isObserver) throw new HearsayError("bad-option", "an observer gets no jobs");
+    if (this.#traits.isObserver) throw new HearsayError("bad-option", "an observer gets no jobs");
     return this.#inbox.server.work(topic, worker as unknown as Worker, concurrency);
   }
 
@@ -640,7 +636,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags; `closed`
    */
   setTags(tags: Tags): void {
-    const checked = ownTags(tags, this.#isObserver, this.#maxPauseMs);
+    const checked = ownTags(tags, this.#traits.isObserver, this.#traits.maxPauseMs);
     this.#mustBeOpen();
     this.#runner.call((core, now) => core.setProfile(now, { tags: checked }));
     // The peer's own record causes no event.
@@ -790,7 +786,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** Peers that know only their neighbors would give different answers. */
   #mustKnowAll(method: string): void {
     this.#mustBeOpen();
-    if (this.#knowsAll) return;
+    if (this.#traits.directory === "full") return;
     throw new HearsayError("bad-option", `${method} needs to know all peers: start them with directory: "full"`);
   }
 

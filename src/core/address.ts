@@ -95,7 +95,6 @@ export function isLinkLocal(ip: string): boolean {
  * IPv4 if it is mapped. Names are in lower case, without the root dot.
  */
 export function canonicalIp(text: string): string | undefined {
-  if (isIPv4(text)) return text;
   const bare = text.startsWith("[") && text.endsWith("]") ? text.slice(1, -1) : text;
   // One template, such as `[$(POD_IP)]:7946`, then serves both families.
   if (isIPv4(bare)) return bare;

@@ -177,7 +177,7 @@ export class EventRouter {
         break;
       case "seed-found":
         if (parts.registration.add(now, event.address)) parts.effects.notify(event);
-        parts.overlay.resumeSearch(now);
+        parts.overlay.search(now);
         break;
       case "peer-found":
         // A user has named this peer as a seed, in order to join through it.
@@ -185,7 +185,7 @@ export class EventRouter {
         break;
       case "may-be-native":
         // Not needed if a seed answers, because it knows more peers.
-        if (parts.registration.answering === 0) parts.overlay.meet(now, [event.address]);
+        if (parts.registration.answering === 0) parts.overlay.meetAddress(event.address);
         break;
       case "address-failed":
         this.#addressFailure = `; ${event.address} ${failures[event.reason]}`;

@@ -97,58 +97,49 @@ export function union(a: Ranges, b: Ranges): number[] {
 
 /** The missing numbers between 1 and the highest one. */
 export function holesOf(bounds: Ranges): number[] {
-  return bounds.length === 0 ? [] : subtract([1, bounds[bounds.length - 1]!], bounds);
+  return subtract([1, lastOf(bounds)], bounds);
 }
 
 /** A set of sequence numbers. Numbers are mostly added at its end, and removed at its beginning. */
 export class SequenceRanges {
+  /** The lowest and the highest number; 0 for an empty set. Read-only outside. */
+  first = 0;
+  last = 0;
   // Peers keep thousands of these sets, most of them with one range. Arrays for these would take most of the memory.
-  #first = 0;
-  #last = 0;
   /** All ranges, if there are several; otherwise undefined. */
   #bounds: number[] | undefined = undefined;
 
   /** The ranges. The array may change together with the set: copy it to keep it. */
   get bounds(): Ranges {
-    return this.#bounds ?? (this.#last === 0 ? noRanges : [this.#first, this.#last]);
+    return this.#bounds ?? (this.last === 0 ? noRanges : [this.first, this.last]);
   }
 
   /** How many ranges there are. */
   get size(): number {
-    return this.#bounds === undefined ? Math.min(this.#last, 1) : this.#bounds.length / 2;
-  }
-
-  /** The lowest number; 0 for an empty set. */
-  get first(): number {
-    return this.#first;
-  }
-
-  /** The highest number; 0 for an empty set. */
-  get last(): number {
-    return this.#last;
+    return this.#bounds === undefined ? Math.min(this.last, 1) : this.#bounds.length / 2;
   }
 
   /** Whether no number from 1 to the highest is missing. */
   get isWhole(): boolean {
-    return this.#bounds === undefined && this.#first <= 1;
+    return this.#bounds === undefined && this.first <= 1;
   }
 
   /** The end of the range that begins at 1; 0 if 1 is missing. */
   get frontier(): number {
-    if (this.#first !== 1) return 0;
-    return this.#bounds === undefined ? this.#last : this.#bounds[1]!;
+    if (this.first !== 1) return 0;
+    return this.#bounds === undefined ? this.last : this.#bounds[1]!;
   }
 
   has(number: number): boolean {
-    if (number > this.#last || number < this.#first || this.#last === 0) return false;
+    if (number > this.last || number < this.first || this.last === 0) return false;
     return this.#bounds === undefined || includes(this.#bounds, number);
   }
 
   /** Adds these numbers. @returns false, and adds nothing, if the set already has one of them */
   add(first: number, last = first): boolean {
     // Fast path: most numbers arrive in order.
-    if (first === this.#last + 1 && this.#last !== 0) {
-      this.#last = last;
+    if (first === this.last + 1 && this.last !== 0) {
+      this.last = last;
       if (this.#bounds !== undefined) this.#bounds[this.#bounds.length - 1] = last;
       return true;
     }
@@ -164,19 +155,19 @@ export class SequenceRanges {
 
   remove(first: number, last = first): void {
     // Fast path: most numbers are removed from the beginning.
-    if (this.#bounds === undefined && first === this.#first && last < this.#last) this.#first = last + 1;
+    if (this.#bounds === undefined && first === this.first && last < this.last) this.first = last + 1;
     else this.#set(subtract(this.bounds, [first, last]));
   }
 
   /** The lowest range of missing numbers, also if it is before the first number. Undefined if none is missing. */
   get lowestHole(): readonly [first: number, last: number] | undefined {
     if (this.isWhole) return undefined;
-    return this.#first > 1 ? [1, this.#first - 1] : [this.#bounds![1]! + 1, this.#bounds![2]! - 1];
+    return this.first > 1 ? [1, this.first - 1] : [this.#bounds![1]! + 1, this.#bounds![2]! - 1];
   }
 
   #set(bounds: number[]): void {
-    this.#first = bounds.length === 0 ? 0 : bounds[0]!;
-    this.#last = bounds.length === 0 ? 0 : bounds[bounds.length - 1]!;
+    this.first = bounds.length === 0 ? 0 : bounds[0]!;
+    this.last = bounds.length === 0 ? 0 : bounds[bounds.length - 1]!;
     this.#bounds = bounds.length > 2 ? bounds : undefined;
   }
 }

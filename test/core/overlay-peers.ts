@@ -169,7 +169,9 @@ export class OverlayWorld extends World<OverlayPeer> {
       this.#seen.set(peer, peer.events.length);
       if (peer.process.frozen || !peer.events.slice(seen).some(({ type }) => type === "lonely")) continue;
       const found = sample(this.random, alive, 6).flatMap((one) => (one === peer ? [] : [one.address]));
-      peer.call((core, now) => core.overlay.meet(now, found));
+      peer.call((core) => {
+        for (const address of found) core.overlay.meetAddress(address);
+      });
     }
   }
 }

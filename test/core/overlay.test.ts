@@ -73,7 +73,7 @@ describe("joining", () => {
     const world = new OverlayWorld(1, { helpsLonely: false });
     const alias = contactOf(1, 0);
     const peer = world.startPeer([]);
-    peer.call((core, now) => core.overlay.meet(now, [alias.address]));
+    peer.call((core) => core.overlay.meetAddress(alias.address));
     peer.call((core, now) => core.overlay.meet(now, [alias]));
     world.run(5_000);
     expect(peer.core.overlay.neighbors).toEqual([]);

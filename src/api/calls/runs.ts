@@ -87,6 +87,8 @@ const streamEnded = "its stream has ended";
 
 /** The questions and jobs that one peer works on. */
 export class Runs {
+  /** Number of requests and jobs that have no reply yet. Read-only outside. */
+  calls = 0;
   readonly #sources: RunSources;
   readonly #routing: Routing;
   readonly #copies: PayloadCopies;
@@ -99,7 +101,6 @@ export class Runs {
   readonly #runs = new Set<Run>();
   /** The newest run of each request and job, by {@link keyOf}. */
   readonly #byCall = new Map<string, Run>();
-  #calls = 0;
   #isDraining = false;
 
   constructor(sources: RunSources, routing: Routing) {
@@ -115,11 +116,6 @@ export class Runs {
   /** Number of all that have no reply yet. */
   get size(): number {
     return this.#runs.size;
-  }
-
-  /** Number of requests and jobs among them. */
-  get calls(): number {
-    return this.#calls;
   }
 
   /** The topic of the handler of each run that has begun. */
@@ -141,7 +137,7 @@ export class Runs {
     this.#runs.add(run);
     if (key !== undefined) {
       this.#byCall.set(key, run);
-      this.#calls++;
+      this.calls++;
     }
     if (this.#isDraining) question.drain();
     if (handler.kind === "internal") this.#begin(run);
@@ -413,7 +409,7 @@ export class Runs {
     run.isOver = true;
     const { key, handler, question, queued } = run;
     this.#runs.delete(run);
-    if (key !== undefined) this.#calls--;
+    if (key !== undefined) this.calls--;
     if (key !== undefined && this.#byCall.get(key) === run) this.#byCall.delete(key);
     if (queued !== undefined) this.#queue.remove(queued);
     run.stream?.close();

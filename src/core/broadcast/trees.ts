@@ -161,7 +161,8 @@ export class Trees {
     let own = this.#trees.get(this.#self);
     if (own === undefined) {
       const nearest = this.#nearest(now, false);
-      if (!this.#hasRoom() || (nearest !== undefined && nearest.distance <= this.#borrowMsMax)) return;
+      const isCrowded = this.#trees.size >= 0.75 * treesMax;
+      if (isCrowded || (nearest !== undefined && nearest.distance <= this.#borrowMsMax)) return;
       own = this.#root(now, false, now + restMs);
     }
     this.#tell([own]);
@@ -351,17 +352,14 @@ export class Trees {
 
   /** The longest distance to a root on whose tree this peer publishes, in milliseconds. */
   get #borrowMsMax(): number {
-    return this.#averageMs * (this.#share >= busyShare ? borrowLinksBusyMax : borrowLinksMax);
+    const { neighbors } = this.#io;
+    const averageMs = neighbors.reduce((sumMs, neighbor) => sumMs + latencyMs(neighbor), 0) / neighbors.length;
+    return averageMs * (this.#share >= busyShare ? borrowLinksBusyMax : borrowLinksMax);
   }
 
   /** Whether the neighbor was pruned so recently that copies may still be under way. */
   #isPruned(now: number, { prunedAt }: Edge): boolean {
     return now - prunedAt < settlingMs * this.#io.timers.slowdown;
-  }
-
-  /** The average delay to a neighbor, in milliseconds. */
-  get #averageMs(): number {
-    return this.#io.neighbors.reduce((sumMs, neighbor) => sumMs + latencyMs(neighbor), 0) / this.#io.neighbors.length;
   }
 
   /** Changes the parent. The old one sends for a moment longer, so that no message is lost between the two. */
@@ -457,10 +455,6 @@ export class Trees {
 
   #isOld(now: number, tree: Tree): boolean {
     return now - tree.heardAt >= lifeMs;
-  }
-
-  #hasRoom(): boolean {
-    return this.#trees.size < 0.75 * treesMax;
   }
 
   #root(now: number, isEager: boolean, readyAt: number): Tree {

@@ -14,7 +14,8 @@ const pauseMaxMs = 30_000;
 
 /** Holds and renews one peer's own record. */
 export class OwnRecord {
-  #record: PeerRecord;
+  /** Read-only outside. */
+  record: PeerRecord;
   readonly #signatures: Signatures;
   readonly #refuteTimer: Timer;
   #refutedAt = Number.NEGATIVE_INFINITY;
@@ -28,11 +29,7 @@ export class OwnRecord {
     const { id, address } = contact;
     this.#signatures = signatures;
     this.#refuteTimer = timers.add("refute-claims", refute);
-    this.#record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, ...profileOf(self) });
-  }
-
-  get record(): PeerRecord {
-    return this.#record;
+    this.record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, ...profileOf(self) });
   }
 
   /**
@@ -40,7 +37,7 @@ export class OwnRecord {
    * have no effect without such a record, which {@link impersonated} handles.
    */
   accused(now: number): void {
-    this.#contradicted(now, this.#record.incarnation, pauseMinMs);
+    this.#contradicted(now, this.record.incarnation, pauseMinMs);
   }
 
   /** Others know a record of this peer that is newer than its own. */
@@ -59,9 +56,9 @@ export class OwnRecord {
 
   change(changes: Partial<PeerProfile & Pick<PeerRecord, "hasLeft" | "address">>): PeerRecord {
     this.#refuteTimer.clear();
-    const incarnation = Math.max(this.#record.incarnation, this.#above) + 1;
-    this.#record = this.#signatures.sign({ ...this.#record, ...changes, incarnation });
-    return this.#record;
+    const incarnation = Math.max(this.record.incarnation, this.#above) + 1;
+    this.record = this.#signatures.sign({ ...this.record, ...changes, incarnation });
+    return this.record;
   }
 
   #contradicted(now: number, incarnation: number, pauseMs: number): void {

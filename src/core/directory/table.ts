@@ -239,7 +239,10 @@ export class DirectoryTable implements Members {
     this.#forgetTimer.set(this.#ended > 0 ? nextLook(now) : Number.POSITIVE_INFINITY);
     for (const [id, note] of this.#notes) {
       if (note.status === "suspect") continue;
-      if (note.isTold && now - note.since >= this.endedMaxAgeMs) this.#untell(id, note);
+      if (note.isTold && now - note.since >= this.endedMaxAgeMs) {
+        this.versions.tally(id, versionOf(this.#records.get(id)!, note.status === "dead"), -1);
+        note.isTold = false;
+      }
       if (now - note.since >= this.endedMaxAgeMs + keptOutMs) this.remove(id);
     }
   }
@@ -257,11 +260,6 @@ export class DirectoryTable implements Members {
     this.#notes.set(id, note);
     if (now - note.since >= this.endedMaxAgeMs) note.isTold = false;
     this.#forgetTimer.setBy(nextLook(now));
-  }
-
-  #untell(id: PeerId, note: Note): void {
-    this.versions.tally(id, versionOf(this.#records.get(id)!, note.status === "dead"), -1);
-    note.isTold = false;
   }
 
   /** Adds an entry to the counters and versions (1), or removes it from them (-1). */

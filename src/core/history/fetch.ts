@@ -279,9 +279,7 @@ export class Fetch {
 
   /** Forgets sources whose batches have all been seen. */
   #tidy(missing: Missing): void {
-    const seen =
-      this.#history.epoch(missing.origin, missing.epoch)?.seen.bounds ??
-      this.#history.seen(missing.origin, missing.epoch);
+    const seen = this.#history.seen(missing.origin, missing.epoch);
     this.#keep(missing, ({ seqs }) => subtract(seqs, seen).length > 0);
   }
 

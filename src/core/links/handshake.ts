@@ -11,7 +11,7 @@ import type { Contact, PeerId } from "../identity.js";
 import { type Hello, type Message, seedCapability } from "../message.js";
 import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { lateMs, type Timer, type TimerName } from "../timers.js";
+import { lateMs, never, type Timer, type TimerName } from "../timers.js";
 
 /** The version of the protocol that this code speaks. */
 export const nativeVersion = 1;
@@ -51,6 +51,8 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
   protected readonly self: HelloSelf;
   protected readonly io: PartIo<Event>;
   protected readonly timer: Timer;
+  /** When the regular work of a subclass is due, beside the deadlines. Only {@link setDue} changes it. */
+  protected dueAt = never;
   readonly #timeoutMs: number;
   readonly #overdueSince = new WeakMap<One, number>();
 
@@ -149,6 +151,11 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
     return one;
   }
 
+  protected setDue(at: number): void {
+    this.dueAt = at;
+    this.setTimer();
+  }
+
   protected setTimer(): void {
     this.timer.set(this.nextAt);
   }
@@ -160,7 +167,7 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
   /** When {@link timeout} must run next. */
   protected get nextAt(): number {
-    return this.all.reduce((next, { deadline }) => Math.min(next, deadline), Number.POSITIVE_INFINITY);
+    return this.all.reduce((next, { deadline }) => Math.min(next, deadline), this.dueAt);
   }
 
   /** A conversation ended without an answer. Its link is closed. */

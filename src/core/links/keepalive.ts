@@ -96,7 +96,7 @@ interface Watched {
 
 /** Keepalive for all neighbors of one peer. */
 export class Keepalive {
-  readonly #all: Watched[] = [];
+  readonly #all = new Map<Neighbor, Watched>();
   readonly #config: LinkConfig;
   readonly #health: LocalHealth;
   readonly #io: PartIo<KeepaliveEvent>;
@@ -113,7 +113,7 @@ export class Keepalive {
   stateOf(neighbor: Neighbor): NeighborState {
     const { id, address, names = [] } = neighbor.contact;
     const { since } = neighbor;
-    const watched = this.#find(neighbor);
+    const watched = this.#all.get(neighbor);
     const rttMs = watched === undefined || watched.rttMs === never ? undefined : watched.rttMs;
     const isSlow = watched !== undefined && isCongested(watched);
     return { id, address, dialect: "native", names, since, rttMs, isCongested: isSlow };
@@ -139,18 +139,17 @@ export class Keepalive {
       rttMs: never,
       bestRttMs: never,
     };
-    this.#all.push(watched);
+    this.#all.set(neighbor, watched);
     this.#probe(now, watched);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
-    const index = this.#all.findIndex((watched) => watched.neighbor === neighbor);
-    if (index >= 0) this.#all.splice(index, 1);
+    this.#all.delete(neighbor);
     this.#setTimer(now);
   }
 
   heard(now: number, neighbor: Neighbor): void {
-    const watched = this.#find(neighbor);
+    const watched = this.#all.get(neighbor);
     // Hundreds of messages may arrive within a millisecond.
     if (watched === undefined || watched.heardAt === now) return;
     watched.heardAt = now;
@@ -160,7 +159,7 @@ export class Keepalive {
 
   /** Bulk data moves on a neighbor's link. A probe or its ack may wait behind that. */
   progressed(now: number, neighbor: Neighbor): void {
-    const watched = this.#find(neighbor);
+    const watched = this.#all.get(neighbor);
     if (watched === undefined || watched.unansweredSince === never) return;
     if (now - watched.askedAt > transferFactor * this.#config.unresponsiveMaxMs) return;
     watched.unansweredSince = now;
@@ -170,13 +169,13 @@ export class Keepalive {
 
   /** When the neighbor last sent something; −Infinity if it is not a neighbor. */
   heardAt(neighbor: Neighbor): number {
-    return this.#find(neighbor)?.heardAt ?? Number.NEGATIVE_INFINITY;
+    return this.#all.get(neighbor)?.heardAt ?? Number.NEGATIVE_INFINITY;
   }
 
   /** How long the slowest neighbor has taken lately to answer a probe, if that was late. Otherwise about 0. */
   queueingDelayMs(now: number): number {
     let slowestMs = 0;
-    for (const { delayMs, lateAt, nonce, askedAt } of this.#all) {
+    for (const { delayMs, lateAt, nonce, askedAt } of this.#all.values()) {
       // Busy links get few probes. A long queue takes long to drain, so its last measurement counts for longer.
       const lastMs = now - lateAt < slowFactor * delayMs ? delayMs : 0;
       slowestMs = Math.max(slowestMs, lastMs, nonce === 0 ? 0 : now - askedAt - jitterMaxMs);
@@ -186,18 +185,18 @@ export class Keepalive {
 
   /** Whether a neighbor has been sending messages for long without answering a probe. */
   isUnresponsive(now: number, neighbor: Neighbor): boolean {
-    const watched = this.#find(neighbor);
+    const watched = this.#all.get(neighbor);
     return watched !== undefined && isUnresponsive(now, watched);
   }
 
   /** Probes a neighbor now, even if it sends messages, unless a probe is under way. */
   probeNow(now: number, neighbor: Neighbor): void {
-    const watched = this.#find(neighbor);
+    const watched = this.#all.get(neighbor);
     if (watched !== undefined && watched.nonce === 0) this.#probe(now, watched);
   }
 
   congested(now: number, neighbor: Neighbor, isNow: boolean): void {
-    const watched = this.#find(neighbor);
+    const watched = this.#all.get(neighbor);
     if (watched === undefined) return;
     watched.congestedSince = isNow ? Math.min(watched.congestedSince, now) : never;
     this.#setTimer(now);
@@ -208,7 +207,7 @@ export class Keepalive {
    * above 0 and must increase. Many requests cost nothing: one probe is under way at a time, and the last mark counts.
    */
   request(now: number, neighbor: Neighbor, mark: number): void {
-    const watched = this.#find(neighbor);
+    const watched = this.#all.get(neighbor);
     if (watched === undefined) return;
     if (watched.mark !== 0) {
       watched.nextMark = mark;
@@ -223,7 +222,7 @@ export class Keepalive {
   receive(now: number, neighbor: Neighbor, message: Probe | Ack): void {
     if (message.type === "probe") this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
     else {
-      const watched = this.#find(neighbor);
+      const watched = this.#all.get(neighbor);
       if (watched !== undefined && message.nonce === watched.nonce) this.#answered(now, watched);
     }
     this.#probeEarly(now);
@@ -233,20 +232,15 @@ export class Keepalive {
   timeout(now: number): void {
     const latenessMs = now - this.#timer.at;
     if (this.#health.timerLate(now, latenessMs)) {
-      for (const watched of this.#all) this.#forgive(now, watched);
+      for (const watched of this.#all.values()) this.#forgive(now, watched);
       this.#io.emit(now, { type: "was-away", forMs: latenessMs });
     }
-    for (const watched of this.#all) {
+    for (const watched of this.#all.values()) {
       const why = this.#look(now, watched);
       if (why !== undefined) this.#io.emit(now, { type: why, neighbor: watched.neighbor });
     }
     this.#probeEarly(now);
     this.#setTimer(now);
-  }
-
-  #find(neighbor: Neighbor): Watched | undefined {
-    for (const watched of this.#all) if (watched.neighbor === neighbor) return watched;
-    return undefined;
   }
 
   #answered(now: number, watched: Watched): void {
@@ -265,7 +259,8 @@ export class Keepalive {
     if (isInTime) this.#health.answered();
     watched.delayMs = Math.max(isInTime ? 0 : now - watched.unansweredSince, Math.floor(watched.delayMs / 2));
     watched.lateAt = isInTime || isFirst ? -never : now;
-    const late = isInTime ? [] : this.#all.filter(({ lateAt }) => now - lateAt <= 3 * this.#config.probeIntervalMs);
+    const lateSince = now - 3 * this.#config.probeIntervalMs;
+    const late = isInTime ? [] : [...this.#all.values()].filter(({ lateAt }) => lateAt >= lateSince);
     if (late.length >= lateNeighborsMin) this.#io.timers.noteOverload(now);
     watched.nonce = watched.silences = watched.mark = watched.nextMark = 0;
     watched.ackedAt = now;
@@ -278,7 +273,7 @@ export class Keepalive {
 
   #probeEarly(now: number): void {
     const soon = now + this.#config.probeIntervalMs * earlyShare;
-    for (const watched of this.#all) {
+    for (const watched of this.#all.values()) {
       if (watched.nonce === 0 && this.#dueAt(watched) <= soon) this.#probe(now, watched);
     }
   }
@@ -287,13 +282,13 @@ export class Keepalive {
   #look(now: number, watched: Watched): "silent" | "slow" | "unresponsive" | undefined {
     if (this.#givenUpAt(watched) <= now) {
       if (isCongested(watched)) {
-        if (!this.#areAllCongested(watched)) return "slow";
+        if (!this.#holdsForAll(isCongested)) return "slow";
       } else if (isUnresponsive(watched.heardAt, watched)) return "unresponsive";
     }
     if (this.#dueAt(watched) > now) return undefined;
     if (watched.nonce !== 0 && watched.heardAt < watched.sentAt) {
       watched.silences++;
-      if (this.#isNobodyHeardSince(watched.heardAt)) this.#health.hearsNobody(now);
+      if (this.#holdsForAll(({ ackedAt }) => ackedAt <= watched.heardAt)) this.#health.hearsNobody(now);
       if (watched.silences === 1) this.#io.emit(now, { type: "doubted", neighbor: watched.neighbor });
       if (watched.silences >= this.#config.silencesMax) return "silent";
     }
@@ -303,7 +298,7 @@ export class Keepalive {
 
   #setTimer(now: number): void {
     let next = never;
-    for (const watched of this.#all) {
+    for (const watched of this.#all.values()) {
       const givenUpAt = this.#givenUpAt(watched);
       next = Math.min(next, this.#dueAt(watched), givenUpAt > now ? givenUpAt : never);
     }
@@ -329,14 +324,9 @@ export class Keepalive {
     return Math.max(ackDueAt, Math.min(heardAt + intervalMs, ackedAt + 3 * intervalMs));
   }
 
-  /** Whether the links to all other neighbors are congested as well: then this peer's own network is slow. */
-  #areAllCongested(watched: Watched): boolean {
-    return this.#all.length > 1 && this.#all.every((other) => other === watched || isCongested(other));
-  }
-
-  /** Whether no neighbor has answered since then. This peer itself may be the cause. */
-  #isNobodyHeardSince(since: number): boolean {
-    return this.#all.length > 1 && this.#all.every(({ ackedAt }) => ackedAt <= since);
+  /** Whether all of several neighbors show a fault. This peer itself, or its own network, may then be the cause. */
+  #holdsForAll(hasFault: (watched: Watched) => boolean): boolean {
+    return this.#all.size > 1 && [...this.#all.values()].every(hasFault);
   }
 
   /** Gives a neighbor its full time again. */

@@ -436,8 +436,10 @@ export class StandingLinks {
     } else if (connection.hasSession && (message.type === "direct" || message.type === "receipt")) {
       this.owner.receiveReliable(now, connection as StandingLink, message);
     } else if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
-    else if (connection.isStanding && message.type === "progress") this.#progressed(now, connection);
-    else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
+    else if (connection.isStanding && message.type === "progress") {
+      this.progressAt = connection.progressAt = now;
+      this.#tellProgress(now, connection);
+    } else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
     else if (connection.isStanding && relayTypes.has(message.type)) {
       this.owner.receiveRelayed(now, connection as StandingLink, message as RelayMessage);
     } else {
@@ -468,11 +470,6 @@ export class StandingLinks {
     if (connection.channels.size > 0) for (const user of connection.channels.values()) this.owner.heard(now, user);
   }
 
-  #progressed(now: number, connection: Connection): void {
-    this.progressAt = connection.progressAt = now;
-    this.#tellProgress(now, connection);
-  }
-
   #tellProgress(now: number, { channels }: Connection): void {
     for (const user of channels.values()) this.owner.progressed(now, user);
   }
@@ -501,11 +498,10 @@ export class StandingLinks {
 
   /** Dials for channels that were not accepted in time, and tells the users of closed connections. */
   #tend(now: number): void {
-    for (const [link, { deadline }] of this.#opening) {
-      if (deadline > now) this.#tendTimer.setBy(deadline);
+    for (const [link, target] of this.#opening) {
+      if (target.deadline > now) this.#tendTimer.setBy(target.deadline);
       else if (!this.takeRedial(now)) this.#tendTimer.setBy(now + acceptMs);
       else {
-        const target = this.#opening.get(link)!;
         this.close(link);
         this.#connect(target, link);
       }

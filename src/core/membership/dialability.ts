@@ -57,7 +57,6 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   /** Tests since the first failure, and the failures among them that were not this peer's own fault. */
   #retests = 0;
   #failures = 0;
-  #retestAt = never;
   #isOn: boolean;
   #hasTold = false;
   #wasDialed = false;
@@ -97,8 +96,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
     this.#wasDialed = false;
     this.closeAll();
     this.#retests = this.#failures = 0;
-    if (this.#witness !== undefined) this.#retestAt = now;
-    this.setTimer();
+    if (this.#witness !== undefined) this.setDue(now);
   }
 
   /** The hello of a tester. The link stays until its report, so that the connection does. */
@@ -121,32 +119,26 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
     if (outcome !== "answered") this.#missed(now, test.tester, outcome);
     else if (test.tester.id === this.#witness?.id) {
       this.#witness = undefined;
-      this.#retestAt = never;
+      this.setDue(never);
       this.#retests = this.#failures = 0;
       // The first witness may come back.
       this.#sites.clear();
       this.io.emit(now, { type: "dial-test-passed" });
     }
-    this.setTimer();
   }
 
   override timeout(now: number): void {
     super.timeout(now);
-    if (this.#retestAt > now) return;
+    if (this.dueAt > now) return;
     this.#witness = this.#nextWitness(this.#witness!);
-    this.#retestAt = now + backoffMs(this.#retests++, retestMinMs, retestMaxMs);
+    this.setDue(now + backoffMs(this.#retests++, retestMinMs, retestMaxMs));
     this.#ask(now, this.#witness);
-    this.setTimer();
   }
 
   leave(): void {
     this.#isOn = false;
-    this.#retestAt = never;
+    this.setDue(never);
     this.closeAll();
-  }
-
-  protected override get nextAt(): number {
-    return Math.min(super.nextAt, this.#retestAt);
   }
 
   /** Without a report nothing is known. The next neighbor at that site is asked. */
@@ -183,7 +175,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   #missed(now: number, tester: Contact, outcome: Exclude<DialOutcome, "answered">): void {
     if (this.#witness === undefined) {
       this.#witness = tester;
-      this.#retestAt = now;
+      this.setDue(now);
       this.io.emit(now, { type: "dial-test-failed", witness: tester });
     }
     // A process that was blocked could not answer in time.

@@ -86,7 +86,7 @@ export type OverlayEvent =
   | { readonly type: "alone" }
   /** This peer is part of the network, or (`alone`) its first member. Emitted once. */
   | { readonly type: "joined"; readonly alone: boolean }
-  /** A seed answered at an address where a peer was expected. The search waits for {@link Overlay.resumeSearch}. */
+  /** A seed answered at an address where a peer was expected. The search waits for {@link Overlay.search}. */
   | { readonly type: "seed-found"; readonly address: Address }
   /** The peer at this address belongs to another network. */
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
@@ -137,8 +137,9 @@ export class Overlay {
   readonly neighbors: readonly Neighbor[];
   /** The passive view. */
   readonly passive: readonly Contact[];
+  /** Whether this peer knows no other peer, and the seeds named none. Read-only outside. */
+  isAlone = false;
   #isStarted = false;
-  #isAlone = false;
   #isJoined = false;
   /** Refusals in the current search. */
   #refusals = 0;
@@ -158,11 +159,6 @@ export class Overlay {
     this.#reconnect = new Reconnect(this.#handshakes, ask, io);
     this.#shuffleTimer = io.timers.add("shuffle-contacts", (now) => this.#shuffleNext(now));
     this.#searchTimer = io.timers.add("search-neighbors", (now) => this.#searchAnew(now));
-  }
-
-  /** Whether this peer knows no other peer, and the seeds named none. */
-  get isAlone(): boolean {
-    return this.#isAlone;
   }
 
   /** When the oldest open dial for a neighbor began; `Infinity` if there is none. */
@@ -190,35 +186,28 @@ export class Overlay {
   /** Peers should be at these addresses. An unknown peer there may belong to a lost part of the network. */
   #expect(now: number, addresses: readonly Address[]): void {
     this.#reconnect.expect(now, addresses);
-    this.meet(now, addresses);
-    this.#search(now);
+    for (const address of addresses) this.meetAddress(address);
+    this.search(now);
   }
 
-  /** Takes contacts, and asks them at once if this peer lacks neighbors. Plain addresses wait for the next search. */
-  meet(now: number, contacts: readonly Contact[] | readonly Address[]): void {
-    const [first] = contacts;
-    if (typeof first !== "string") this.#learn(now, contacts as readonly Contact[]);
-    else for (const address of contacts as readonly Address[]) this.#views.rememberAddress(address);
+  /** Takes a plain address. It waits for the next search. */
+  meetAddress(address: Address): void {
+    this.#views.rememberAddress(address);
   }
 
-  /** New contacts end the pause between searches if this peer has few neighbors. */
-  #learn(now: number, contacts: readonly Contact[]): void {
+  /** Takes contacts, and asks them if this peer lacks neighbors. If it has few, new ones end the pause between searches. */
+  meet(now: number, contacts: readonly Contact[]): void {
     const before = new Set(this.passive.map(({ id }) => id));
     for (const contact of contacts) this.#views.remember(contact);
     if (this.#views.isShort && this.passive.some(({ id }) => !before.has(id))) this.#searchAnew(now);
-    else this.#search(now);
-  }
-
-  /** Call it after `seed-found`, once that seed is asked. Before that, this peer would take itself for alone. */
-  resumeSearch(now: number): void {
-    this.#search(now);
+    else this.search(now);
   }
 
   /** Reports that this peer is alone, once all contacts and seeds were asked. */
   checkAlone(now: number): void {
     const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
-    if (this.#isAlone || hasProspects || this.#ask.isWaitingForSeeds()) return;
-    this.#isAlone = true;
+    if (this.isAlone || hasProspects || this.#ask.isWaitingForSeeds()) return;
+    this.isAlone = true;
     this.#io.emit(now, { type: "alone" });
     this.#joined(now);
   }
@@ -226,7 +215,7 @@ export class Overlay {
   #joined(now: number): void {
     if (this.#isJoined) return;
     this.#isJoined = true;
-    this.#io.emit(now, { type: "joined", alone: this.#isAlone });
+    this.#io.emit(now, { type: "joined", alone: this.isAlone });
   }
 
   /** Makes a contact a neighbor, even if both sides are full: it leads to another part of the network. */
@@ -316,11 +305,11 @@ export class Overlay {
     switch (message.type) {
       case "shuffle":
         this.#io.send(neighbor.link, { type: "shuffle-reply", contacts: this.#views.tell() });
-        this.#learn(now, message.contacts);
+        this.meet(now, message.contacts);
         return true;
       case "shuffle-reply":
         this.#successor = message.contacts.length === 1 ? message.contacts[0] : undefined;
-        this.#learn(now, message.contacts);
+        this.meet(now, message.contacts);
         return true;
       case "disconnect":
         this.#io.close(neighbor.link);
@@ -382,7 +371,7 @@ export class Overlay {
     this.#reconnect.found({ address: handshake.address });
     // The user may have given a name that leads there.
     this.#reconnect.expect(now, this.#views.addresses);
-    this.#search(now);
+    this.search(now);
   }
 
   /** A request of a peer that has said hello, but is not a neighbor. @returns false if the message is unexpected */
@@ -390,7 +379,7 @@ export class Overlay {
     if (message.type === "neighbor-request") this.#requested(now, handshake, message.priority);
     else if (message.type === "shuffle") {
       this.#handshakes.say(now, handshake, "parting", { type: "shuffle-reply", contacts: this.#views.tell() });
-      this.#learn(now, [...message.contacts, handshake.contact!]);
+      this.meet(now, [...message.contacts, handshake.contact!]);
     } else if (message.type === "direct" || message.type === "receipt") {
       this.#handshakes.remove(handshake);
       const contact = { ...handshake.contact!, epoch: handshake.epoch };
@@ -410,7 +399,7 @@ export class Overlay {
       if (message.type !== "shuffle-reply") return false;
       this.#handshakes.close(handshake);
       // The other side is alive, but may no longer be in the passive view.
-      this.#learn(now, [...message.contacts, contact]);
+      this.meet(now, [...message.contacts, contact]);
       // The contact was a random one, and its distance is known now. If it is much nearer than a neighbor, it replaces
       // that one.
       if (this.#replacedBy(now, handshake) !== undefined) this.#dial(now, "near", contact);
@@ -426,7 +415,7 @@ export class Overlay {
       this.#handshakes.close(handshake);
       this.#refusals++;
       this.#views.markTried(contact.id);
-      this.#search(now);
+      this.search(now);
     } else if (this.#views.isFull && handshake.purpose === "search") {
       // Other peers have answered first.
       this.#handshakes.say(now, handshake, "parting", disconnect);
@@ -451,7 +440,7 @@ export class Overlay {
     if (!isWanted || isAsked || this.#views.neighbor(contact.id) !== undefined) {
       this.#handshakes.close(handshake);
       this.#views.markTried(contact.id);
-      this.#search(now);
+      this.search(now);
     } else {
       // A few peers that all lack neighbors may be cut off from the network together.
       const isInNeed = this.neighbors.length === 0 || (this.#views.isShort && this.#refusals > 0);
@@ -488,7 +477,7 @@ export class Overlay {
     const isFull = this.neighbors.length + asked >= this.#views.neighborsMax;
     if (priority === "low" && isFull && this.#replacedBy(now, handshake) === undefined) {
       this.#handshakes.say(now, handshake, "parting", { type: "neighbor-reply", accepted: false });
-      this.#search(now);
+      this.search(now);
       return;
     }
     const mayRefer = this.#views.isFull && (handshake.capabilities & topicsCapability) !== 0;
@@ -509,13 +498,13 @@ export class Overlay {
     const { link, epoch, rttMs, capabilities } = handshake;
     const ip = ipOf(handshake);
     const neighbor = this.#views.addNeighbor({ contact, link, epoch, since: now, ip, rttMs, capabilities });
-    this.#isAlone = false;
+    this.isAlone = false;
     this.#io.emit(now, { type: "neighbor-up", neighbor });
     this.#joined(now);
     this.#reconnect.found(contact);
     this.#fruitless = 0;
     if (this.#views.isFull) this.#searchTimer.clear();
-    else this.#search(now);
+    else this.search(now);
   }
 
   /** Drops a neighbor if necessary: one much farther away than the new one, or one that the fewest trees use. */
@@ -614,11 +603,14 @@ export class Overlay {
     this.#refusals = 0;
     this.#views.newSearch();
     if (butNot !== undefined) this.#views.markTried(butNot);
-    this.#search(now);
+    this.search(now);
   }
 
-  /** Asks the next contacts, unless there are enough neighbors or the search pauses. */
-  #search(now: number): void {
+  /**
+   * Asks the next contacts, unless there are enough neighbors or the search pauses. After `seed-found`, call it once
+   * that seed is asked. Before that, this peer would take itself for alone.
+   */
+  search(now: number): void {
     const { neighborsMax, isFull } = this.#views;
     const count = this.neighbors.length;
     if (!this.#isStarted || isFull || this.#searchTimer.isOn) return;
@@ -682,7 +674,7 @@ export class Overlay {
       if (reason === "local" || reason === "untrusted" || state === "asked") this.#views.markTried(contact.id);
       else this.#views.forget(contact.id);
     }
-    this.#search(now);
+    this.search(now);
   }
 }
 

@@ -81,12 +81,13 @@ interface Question extends Conversation {
 
 /** One peer's registrations. */
 export class Registration extends Conversations<Question, RegistrationEvent> {
+  /** The last failure of a seed, to be added to an error message. Empty after a seed has answered. Read-only outside. */
+  failure = "";
   /** In random order. Empty after this peer has left. */
   #seeds: Seed[] = [];
   /** When {@link askAll} may ask the seeds again, and how often it has asked them. */
   #helpAt = 0;
   #helps = 0;
-  #failure = "";
 
   constructor(self: HelloSelf, io: PartIo<RegistrationEvent>) {
     super("register-with-seeds", timeoutMs, self, io);
@@ -100,11 +101,6 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
   /** How many seeds answered when they were last asked. */
   get answering(): number {
     return this.#seeds.filter(({ state }) => state === "registered").length;
-  }
-
-  /** The last failure of a seed, to be added to an error message. Empty after a seed has answered. */
-  get failure(): string {
-    return this.#failure;
   }
 
   /** Whether every chosen seed has answered or failed. */
@@ -248,7 +244,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     this.close(question);
     const leaseMs = Math.min(Math.max(message.leaseMs, leaseMinMs), leaseMaxMs);
     seed.state = "registered";
-    this.#failure = "";
+    this.failure = "";
     seed.leaseEndsAt = now + leaseMs;
     // A seed that was only asked for help is not asked again: a majority is enough.
     if (seed.isChosen) seed.askAt = now + this.#renewalPause(leaseMs);
@@ -279,7 +275,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
 
   #failed(now: number, seed: Seed, failure: string): void {
     const retryInMs = this.#pauseAfter(seed, "failed", retryMinMs, retryMaxMs);
-    this.#failure = `; ${seed.address} ${failure}`;
+    this.failure = `; ${seed.address} ${failure}`;
     if (seed.isChosen) seed.askAt = now + retryInMs;
     // Choose more seeds if fewer than a majority answer, or may still answer.
     const hopeful = this.#seeds.filter((one) => one.state !== "failed" && (one.isChosen || one.state !== "unasked"));

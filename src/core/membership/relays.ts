@@ -49,7 +49,6 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
   readonly #shunnedUntil = new Map<PeerId, number>();
   /** The relays in the record. Undefined while this peer needs none. */
   #told: string | undefined;
-  #greetAt = never;
 
   constructor(self: HelloSelf, sources: RelaysSources, io: PartIo<RelaysEvent>) {
     super("greet-relays", timeoutMs, self, io);
@@ -70,32 +69,27 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
       if (this.#relays.size < relaysMax && this.#suits(contact)) this.#relays.set(contact.id, contact);
     }
     this.#tell(now);
-    this.#greetAt = now;
-    this.setTimer();
+    this.setDue(now);
   }
 
   /** This peer can be dialed, or leaves. */
   stop(): void {
     this.#relays.clear();
     this.#told = undefined;
-    this.#greetAt = never;
     this.closeAll();
-    this.setTimer();
+    this.setDue(never);
   }
 
   /** A link to a peer has ended, or the peer has changed. */
   doubt(now: number, id: PeerId): void {
-    if (!this.#relays.has(id)) return;
-    this.#greetAt = Math.min(this.#greetAt, now);
-    this.setTimer();
+    if (this.#relays.has(id)) this.setDue(Math.min(this.dueAt, now));
   }
 
   /** A new neighbor answers, whatever it did before. */
   neighborUp(now: number, { contact }: Neighbor): void {
     if (this.#told === undefined || this.#relays.size >= relaysMax) return;
     this.#shunnedUntil.delete(contact.id);
-    this.#greetAt = now;
-    this.setTimer();
+    this.setDue(now);
   }
 
   /** The hello of a relay or candidate. */
@@ -113,8 +107,8 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
 
   override timeout(now: number): void {
     super.timeout(now);
-    if (this.#greetAt > now) return;
-    this.#greetAt = now + this.#sources.probeIntervalMs;
+    if (this.dueAt > now) return;
+    this.setDue(now + this.#sources.probeIntervalMs);
     for (const relay of [...this.#relays.values()]) {
       if (this.#suits(relay)) this.#greet(now, relay);
       else this.#relays.delete(relay.id);
@@ -122,19 +116,12 @@ export class Relays extends Conversations<Greeting, RelaysEvent> {
     const missing = relaysMax - new Set([...this.#relays.keys(), ...this.all.map(({ relay }) => relay.id)]).size;
     if (missing > 0) for (const candidate of this.#candidates(now).slice(0, missing)) this.#greet(now, candidate);
     this.#tell(now);
-    this.setTimer();
-  }
-
-  protected override get nextAt(): number {
-    return Math.min(super.nextAt, this.#greetAt);
   }
 
   protected failed(now: number, { relay }: Greeting, reason: DownReason): void {
     if (reason === "local") return;
     setRecent(this.#shunnedUntil, relay.id, now + shunnedMs, shunnedMax);
-    if (!this.#relays.delete(relay.id)) return;
-    this.#greetAt = now;
-    this.setTimer();
+    if (this.#relays.delete(relay.id)) this.setDue(now);
   }
 
   #greet(now: number, relay: Contact): void {

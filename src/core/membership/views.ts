@@ -124,7 +124,7 @@ export class Views {
 
   /** A random neighbor; undefined if there is none. */
   anyNeighbor(): Neighbor | undefined {
-    return this.#anyOf(this.neighbors);
+    return sample(this.#random, this.neighbors, 1)[0];
   }
 
   /**
@@ -186,7 +186,7 @@ export class Views {
 
   /** A random contact of the passive view; undefined if it is empty. */
   anyContact(): Contact | undefined {
-    return this.#anyOf(this.passive);
+    return sample(this.#random, this.passive, 1)[0];
   }
 
   /**
@@ -212,18 +212,14 @@ export class Views {
     const isUnlinked = (one: Address) => this.neighbors.every(({ contact }) => contact.address !== one);
     const addresses = this.isShort || this.passive.length === 0 ? this.addresses.filter(isUnlinked) : [];
     const untried = this.passive.filter(isUntried);
-    const isOffered = preferred !== undefined && untried.includes(preferred);
-    const next = isOffered ? preferred : (this.#anyOf(untried) ?? this.#anyOf(addresses.filter(isUntried)));
+    const choices: readonly (Contact | Address)[] = untried.length > 0 ? untried : addresses.filter(isUntried);
+    const next = untried.find((one) => one === preferred) ?? sample(this.#random, choices, 1)[0];
     if (next !== undefined) this.#tried.add(keyOf(next));
     return next;
   }
 
   markTried(id: PeerId): void {
     this.#tried.add(id);
-  }
-
-  #anyOf<T>(all: readonly T[]): T | undefined {
-    return all.length === 0 ? undefined : all[this.#random.below(all.length)];
   }
 }
 

@@ -124,10 +124,10 @@ export class FirstCopy extends InitialSync<Source> {
     }
   }
 
-  #ask(neighbor: Neighbor, source: Partial<Source>, scope: "own" | "all"): void {
+  #ask(neighbor: Neighbor, source: Partial<Source & { distance: number }>, scope: "own" | "all"): void {
     source.asked = scope;
     source.isCopying = true;
-    source.isWhole = scope === "all" && this.sources.get(neighbor)!.distance === 0;
+    source.isWhole = scope === "all" && source.distance === 0;
     this.#send(neighbor.link, { type: "copy-request", scope });
   }
 }

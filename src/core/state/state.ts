@@ -64,6 +64,8 @@ export class SharedState implements ComparedSet {
   readonly replica: Replica;
   readonly flushes: Flushes;
   watcher: StateWatcher | undefined;
+  /** Whether this peer has received all entries that existed when it joined. Read-only outside. */
+  isKnown = false;
   readonly #id: PeerId;
   readonly #sources: StateSources;
   readonly #io: PartIo<StateEvent>;
@@ -79,7 +81,6 @@ export class SharedState implements ComparedSet {
   #filesUnread = 0;
   #toldAt = Number.NEGATIVE_INFINITY;
   #legacyAt = Number.NEGATIVE_INFINITY;
-  #isKnown = false;
 
   constructor({ contact, epoch }: PeerSelf, sources: StateSources, io: PartIo<StateEvent>) {
     this.#id = contact.id;
@@ -122,14 +123,9 @@ export class SharedState implements ComparedSet {
     return this.replica.store.size;
   }
 
-  /** Whether this peer has received all entries that existed when it joined. */
-  get isKnown(): boolean {
-    return this.#isKnown;
-  }
-
   /** Like {@link isKnown}, for one map. If its entries still wait for their check, they go first from now on. */
   isReady(kind: Entry["kind"], map: string): boolean {
-    if (this.#isKnown) return true;
+    if (this.isKnown) return true;
     if (this.#arrivals.hurry(kind, map) || !this.#firstCopy.isDone) return false;
     return kind === "latest" || this.replica.owners.isSettled;
   }
@@ -304,7 +300,7 @@ export class SharedState implements ComparedSet {
     if (scope === "own") return entry.origin === this.#id;
     if (entry.kind === "latest") return true;
     const { owners } = this.replica;
-    if (!owners.isKnown(entry)) return scope === "all" && !this.#isKnown;
+    if (!owners.isKnown(entry)) return scope === "all" && !this.isKnown;
     return scope === "known" || owners.of(entry)!.isPresent;
   }
 
@@ -386,7 +382,7 @@ export class SharedState implements ComparedSet {
 
   /** A newcomer may be waiting for the record of an owner that all others have forgotten. */
   #tidyLater(now: number): void {
-    this.#tidyTimer.setBy(now + (this.#isKnown ? tidyMs : unknownMaxMs));
+    this.#tidyTimer.setBy(now + (this.isKnown ? tidyMs : unknownMaxMs));
   }
 
   #compact(now: number, tombstonesMin: number): void {
@@ -395,10 +391,10 @@ export class SharedState implements ComparedSet {
   }
 
   #progressed(now: number): void {
-    if (this.#isKnown || !this.#firstCopy.isDone) return;
+    if (this.isKnown || !this.#firstCopy.isDone) return;
     this.#legacyCopies.clear();
-    this.#isKnown = this.#arrivals.early === 0 && this.replica.owners.isSettled;
+    this.isKnown = this.#arrivals.early === 0 && this.replica.owners.isSettled;
     this.watcher?.progressed();
-    if (this.#isKnown) this.#io.emit(now, { type: "state-known" });
+    if (this.isKnown) this.#io.emit(now, { type: "state-known" });
   }
 }

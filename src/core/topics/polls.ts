@@ -144,7 +144,7 @@ export class Polls {
         if (!round.awaited.has(id)) continue;
         const head = round.awaited.get(id);
         if (!members.isPresent(id) || (head !== undefined && table.has(head))) round.awaited.delete(id);
-        if (!this.#isOpen(kind, round)) this.#timer.setBy(now);
+        if (!this.#awaitsAny(kind, round.awaited.keys())) this.#timer.setBy(now);
       }
     }
     for (const poll of this.#deferred.keys()) {
@@ -177,7 +177,7 @@ export class Polls {
     }
     for (const series of this.#series.values()) {
       for (const round of series.rounds) {
-        this.#end(now, round.waiters, !this.#isOpen(series.kind, round));
+        this.#end(now, round.waiters, !this.#awaitsAny(series.kind, round.awaited.keys()));
         if (round.waiters.length === 0) series.rounds.delete(round);
       }
       if (series.waiters.length > 0) this.#beginRound(now, series);
@@ -190,10 +190,6 @@ export class Polls {
     const firstOpen = isAll ? -1 : waiters.findIndex(({ deadline }) => deadline > now);
     for (const { end } of waiters.splice(0, firstOpen < 0 ? waiters.length : firstOpen)) end(now);
     if (waiters.length > 0) this.#timer.setBy(waiters[0]!.deadline);
-  }
-
-  #isOpen(kind: PollKind, { awaited }: Round): boolean {
-    return this.#awaitsAny(kind, awaited.keys());
   }
 
   /** A suspect may be cleared, and must then know what was written. But a peer without neighbors buries nobody. */

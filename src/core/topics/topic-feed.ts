@@ -70,8 +70,7 @@ export class TopicFeed {
 
   neighborUp(neighbor: Neighbor): void {
     if (!isCapable(neighbor, topicsCapability)) return;
-    const logs = { pushed: new Map(), wanted: new Map(), wants: new Map() };
-    this.#due.set(neighbor, { ...logs, polls: [], acks: [] });
+    this.#due.set(neighbor, { pushed: new Map(), wanted: new Map(), wants: new Map(), polls: [], acks: [] });
   }
 
   neighborDown(neighbor: Neighbor): void {
@@ -82,8 +81,9 @@ export class TopicFeed {
   spreadPage(now: number, { id, version }: TopicPage, from?: Neighbor): void {
     for (const [neighbor, due] of this.#due) {
       if (neighbor === from) continue;
+      const versions = due.wanted.has(id) ? due.wanted : due.pushed;
       // The versions begin again when a process restarts.
-      lower(due.wanted.has(id) ? due.wanted : due.pushed, id, version);
+      versions.set(id, Math.min(version, versions.get(id) ?? version));
       this.#timer.setBy(this.#throttle.nextAt(now, pagesBurst));
     }
   }
@@ -150,7 +150,8 @@ export class TopicFeed {
       this.#addPushed(load, due.pushed);
       this.#addWanted(load, due.wanted);
       const { pages, heads } = load;
-      const wants = takeSome(due.wants);
+      const wants = [...due.wants.values()].slice(0, frameItemsMax);
+      for (const { id } of wants) due.wants.delete(id);
       const [polls, acks] = [due.polls.splice(0, frameItemsMax), due.acks.splice(0, frameItemsMax)];
       if (pages.length + heads.length + wants.length + polls.length + acks.length === 0) return sentBytes;
       this.#io.send(link, { type: "topics", pages, heads, wants, polls, acks });
@@ -196,14 +197,4 @@ export class TopicFeed {
       wanted.delete(id);
     }
   }
-}
-
-function lower(versions: Map<PeerId, number>, id: PeerId, version: number): void {
-  versions.set(id, Math.min(version, versions.get(id) ?? version));
-}
-
-function takeSome(heads: Map<PeerId, TopicHead>): TopicHead[] {
-  const some = [...heads.values()].slice(0, frameItemsMax);
-  for (const { id } of some) heads.delete(id);
-  return some;
 }

@@ -80,7 +80,7 @@ export class TopicTable {
   }
 
   /** Whether the directory has the record of this process, and it has not left. */
-  isOfKnownProcess({ id, epoch }: TopicHead): boolean {
+  isOfKnownProcess({ id, epoch }: Pick<TopicHead, "id" | "epoch">): boolean {
     const record = this.#members.get(id);
     return record?.epoch === epoch && !record.hasLeft;
   }
@@ -123,8 +123,7 @@ export class TopicTable {
   memberChanged(id: PeerId): void {
     const log = this.#logs.get(id);
     if (log === undefined) return;
-    const record = this.#members.get(id);
-    if (record?.epoch !== log.epoch || record.hasLeft) this.#remove(id);
+    if (!this.isOfKnownProcess({ id, epoch: log.epoch })) this.#remove(id);
     else this.#compare(id, log, this.#members.isPresent(id));
   }
 
