@@ -131,11 +131,6 @@ export class PeerInbox {
     });
   }
 
-  /** True when the core has ended, and nothing more will come from it. */
-  get isEnded(): boolean {
-    return this.schedule.isEnded;
-  }
-
   /** Connects all parts with the core. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
     const { requests, interceptors, counts, clockMs } = this;
@@ -221,7 +216,7 @@ export class PeerInbox {
    * @throws HearsayError `closed`
    */
   subscribe(request: SubscriptionRequest, past: readonly Batch[]): LiveSubscription {
-    if (this.isEnded) throw closedError();
+    if (this.schedule.isEnded) throw closedError();
     return new LiveSubscription(request, past, {
       routes: request.order === "origin" ? this.#inOrder : this.#inAnyOrder,
       clockMs: this.clockMs,
@@ -232,7 +227,7 @@ export class PeerInbox {
 
   /** The core has ended. Open promises are rejected. Subscriptions and listeners still get what came before. */
   end(): void {
-    if (this.isEnded) return;
+    if (this.schedule.isEnded) return;
     this.schedule.isEnded = true;
     this.publications.end();
     this.requests.end();

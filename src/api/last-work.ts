@@ -30,16 +30,16 @@ export class LastWork {
    */
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
     const limitMs = this.#leftMs;
-    const { server, caller, listeners, isEnded } = this.#inbox;
+    const { server, caller, listeners, schedule } = this.#inbox;
     const calls = (): number => server.runs.calls + caller.open;
     server.withdraw("draining");
-    const isSynced = isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
+    const isSynced = schedule.isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
     await this.#settle(() => server.isWithdrawalKnown && isSynced(), watchersMaxMs, watchersMaxMs);
     // Until then the handlers may need what listeners keep up to date.
     await this.#settle(() => calls() === 0, Number.POSITIVE_INFINITY);
     listeners.end();
     await this.#settle(() => calls() + listeners.running === 0, Number.POSITIVE_INFINITY);
-    const unfinished = this.#inbox.isEnded ? 0 : calls() + listeners.running;
+    const unfinished = this.#inbox.schedule.isEnded ? 0 : calls() + listeners.running;
     await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
     if (unfinished === 0) return;
     throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
@@ -54,13 +54,13 @@ export class LastWork {
       if (handlerQueue.isBehind) await this.#finishListeners();
       refuseCalls();
       // A process that was killed can't say goodbye.
-      if (!this.#inbox.isEnded) {
+      if (!this.#inbox.schedule.isEnded) {
         publications.flush();
         // Flushes of maps have a time limit of their own.
         if (maps.isUsed) await maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
         if (this.#unconfirmed > 0) await this.#flushMessages();
       }
-      if (!this.#inbox.isEnded) this.#runner.call((core, now) => core.leave(now));
+      if (!this.#inbox.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
     } finally {
       this.#inbox.end();
       await this.#runner.close();
@@ -71,8 +71,8 @@ export class LastWork {
 
   /** Number of messages and answers that wait for an acknowledgement. Readers are asked for theirs. */
   get #unconfirmed(): number {
-    const { publications, requests, sender, isEnded } = this.#inbox;
-    if (isEnded) return 0;
+    const { publications, requests, sender, schedule } = this.#inbox;
+    if (schedule.isEnded) return 0;
     const straight = this.#runner.call((core, now) => core.straight.drain(now));
     return sender.waiting + publications.size + requests.unconfirmed + straight;
   }
@@ -104,7 +104,7 @@ export class LastWork {
   /** @returns whether the time was used up */
   async #settle(isDone: () => boolean, defaultMs: number, mostMs = Number.POSITIVE_INFINITY): Promise<boolean> {
     const limitMs = Math.min(this.#leftMs ?? defaultMs, mostMs);
-    const waitedMs = await this.#runner.settle(() => this.#inbox.isEnded || isDone(), limitMs);
+    const waitedMs = await this.#runner.settle(() => this.#inbox.schedule.isEnded || isDone(), limitMs);
     if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
     return waitedMs >= limitMs;
   }

@@ -776,7 +776,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   get #isClosed(): boolean {
-    return this.#refusesCalls || this.#inbox.isEnded;
+    return this.#refusesCalls || this.#inbox.schedule.isEnded;
   }
 
   #mustBeOpen(): void {

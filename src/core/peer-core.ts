@@ -24,8 +24,8 @@ import {
   type Hello,
   type Message,
   type NativeGossip,
-  type RelayMessage,
   type Repair,
+  sessionCapability,
   undialableBit,
 } from "./message.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
@@ -45,9 +45,9 @@ import { relaysOf } from "./undialable.js";
 /** A part that owns links. */
 interface LinkUser {
   owns(link: LinkId): boolean;
-  linkUp(now: number, link: LinkId, remote: Address, dialect: Dialect): void;
+  linkUp(now: number, link: LinkId, remote: Address): void;
   linkDown(now: number, link: LinkId, reason: DownReason): void;
-  receive(now: number, link: LinkId, message: Message | ClassicMessage): void;
+  receive(now: number, link: LinkId, message: Message): void;
 }
 
 /** Limit for messages that wait for their publisher's record. If it is reached, all are dropped, and repaired later. */
@@ -120,7 +120,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Whether some seeds must still be told after {@link leave}. */
   get isParting(): boolean {
-    return this.#parts.registration.openLinks > 0;
+    return this.#parts.registration.all.length > 0;
   }
 
   /** Says goodbye to all neighbors and seeds. Afterwards, only links to seeds may stay open: see {@link isParting}. */
@@ -274,7 +274,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   peer(id: PeerId): PeerState | undefined {
-    return this.#parts.peer(id);
+    return this.#parts.states.of(id);
   }
 
   /** Changes this peer's tags, or the secrets that it accepts. The caller checks them. */
@@ -339,9 +339,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Routes the events of the links to the parts. */
   #linkOwner(): LinkOwner {
-    const { links, overlay, keepalive, straight, sessions, calls, relays, directory } = this.#parts;
+    const { links, overlay, keepalive, straight, calls, relays, directory } = this.#parts;
     return {
-      linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote, "native"),
+      linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote),
       linkDown: (now, link, reason) => this.#userOf(link).linkDown(now, link, reason),
       receive: (now, link, message) => {
         const neighbor = overlay.neighborOn(link);
@@ -363,9 +363,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         const neighbor = overlay.neighborOn(link);
         if (neighbor !== undefined) keepalive.progressed(now, neighbor);
       },
-      receiveStraight: (now, standing, message) => straight.receive(now, standing, message),
-      receiveReliable: (now, standing, message) => sessions.receive(now, standing, standing.hello.self.id, message),
-      receiveRelayed: (now, standing, message) => this.#receiveRelayed(now, standing, message),
+      receiveStanding: (now, standing, message) => this.#receiveStanding(now, standing, message),
       needsCall: (id) => relaysOf(directory.table.get(id)).length > 0,
       call: (now, id) => calls.want(now, id),
       isWanted: (hello) => straight.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
@@ -379,12 +377,21 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return directory.table.isPresent(id) && relaysOf(directory.table.get(id)).includes(self.contact.address);
   }
 
-  #receiveRelayed(now: number, standing: StandingLink, message: RelayMessage): void {
-    const { requestedDials, dialability, calls } = this.#parts;
-    if (message.type === "dial-request") requestedDials.test(now, standing, message);
-    else if (message.type === "dial-report") dialability.reported(now, standing, message);
-    else if (message.type === "call") requestedDials.called(now, standing, message);
-    else calls.refused(now, standing, message);
+  #receiveStanding(now: number, standing: StandingLink, message: Message): boolean {
+    const { straight, sessions, requestedDials, dialability, calls } = this.#parts;
+    const { type } = message;
+    if (type === "direct" || type === "receipt") {
+      // Older releases send these on a channel.
+      if ((standing.hello.capabilities & sessionCapability) === 0) return false;
+      sessions.receive(now, standing, standing.hello.self.id, message);
+    } else if (type === "straight" || type === "straight-receipt") straight.receive(now, standing, message);
+    else if (type === "interest" || type === "dropped" || type === "spread") straight.receive(now, standing, message);
+    else if (type === "dial-request") requestedDials.test(now, standing, message);
+    else if (type === "dial-report") dialability.reported(now, standing, message);
+    else if (type === "call") requestedDials.called(now, standing, message);
+    else if (type === "call-failed") calls.refused(now, standing, message);
+    else return false;
+    return true;
   }
 
   #congested(now: number, link: LinkId, isCongested: boolean): void {

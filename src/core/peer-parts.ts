@@ -23,7 +23,7 @@ import { Inventory } from "./history/inventory.js";
 import { Sequencer } from "./history/sequencer.js";
 import { Serve, type ServeEvent } from "./history/serve.js";
 import { Watermarks } from "./history/watermarks.js";
-import type { Contact, Neighbor, PeerId } from "./identity.js";
+import type { Contact, Neighbor } from "./identity.js";
 import { Calls } from "./links/calls.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { RequestedDials } from "./links/requested-dials.js";
@@ -38,7 +38,6 @@ import { Pace, Stillness, smallNetworkMax } from "./pace.js";
 import type { PartIo, PartSelf } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
-import type { PeerState } from "./record.js";
 import { type SessionEvent, Sessions } from "./session/sessions.js";
 import { noSignatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
@@ -216,7 +215,7 @@ export class PeerParts {
       {
         members,
         signatures,
-        peer: (id) => this.peer(id),
+        peer: (id) => this.states.of(id),
         clockMs: effects.clockMs ?? ((now) => now),
         workLater: effects.workLater,
         isSearching,
@@ -302,11 +301,6 @@ export class PeerParts {
   /** Whether this peer has got the directory of the network, or has found no other peer. */
   get isDirectoryKnown(): boolean {
     return this.firstCopy?.isDone ?? true;
-  }
-
-  peer(id: PeerId): PeerState | undefined {
-    const record = this.directory.table.get(id);
-    return record === undefined ? undefined : this.states.stateOf(record);
   }
 
   /** All present peers, this one included. If directories hold neighbors only, the passive view adds more. */

@@ -249,7 +249,7 @@ function watchOf(
       return isJoined;
     },
     get isEnded() {
-      return inbox.isEnded;
+      return inbox.schedule.isEnded;
     },
     warn: (message) => inbox.warn(message),
     whenEnded: (listener) => inbox.schedule.whenEnded(listener),

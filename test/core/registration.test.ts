@@ -243,9 +243,9 @@ describe("a peer's registrations", () => {
     world.run(world.random.below(60 * secondMs) + secondMs);
     const [first] = world.peers;
     leave(first!);
-    expect(first!.core.registration.openLinks).toBeGreaterThan(0);
+    expect(first!.core.registration.all.length).toBeGreaterThan(0);
     world.run(secondMs);
-    expect(first!.core.registration.openLinks).toBe(0);
+    expect(first!.core.registration.all.length).toBe(0);
     expect(first!.core.nextWake).toBe(Number.POSITIVE_INFINITY);
     expect(world.holding(first!.address)).toEqual([]);
     for (const other of world.peers.slice(1)) expect(world.holding(other.address)).toHaveLength(3);
@@ -269,7 +269,7 @@ describe("a peer's registrations", () => {
     world.network.partition([[seedAddress(0)], [peerAddress(1)]]);
     leave(peer);
     world.run(4 * secondMs);
-    expect(peer.core.registration.openLinks).toBe(0);
+    expect(peer.core.registration.all.length).toBe(0);
     expect(peer.core.told.map(({ type }) => type)).toEqual(["registered"]);
   });
 

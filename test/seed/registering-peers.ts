@@ -37,7 +37,7 @@ export class RegisteringCore extends ToyCore {
 
   /** The driver reads this after every input. */
   override get nextWake(): number {
-    this.mostLinks = Math.max(this.mostLinks, this.registration.openLinks);
+    this.mostLinks = Math.max(this.mostLinks, this.registration.all.length);
     return super.nextWake;
   }
 

@@ -1,7 +1,7 @@
 /** The directory as applications and strangers see it: records, with this peer's own observations. */
 import type { ClassicSide } from "../classic.js";
 import type { Checker } from "../failure/checker.js";
-import type { Neighbor } from "../identity.js";
+import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { Message } from "../message.js";
 import { type PeerRecord, type PeerState, profileOf } from "../record.js";
@@ -49,6 +49,11 @@ export class PeerStates {
     const known = [...this.#sources.directory.table.records(), ...classic];
     if (!this.#questions.take(now, known.length)) return undefined;
     return pageAfter(known, message.after, (one) => entryOf(now, "status" in one ? one : this.stateOf(one)));
+  }
+
+  of(id: PeerId): PeerState | undefined {
+    const record = this.#sources.directory.table.get(id);
+    return record && this.stateOf(record);
   }
 
   stateOf(record: PeerRecord): PeerState {

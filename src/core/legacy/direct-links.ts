@@ -8,11 +8,9 @@ import { type Conversation, Conversations, type HelloSelf } from "../links/hands
 import type { StandingLinks } from "../links/standing-links.js";
 import type { Direct, Message, Receipt } from "../message.js";
 import type { PartIo } from "../part.js";
+import type { PeerRecord } from "../record.js";
 
-interface Process {
-  readonly id: PeerId;
-  readonly epoch: number;
-}
+type Process = Pick<PeerRecord, "id" | "epoch">;
 
 interface DirectLink extends Conversation {
   readonly process: Process;

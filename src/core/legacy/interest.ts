@@ -25,13 +25,8 @@ export class Interest {
   }
 
   hasAny(topics: readonly string[]): boolean {
-    for (let i = 0; i < topics.length; i++) {
-      const topic = topics[i]!;
-      if (this.#topics.has(topic)) return true;
-      if (this.#prefixLengths.length === 0) continue;
-      for (const length of this.#prefixLengths) if (this.#topics.has(`${topic.slice(0, length)}*`)) return true;
-    }
-    return false;
+    const has = (name: string): boolean => this.#topics.has(name);
+    return topics.some((topic) => has(topic) || this.#prefixLengths.some((end) => has(`${topic.slice(0, end)}*`)));
   }
 }
 

@@ -21,7 +21,6 @@ import {
   type Receipt,
   type RelayMessage,
   type StraightMessage,
-  sessionCapability,
   straightCapability,
   undialableBit,
 } from "../message.js";
@@ -50,9 +49,8 @@ export interface LinkOwner {
   progressed(now: number, link: LinkId): void;
   /** A standing link has come up, has ended, or is no longer congested. */
   standingChanged(now: number, standing: StandingLink): void;
-  receiveStraight(now: number, standing: StandingLink, message: StraightMessage): void;
-  receiveReliable(now: number, standing: StandingLink, message: Direct | Receipt): void;
-  receiveRelayed(now: number, standing: StandingLink, message: RelayMessage): void;
+  /** Takes a frame that needs no channel. @returns false for any other frame */
+  receiveStanding(now: number, standing: StandingLink, message: Message): boolean;
   /** Whether a peer must be called, because it can't be dialed. */
   needsCall(id: PeerId): boolean;
   /** A link waits for a connection from this peer. The only event that comes during a call of a part. */
@@ -82,8 +80,6 @@ class Connection {
   hello: Hello | undefined = undefined;
   hasGreeted = false;
   isStanding = false;
-  /** Whether the reliable lane of a session needs no channel on it. */
-  hasSession = false;
   isCongested = false;
   /** Something went unanswered, and nothing has arrived since. */
   isDoubted = false;
@@ -431,18 +427,13 @@ export class StandingLinks {
     const connection = this.#connections.get(link);
     if (connection === undefined) return false;
     this.#heard(now, connection);
-    if (connection.isStanding && straightTypes.has(message.type)) {
-      this.owner.receiveStraight(now, connection as StandingLink, message as StraightMessage);
-    } else if (connection.hasSession && (message.type === "direct" || message.type === "receipt")) {
-      this.owner.receiveReliable(now, connection as StandingLink, message);
-    } else if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
+    if (connection.isStanding && this.owner.receiveStanding(now, connection as StandingLink, message)) return true;
+    if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
     else if (connection.isStanding && message.type === "progress") {
       this.progressAt = connection.progressAt = now;
       this.#tellProgress(now, connection);
     } else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
-    else if (connection.isStanding && relayTypes.has(message.type)) {
-      this.owner.receiveRelayed(now, connection as StandingLink, message as RelayMessage);
-    } else {
+    else {
       const user = connection.channels.get(connection.reading);
       if (user !== undefined && !this.#opening.has(user)) this.owner.receive(now, user, message);
     }
@@ -530,7 +521,6 @@ export class StandingLinks {
     const isAble = (capabilities & straightCapability) !== 0 && network === this.#self.network;
     if (!isAble || connection.isStanding || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.isStanding = true;
-    connection.hasSession = (capabilities & sessionCapability) !== 0;
     this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);
   }
 
@@ -673,18 +663,3 @@ export class StandingLinks {
     if (this.#connections.has(link)) this.#effects.send(link, message);
   }
 }
-
-const relayTypes: ReadonlySet<string> = new Set<RelayMessage["type"]>([
-  "dial-request",
-  "dial-report",
-  "call",
-  "call-failed",
-]);
-
-const straightTypes: ReadonlySet<string> = new Set<StraightMessage["type"]>([
-  "straight",
-  "straight-receipt",
-  "interest",
-  "dropped",
-  "spread",
-]);

@@ -108,11 +108,6 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     return !this.#seeds.some(({ isChosen, state }) => isChosen && state === "unasked");
   }
 
-  /** Links to seeds that are open or being dialed. While a peer leaves: seeds that do not know it yet. */
-  get openLinks(): number {
-    return this.all.length;
-  }
-
   /** When {@link timeout} is due. After {@link leave}, a peer has no other timer. */
   get nextWake(): number {
     return this.timer.at;
