@@ -27,8 +27,10 @@ const cachedMax = 4_096;
 export class Routes {
   readonly all = new Set<Reader>();
   readonly #byTopic: Table = new Map();
-  /** Readers of several topics, such as `config/*`, or of all: by the length of their prefix, then by prefix. */
-  readonly #broad = new Map<number, Table>();
+  /** Readers of several topics, such as `config/*`, or of all. */
+  readonly #byPrefix: Table = new Map();
+  /** The lengths of the prefixes that were ever added. There are at most 255. */
+  readonly #prefixLengths = new Set<number>();
   readonly #globs = new GlobIndex<Reader>();
   /** The readers of recent topics. Its lists never change, so a reader may end during a delivery. */
   readonly #cache = new Map<string, readonly Reader[]>();
@@ -37,6 +39,7 @@ export class Routes {
   add(reader: Reader): void {
     this.#clearCache();
     this.all.add(reader);
+    for (const { length } of reader.filter.prefixes) this.#prefixLengths.add(length);
     for (const glob of reader.filter.globs) this.#globs.add(glob, reader);
     for (const [table, key] of this.#placesOf(reader)) table.set(key, (table.get(key) ?? new Set()).add(reader));
   }
@@ -48,7 +51,6 @@ export class Routes {
     for (const [table, key] of this.#placesOf(reader)) {
       table.get(key)!.delete(reader);
       if (table.get(key)!.size === 0) table.delete(key);
-      if (table !== this.#byTopic && table.size === 0) this.#broad.delete(key.length);
     }
   }
 
@@ -83,10 +85,7 @@ export class Routes {
 
   *#placesOf({ filter }: Reader): Iterable<[table: Table, key: string]> {
     for (const topic of filter.topics) yield [this.#byTopic, topic];
-    for (const prefix of filter.prefixes) {
-      if (!this.#broad.has(prefix.length)) this.#broad.set(prefix.length, new Map());
-      yield [this.#broad.get(prefix.length)!, prefix];
-    }
+    for (const prefix of filter.prefixes) yield [this.#byPrefix, prefix];
   }
 
   #takersOf(topic: string): readonly Reader[] {
@@ -96,8 +95,8 @@ export class Routes {
   #lookUp(topic: string): readonly Reader[] {
     // A reader with several names may be found under more than one.
     const found = new Set(this.#globs.find(topic));
-    for (const [length, table] of this.#broad)
-      for (const one of table.get(topic.slice(0, length)) ?? []) found.add(one);
+    for (const length of this.#prefixLengths)
+      for (const one of this.#byPrefix.get(topic.slice(0, length)) ?? []) found.add(one);
     for (const one of this.#byTopic.get(topic) ?? []) found.add(one);
     if (this.#cached > cachedMax) this.#clearCache();
     const takers = [...found];

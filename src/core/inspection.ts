@@ -107,9 +107,9 @@ export class Inspection {
 
   /** The peer that sent a batch. Undefined for own batches, those of classic peers, and those that are not kept. */
   bringer(id: MessageId): Contact | undefined {
-    const slot = this.#parts.history.from(id);
+    const slot = this.#parts.history.get(id)?.from;
     if (slot === firstHand) return this.#parts.directory.table.get(id.origin);
-    return slot < 0 ? undefined : this.#parts.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
+    return this.#parts.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
   }
 }
 

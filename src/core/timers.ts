@@ -92,7 +92,7 @@ const timerNames = [
 /** The name of a timer: what it does when it is due. */
 export type TimerName = (typeof timerNames)[number];
 
-/** Runs when a timer is due. The timer still shows its time then: the handler must set it again, or clear it. */
+/** Runs when a timer is due. The timer is off by then. */
 export type TimerHandler = (now: number) => void;
 
 /**
@@ -131,6 +131,8 @@ class Schedule {
 class Timer {
   /** When it is due; `Infinity` if it is off. Only this class changes it. */
   at = never;
+  /** The last time that it was set to. Its handler can tell from this how late it runs. */
+  dueAt = never;
   readonly #schedule: Schedule;
   readonly #place: number;
 
@@ -150,6 +152,7 @@ class Timer {
       schedule.isStale = false;
     } else if (this.at === schedule.next) schedule.isStale = true;
     this.at = schedule.times[this.#place] = at;
+    if (at !== never) this.dueAt = at;
   }
 
   /** Sets it, unless it is due earlier. */
@@ -179,14 +182,10 @@ export class Timers {
   slowdown = 1;
   /** Whether {@link slowdown} is at its limit. */
   isOverloaded = false;
-  #lagMs = 0;
+  /** How late the last few timers were on average. Only this class changes it. */
+  lagMs = 0;
   #overloadedSince = 0;
   #overloadedUntil = -never;
-
-  /** How late the last few timers were on average. */
-  get lagMs(): number {
-    return this.#lagMs;
-  }
 
   /** Whether this process has been overloaded at any time since then. */
   wasOverloadedSince(at: number): boolean {
@@ -204,7 +203,7 @@ export class Timers {
 
   /** Whether this process competes for a processor. Work that nothing waits for should wait then. */
   get isBusy(): boolean {
-    return this.#lagMs >= busyMs || this.isOverloaded;
+    return this.lagMs >= busyMs || this.isOverloaded;
   }
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
@@ -238,8 +237,8 @@ export class Timers {
    */
   run(now: number, afterEach?: TimerHandler): void {
     this.ranAt = now;
-    if (this.next <= now) this.#lagMs = Math.floor((3 * this.#lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
-    if (this.#lagMs >= overloadedMs) this.noteOverload(now);
+    if (this.next <= now) this.lagMs = Math.floor((3 * this.lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
+    if (this.lagMs >= overloadedMs) this.noteOverload(now);
     this.isOverloaded &&= now < this.#overloadedUntil;
     if (!this.isOverloaded) this.slowdown = 1;
     const { times } = this.#schedule;
@@ -247,6 +246,7 @@ export class Timers {
       if (times[place]! > now) continue;
       const handler = this.#handlers[place];
       if (handler === undefined) throw new Error(`no part handles the timer ${timerNames[place]}`);
+      this.#timers[place]!.clear();
       handler(now);
       afterEach?.(now);
     }

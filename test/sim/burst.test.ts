@@ -63,6 +63,6 @@ test("messages behind a young hole may exceed the limit, and are released in sli
     sequencer.arrived(0, batch(1, 1, seq));
   }
   expect([seqs.length, sequencer.hasReleased(batch(1, 1, 10))]).toEqual([9, false]);
-  while (timers.get("release-slice").isOn) sequencer.timeout(timers.next);
+  while (timers.get("release-slice").isOn) timers.run(timers.next);
   expect(seqs).toEqual(all);
 });

@@ -178,7 +178,7 @@ export class Broadcast {
     this.#fetch.treeDelay.arrived(now, batch);
     if (!this.#history.add(now, batch, round, neighbor.slot)) {
       this.#io.emit(now, { type: "duplicate" });
-      const slot = this.#history.from(batch);
+      const slot = this.#history.get(batch)?.from;
       const from = this.#io.neighbors.find((other) => other.slot === slot);
       this.trees.heardTwice(now, tree, neighbor, from);
       return;

@@ -154,7 +154,6 @@ export class Trees {
 
   /** Grows this peer's own tree by beacons, unless another root is near now. A flooded tree gets beacons as well. */
   grow(now: number): void {
-    this.#growTimer.clear();
     const isChosen = this.#isStillChosen;
     this.#isStillChosen = undefined;
     if (isChosen !== undefined && (this.#trees.size > 0 || !isChosen())) return;

@@ -99,7 +99,6 @@ export class Partitions {
 
   /** Calls the next peer that still is a stranger. */
   callStranger(now: number): void {
-    this.#strangerTimer.clear();
     for (const [id, contact] of this.#strangers) {
       this.#strangers.delete(id);
       if (this.#table.isPresent(id)) continue;

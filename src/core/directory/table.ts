@@ -229,7 +229,6 @@ export class DirectoryTable implements Members {
 
   /** Declares peers dead that nobody has mentioned since {@link distrust}. */
   endDoubt(now: number): void {
-    this.#doubtTimer.clear();
     for (const record of this.#doubtful.values()) this.#changed(now, "dead", record);
     this.#doubtful.clear();
   }

@@ -187,7 +187,6 @@ export class Suspicion {
 
   /** Decides the cases that are due, and asks for checks of suspects with too few accusers. */
   timeout(now: number): void {
-    this.#timer.clear();
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
       if (one.decideAt <= now) one.decideAt = this.#decisionAt(now, one);

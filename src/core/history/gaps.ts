@@ -89,7 +89,6 @@ export class Gaps {
 
   /** Asks neighbors about holes, and gives up those that are due. */
   timeout(now: number): void {
-    this.#timer.clear();
     for (const log of this.#holes.keys()) {
       if (log.seen.isWhole || this.#history.epoch(log.origin, log.epoch) !== log) this.#holes.delete(log);
     }

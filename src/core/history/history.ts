@@ -102,6 +102,11 @@ const overheadBytes = 100;
 
 /** The messages that one peer has seen. */
 export class History {
+  /** Number of messages that are kept whole, and their payloads with 100 bytes per batch. Read-only outside. */
+  size = 0;
+  bytes = 0;
+  /** Epochs with holes: missing numbers below seen ones. Read-only outside. */
+  readonly holed = new Set<EpochView>();
   readonly #config: HistoryConfig & HistoryLimits;
   /** The epochs of each origin, oldest first. The origin that was silent for longest comes first. */
   readonly #origins = new Map<PeerId, EpochLog[]>();
@@ -120,12 +125,9 @@ export class History {
   /** An iterator at the oldest kept batch. A new one would have to pass all entries that were deleted recently. */
   #oldest = this.#kept.values();
   readonly #stepMs: number;
-  readonly #holed = new Set<EpochLog>();
   #recent: EpochLog | undefined;
   #epochCount = 0;
-  #size = 0;
-  #bytes = 0;
-  /** The parts of `#size` and `#bytes` that spared batches take. */
+  /** The parts of `size` and `bytes` that spared batches take. */
   #sparedSize = 0;
   #sparedBytes = 0;
   readonly #lost: (now: number, gap: Gap) => void;
@@ -153,21 +155,6 @@ export class History {
     this.#lost = lost;
     this.#config = { holesMax: 250, originsMax: 20_000, ...config };
     this.#stepMs = Math.max(1, Math.ceil(config.retainedMaxAgeMs / ageSteps));
-  }
-
-  /** Number of messages that are kept whole. */
-  get size(): number {
-    return this.#size;
-  }
-
-  /** Size of the kept messages: their payloads, and 100 bytes per batch. */
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** Epochs with holes: missing numbers below seen ones. */
-  get holed(): Iterable<EpochView> {
-    return this.#holed;
   }
 
   /** Whether a message was seen or given up. */
@@ -203,11 +190,6 @@ export class History {
   announced(now: number, { origin, epoch }: MessageId): void {
     const log = this.#find(origin, epoch);
     if (log !== undefined) log.announcedAt = now;
-  }
-
-  /** The slot of the neighbor that sent the batch; -1 for own batches, and for those that are not kept. */
-  from(id: MessageId): number {
-    return this.get(id)?.from ?? -1;
   }
 
   epoch(origin: PeerId, epoch: number): EpochView | undefined {
@@ -407,7 +389,7 @@ export class History {
     const holes = holesOf(log.seen.bounds);
     const { origin, epoch } = log;
     for (let i = 0; i < holes.length; i += 2) this.#gaps.push(gapOf(origin, epoch, holes[i]!, holes[i + 1]!));
-    this.#holed.delete(log);
+    this.holed.delete(log);
     if (this.#recent === log) this.#recent = undefined;
   }
 
@@ -418,11 +400,11 @@ export class History {
 
   #noteHoles(now: number, log: EpochLog): void {
     if (log.seen.isWhole) {
-      this.#holed.delete(log);
+      this.holed.delete(log);
       return;
     }
-    if (!this.#holed.has(log)) log.holedAt = now;
-    this.#holed.add(log);
+    if (!this.holed.has(log)) log.holedAt = now;
+    this.holed.add(log);
     this.#holeTimer.setBy(this.hasTooManyHoles(log) ? now : now + holeLookMs);
   }
 
@@ -439,8 +421,8 @@ export class History {
     else batches.splice(placeOf(batches, batch.seq), 0, kept);
     log.kept.add(batch.seq, lastOfBatch(batch));
     log.count += batch.count;
-    this.#size += batch.count;
-    this.#bytes += batch.payloadBytes + overheadBytes;
+    this.size += batch.count;
+    this.bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
     this.#byTopic?.add(batch.topics, kept);
     this.#expiryTimer.setBy(dueAt);
@@ -464,8 +446,8 @@ export class History {
   /** Whether other batches must make room for the newest one. */
   #isOverfull(newest: Batch): boolean {
     const { retainedMax, retainedMaxBytes } = this.#config;
-    if (this.#size - this.#sparedSize > Math.max(retainedMax, newest.count)) return true;
-    return this.#bytes > retainedMaxBytes && this.#size > newest.count;
+    if (this.size - this.#sparedSize > Math.max(retainedMax, newest.count)) return true;
+    return this.bytes > retainedMaxBytes && this.size > newest.count;
   }
 
   /**
@@ -502,8 +484,8 @@ export class History {
     else batches.splice(placeOf(batches, batch.seq), 1);
     log.kept.remove(batch.seq, lastOfBatch(batch));
     log.count -= batch.count;
-    this.#size -= batch.count;
-    this.#bytes -= batch.payloadBytes + overheadBytes;
+    this.size -= batch.count;
+    this.bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
     this.#byTopic?.remove(batch.topics, kept);
     if (log.spared === kept) {

@@ -108,7 +108,6 @@ export class Sequencer {
   /** Releases the next slice. */
   timeout(now: number): void {
     this.#now = now;
-    this.#timer?.clear();
     this.#sliceShare = 0;
     for (const { origin, epoch } of [...this.#waiting.values()]) this.skipped(origin, epoch);
   }

@@ -114,7 +114,6 @@ export class Watermarks {
   }
 
   timeout(now: number): void {
-    this.#timer.clear();
     for (const [neighbor, untold] of this.#untold) {
       const keys = [...untold];
       untold.clear();

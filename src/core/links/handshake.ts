@@ -93,7 +93,7 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
   /** Ends overdue conversations. */
   timeout(now: number): void {
-    const isLate = now - this.timer.at > lateMs;
+    const isLate = now - this.timer.dueAt > lateMs;
     for (const one of [...this.all]) {
       // The failure of one conversation may have ended others.
       if (one.deadline > now || !this.all.includes(one)) continue;

@@ -230,7 +230,7 @@ export class Keepalive {
 
   /** Probes silent neighbors, and gives up those that have been silent for too long. */
   timeout(now: number): void {
-    const latenessMs = now - this.#timer.at;
+    const latenessMs = now - this.#timer.dueAt;
     if (this.#health.timerLate(now, latenessMs)) {
       for (const watched of this.#all.values()) this.#forgive(now, watched);
       this.#io.emit(now, { type: "was-away", forMs: latenessMs });

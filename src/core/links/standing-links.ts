@@ -188,12 +188,8 @@ export class StandingLinks {
     this.#self = self;
     this.#effects = effects;
     this.#timers = timers;
-    this.#tendTimer = timers.add("tend-links", (now) => {
-      this.#tendTimer.clear();
-      this.#tend(now);
-    });
+    this.#tendTimer = timers.add("tend-links", (now) => this.#tend(now));
     this.#idleTimer = timers.add("close-idle-links", (now) => {
-      this.#idleTimer.clear();
       this.#closeIdle();
       this.#tend(now);
     });

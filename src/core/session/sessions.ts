@@ -243,7 +243,7 @@ export class Sessions {
   }
 
   #timeout(now: number): void {
-    const latenessMs = now - this.#timer.at;
+    const latenessMs = now - this.#timer.dueAt;
     for (const session of [...this.#scheduled]) {
       session.reliable.timeout(now, latenessMs);
       if (session.reliable.isParked) this.#park(session);

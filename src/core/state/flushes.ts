@@ -77,8 +77,7 @@ export class Flushes {
 
   timeout(now: number): void {
     // This process was stopped or blocked, so it has not sent or read anything.
-    if (now - this.#sources.timer.at > lateMs) this.#progressAt = now;
-    this.#sources.timer.clear();
+    if (now - this.#sources.timer.dueAt > lateMs) this.#progressAt = now;
     for (const flush of this.#open) {
       const deadline = Math.max(flush.since, this.#progressAt) + flushTimeoutMs;
       if (deadline > now) this.#sources.timer.setBy(deadline);

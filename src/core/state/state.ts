@@ -93,10 +93,7 @@ export class SharedState implements ComparedSet {
       });
     this.#sendTimer = addTimer("send-entries", (now) => this.#sendChanges(now));
     this.#tidyTimer = addTimer("tidy-entries", (now) => this.#tidy(now));
-    const workTimer = addTimer("work-on-entries", (now) => {
-      workTimer.clear();
-      this.#slices.work(now);
-    });
+    const workTimer = addTimer("work-on-entries", (now) => this.#slices.work(now));
     const flushTimer = addTimer("expire-flushes", (now) => this.flushes.timeout(now));
     this.#slices = new Slices(sources.workLater ?? ((now) => workTimer.set(now + 1)));
     this.replica = new Replica({
@@ -360,7 +357,6 @@ export class SharedState implements ComparedSet {
   }
 
   #sendChanges(now: number): void {
-    this.#sendTimer.clear();
     this.#toldAt = now;
     for (const feed of this.#feeds.values()) feed.send(now);
     this.#requestLegacyCopies(now);
@@ -374,7 +370,6 @@ export class SharedState implements ComparedSet {
   }
 
   #tidy(now: number): void {
-    this.#tidyTimer.clear();
     if (this.size > 0) this.#tidyLater(now);
     this.replica.tidy(now);
     this.#compact(now, 1);

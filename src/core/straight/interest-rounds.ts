@@ -103,7 +103,6 @@ export class InterestRounds {
 
   #tellChanges(now: number): void {
     const { table, dialer, context } = this.#sessions;
-    this.timer.clear();
     const pages = context.ownInterest.takeChanges();
     for (const session of table.all) {
       if (!session.interest.isWatching) continue;

@@ -57,7 +57,6 @@ export class LinkBuilder {
   }
 
   #dialNext(now: number): void {
-    this.#timer.clear();
     if (now > this.#until) return;
     this.#firstLookAt = Math.min(this.#firstLookAt, now);
     const { table, dialer } = this.#sessions;

@@ -393,7 +393,6 @@ export class StraightWay {
   /** Sends the acks that could not be piggybacked, and gives up on readers that acknowledge nothing. */
   #check(now: number): void {
     const { dialer } = this.#sources.sessions;
-    this.#checkTimer.clear();
     for (const standing of [...this.#early.keys()]) {
       if (this.#context.members.get(standing.hello.self.id) === undefined) continue;
       for (const frame of this.#takeEarly(standing)) this.receive(now, standing, frame);

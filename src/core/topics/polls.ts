@@ -170,7 +170,6 @@ export class Polls {
   }
 
   #timeout(now: number): void {
-    this.#timer.clear();
     for (const [poll, until] of this.#deferred) {
       if (this.#acknowledge(now, poll) || now >= until) this.#deferred.delete(poll);
       else this.#timer.setBy(poll.kind === "drain" ? now + lookMs : until);

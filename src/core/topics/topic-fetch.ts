@@ -41,10 +41,7 @@ export class TopicFetch {
     this.#table = table;
     this.#feed = feed;
     this.#givenUp = givenUp;
-    this.#timer = io.timers.add("fetch-topics", (now) => {
-      this.#timer.clear();
-      this.#review(now);
-    });
+    this.#timer = io.timers.add("fetch-topics", (now) => this.#review(now));
   }
 
   /** Whether pages of a process are on their way. */
