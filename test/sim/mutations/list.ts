@@ -253,8 +253,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: "the signature of a repair is not checked",
     file: "core/peer-core.js",
-    from: "const verdict = signatures.judge(batch);",
-    to: 'const verdict = message.type === "repair" ? "believed" : signatures.judge(batch);',
+    from: "const verdict = self.signatures.judge(batch);",
+    to: 'const verdict = message.type === "repair" ? "believed" : self.signatures.judge(batch);',
     promise: "own name only",
     foundBy: 1_649,
   },
