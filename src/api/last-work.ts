@@ -87,7 +87,9 @@ export class LastWork {
   async #flushMessages(): Promise<void> {
     // A waiting batch that goes out raises the number, so any change is progress.
     const state = (): string => `${this.#unconfirmed} ${this.#inbox.sender.progress}`;
-    for (let before = ""; this.#unconfirmed > 0 && state() !== before; ) {
+    const isUploading = (): boolean =>
+      this.#leftMs === undefined && this.#runner.call((core, now) => core.isUploading(now));
+    for (let before = ""; this.#unconfirmed > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft)); ) {
       before = state();
       await this.#settle(() => state() !== before || this.#haveAllLeft, patienceMs);
     }

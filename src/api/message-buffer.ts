@@ -30,6 +30,8 @@ export interface BufferLimits {
 
 /** The messages that wait for one subscriber. */
 export class MessageBuffer {
+  /** Messages that found no room. Read-only outside. */
+  lost = 0;
   readonly #limits: BufferLimits;
   readonly #isWanted: (topic: string) => boolean;
   readonly #startMs: number;
@@ -42,7 +44,6 @@ export class MessageBuffer {
   /** The factor of the limits: see {@link stretch}. */
   #scale = 1;
   #bytes = 0;
-  #lost = 0;
 
   /** Takes those messages from `past` that match the filter, and have not expired at `startMs`. */
   constructor(limits: BufferLimits, past: readonly Batch[], filter: TopicFilter, startMs: number) {
@@ -60,13 +61,9 @@ export class MessageBuffer {
     return this.#pastCount + this.#queue.size;
   }
 
-  get lost(): number {
-    return this.#lost;
-  }
-
   /** True after a loss with the overflow `error`. The buffer then accepts no more messages. */
   get isBroken(): boolean {
-    return this.#lost > 0 && this.#limits.overflow === "error";
+    return this.lost > 0 && this.#limits.overflow === "error";
   }
 
   /** Whether the queue has reached one of its limits, as they are without {@link stretch}. */
@@ -85,16 +82,16 @@ export class MessageBuffer {
    * @returns number of messages lost: this one, or older ones
    */
   add(message: ReceivedMessage): number {
-    const before = this.#lost;
+    const before = this.lost;
     const bytes = message.payload.length;
     while (this.#isFull(bytes) || this.isBroken) {
-      this.#lost++;
+      this.lost++;
       if (this.#limits.overflow !== "drop-oldest") return 1;
       this.#shiftQueue();
     }
     this.#queue.push(message);
     this.#bytes += bytes;
-    return this.#lost - before;
+    return this.lost - before;
   }
 
   shift(): ReceivedMessage | undefined {

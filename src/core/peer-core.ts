@@ -18,7 +18,7 @@ import { EventRouter } from "./event-router.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
-import type { LinkOwner, StandingLink, StandingLinks } from "./links/standing-links.js";
+import { type LinkOwner, type StandingLink, type StandingLinks, transferPauseMs } from "./links/standing-links.js";
 import {
   type Entry,
   type Hello,
@@ -254,6 +254,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Whether bulk data moves to or from a peer, so that a message may have to wait behind it. */
   isTransferringWith(id: PeerId): boolean {
     return this.#parts.links.isTransferringWith(id);
+  }
+
+  /** Whether any peer still reads bulk data of this one. */
+  isUploading(now: number): boolean {
+    return now - this.#parts.links.progressAt < transferPauseMs;
   }
 
   neighbors(): readonly NeighborState[] {

@@ -28,6 +28,7 @@ export class CoreStandIn implements PeerRequests {
   tags: Tags = {};
   hasLeft = false;
   isAlone = false;
+  isUploading = () => false;
   questions = { delete() {}, withdraw: () => false };
   alarms = {} as PeerRequests["alarms"];
   topics = { onChange() {}, announce() {}, own: { withdraw: () => false } };

@@ -216,3 +216,35 @@ seededRuns("a sender that is cut off in the middle of a megabyte is found dead",
   await world.run(8_000);
   expect(others.map((peer) => peer.peers().find(({ id }) => id === store.id).status)).toEqual(["dead", "dead", "dead"]);
 });
+
+seededRuns("close waits for a large message while its slices are acknowledged", 3, async (randomSeed) => {
+  const { world, store, reader, got } = await uploading(randomSeed);
+  const sizes = [300_000, 1];
+  const outcomes = Promise.allSettled(sizes.map((bytes) => uploads.send(store, reader, new Uint8Array(bytes))));
+  await world.until(store.close());
+  await world.run(10_000);
+  expect(got.map(({ length }) => length)).toEqual(sizes);
+  expect((await outcomes).map(({ status }) => status)).toEqual(["fulfilled", "fulfilled"]);
+});
+
+seededRuns("close waits for large broadcasts while they move", 3, async (randomSeed) => {
+  const { world, store } = await uploading(randomSeed);
+  const outcomes = Promise.allSettled([500_000, 500_000, 1].map((bytes) => store.publish("t", new Uint8Array(bytes))));
+  await world.until(store.close());
+  expect((await outcomes).map(({ status }) => status)).toEqual(["fulfilled", "fulfilled", "fulfilled"]);
+});
+
+seededRuns("close waits for a large answer while its slices are acknowledged", 3, async (randomSeed) => {
+  const { world, store, reader } = await uploading(randomSeed);
+  const asked = new Promise((resolve) => {
+    store.answer("file", () => {
+      resolve();
+      return new Uint8Array(300_000);
+    });
+  });
+  await world.run(1_000);
+  const length = reader.request("file", "").then(({ payload }) => payload.length, String);
+  await world.until(asked);
+  await world.until(store.close());
+  expect(await world.until(length)).toBe(300_000);
+});

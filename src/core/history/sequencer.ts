@@ -42,6 +42,8 @@ const overheadBytes = 100;
 
 /** Keeps one peer's messages in order. */
 export class Sequencer {
+  /** Number of messages that wait for their turn. Read-only outside. */
+  size = 0;
   readonly #config: HistoryConfig;
   readonly #history: History;
   readonly #owner: SequencerOwner;
@@ -50,7 +52,6 @@ export class Sequencer {
   readonly #timer: Timer | undefined;
   /** When the last batch arrived, or the last slice began. */
   #now = 0;
-  #count = 0;
   #bytes = 0;
   /** How much of a slice was released since the last pause. A whole slice is as large as the limits. */
   #sliceShare = 0;
@@ -65,15 +66,10 @@ export class Sequencer {
     this.#owner = owner;
   }
 
-  /** Number of messages that wait for their turn. */
-  get size(): number {
-    return this.#count;
-  }
-
   /** The history has just taken this batch. `arrivedAt`: when the batch entered the network. */
   arrived(now: number, batch: Batch, arrivedAt = now): void {
     const { origin, epoch, seq } = batch;
-    const waiting = this.#count === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
+    const waiting = this.size === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     const frontier = this.#history.frontier(origin, epoch);
     this.#now = now;
     if (waiting !== undefined && seq <= frontier) waiting.movedAt = now;
@@ -87,7 +83,7 @@ export class Sequencer {
 
   /** Numbers of an epoch were given up, and the gap was reported. Messages above `frontier` go on waiting. */
   skipped(origin: PeerId, epoch: number, frontier = this.#history.frontier(origin, epoch)): void {
-    const waiting = this.#count === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
+    const waiting = this.size === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     if (waiting === undefined) return;
     // If the history has forgotten this epoch, nothing else will arrive. All waiting messages are released.
     const isLetGo = this.#history.epoch(origin, epoch) === undefined;
@@ -102,7 +98,7 @@ export class Sequencer {
 
   /** Whether a message with this number or a lower one still waits. */
   holdsUpTo(epoch: Pick<MessageId, "origin" | "epoch">, seq: number): boolean {
-    return this.#count > 0 && (this.#waiting.get(epochKey(epoch))?.lowest ?? Number.POSITIVE_INFINITY) <= seq;
+    return this.size > 0 && (this.#waiting.get(epochKey(epoch))?.lowest ?? Number.POSITIVE_INFINITY) <= seq;
   }
 
   /** Releases the next slice. */
@@ -127,10 +123,10 @@ export class Sequencer {
   #makeRoom(now: number): void {
     const { reorderMax, reorderMaxBytes } = this.#config;
     this.#isMakingRoom = false;
-    if (this.#count <= reorderMax && this.#bytes <= reorderMaxBytes) return;
+    if (this.size <= reorderMax && this.#bytes <= reorderMaxBytes) return;
     const [longest] = this.#waiting.values();
     const isYoung = this.#timer !== undefined && now - longest!.movedAt < reserveMs;
-    if (isYoung && this.#bytes + this.#count <= 2 * reorderMaxBytes) return;
+    if (isYoung && this.#bytes + this.size <= 2 * reorderMaxBytes) return;
     // The next slice makes room.
     if (this.#timer?.isOn) return;
     const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
@@ -144,7 +140,7 @@ export class Sequencer {
     batch.hold?.();
     waiting.held.set(batch.seq, held);
     waiting.lowest = Math.min(waiting.lowest, batch.seq);
-    this.#count += batch.count;
+    this.size += batch.count;
     this.#bytes += batch.payloadBytes + overheadBytes;
   }
 
@@ -169,7 +165,7 @@ export class Sequencer {
     for (const seq of due) {
       const { batch, arrivedAt } = held.get(seq)!;
       held.delete(seq);
-      this.#count -= batch.count;
+      this.size -= batch.count;
       this.#bytes -= batch.payloadBytes + overheadBytes;
       this.#owner.ordered(batch, arrivedAt);
       batch.release?.();

@@ -139,7 +139,7 @@ const renewalMs = 10_000;
 /** The least time between two reports of progress. It is below every deadline that they extend. */
 const progressIntervalMs = 500;
 /** A transfer counts as under way for this long after its last sign. At 8 kB/s, a TLS record takes so long. */
-const transferPauseMs = 2_000;
+export const transferPauseMs = 2_000;
 
 /** Whether bulk data moves on a link, in either direction. Answers wait behind it, and a new link would begin anew. */
 export function isTransferring(now: number, { progressAt, receivingAt }: StandingLink | Connection): boolean {
@@ -155,7 +155,7 @@ export function isChannel(link: LinkId): boolean {
 export class StandingLinks {
   /** Connections dialed since the start. A channel is no connection. */
   dialCount = 0;
-  /** The latest {@link StandingLink.progressAt} of all links. */
+  /** When any peer last reported that it reads bulk data, or acknowledged a slice. */
   progressAt = Number.NEGATIVE_INFINITY;
   /** Set by the core, before the first input. */
   owner!: LinkOwner;

@@ -198,6 +198,7 @@ export class ReliableLane {
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
       const { bytes, slicedAt } = queue.first;
       if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt, this.#context.io.timers.lagMs);
+      if (slicedAt !== never) this.#context.links.progressAt = now;
       this.#tell(now, this.#release(queue.shift()));
     }
     if (queue.size === before) return;
