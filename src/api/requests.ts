@@ -225,14 +225,11 @@ export class Requests {
       case "unanswered":
         this.#take(event.token)?.missing(event.reason, unanswered[event.reason], undefined);
         break;
-      case "sent":
-        this.#sending.get(event.token)?.resolve(undefined);
+      default: {
+        const wait = this.#sending.get(event.token);
         this.#sending.delete(event.token);
-        break;
-      case "send-failed": {
-        const { token, code } = event;
-        this.#sending.get(token)?.reject(code === "left" ? closedError() : new HearsayError(code, failures[code]));
-        this.#sending.delete(token);
+        if (event.type === "sent") wait?.resolve(undefined);
+        else wait?.reject(event.code === "left" ? closedError() : new HearsayError(event.code, failures[event.code]));
       }
     }
   }

@@ -121,15 +121,16 @@ export class Burst {
 
 /** The messages to all peers, or to one, in the order of the calls. */
 export class SendLine {
+  /** The cost of all that was ever confirmed, or has failed. Read-only outside. */
+  settledCost = 0;
   readonly #goOnSoon: () => void;
   readonly #onEmpty: () => void;
   readonly #messages = new Queue<Outgoing | Burst>();
   /** Those of them that have no room yet. */
   readonly #outside = new Queue<Outgoing | Burst>();
-  /** The costs of all that was ever added, given to the core, and confirmed or failed. */
+  /** The costs of all that was ever added, and given to the core. */
   #added = 0;
   #opened = 0;
-  #settled = 0;
 
   constructor(schedule: Schedule, onEmpty: () => void = () => {}) {
     this.#goOnSoon = schedule.once(() => this.#goOn());
@@ -141,19 +142,14 @@ export class SendLine {
     return this.#messages.size;
   }
 
-  /** Changes whenever something is confirmed. */
-  get progress(): number {
-    return this.#settled;
-  }
-
   /** Whether the next message would count as queued at once. */
   get hasRoom(): boolean {
-    return this.#added - this.#settled < roomCost;
+    return this.#added - this.settledCost < roomCost;
   }
 
   /** @throws HearsayError `busy` */
   add(message: Outgoing): void {
-    if (this.#added - this.#settled >= costMax) {
+    if (this.#added - this.settledCost >= costMax) {
       throw new HearsayError(
         "busy",
         `${this.#messages.size} messages already wait to be sent: await each call of enqueue`,
@@ -183,9 +179,9 @@ export class SendLine {
   }
 
   settled(cost: number): void {
-    this.#settled += cost;
+    this.settledCost += cost;
     if (this.#messages.size > 0) this.#goOnSoon();
-    else if (this.#settled === this.#added) this.#onEmpty();
+    else if (this.settledCost === this.#added) this.#onEmpty();
   }
 
   /** All waiting messages fail. */
@@ -204,11 +200,11 @@ export class SendLine {
   #goOn(): void {
     for (;;) {
       const outside = this.#outside;
-      while (outside.first && outside.first.position - this.#settled < roomCost) outside.shift()!.onQueued?.();
+      while (outside.first && outside.first.position - this.settledCost < roomCost) outside.shift()!.onQueued?.();
       const message = this.#messages.first;
-      if (message === undefined || this.#opened - this.#settled >= openCostMax) break;
+      if (message === undefined || this.#opened - this.settledCost >= openCostMax) break;
       if (message.sendPart()) this.#messages.shift();
     }
-    if (this.#settled === this.#added) this.#onEmpty();
+    if (this.settledCost === this.#added) this.#onEmpty();
   }
 }

@@ -84,7 +84,7 @@ export class Sender {
 
   /** Changes whenever a message from a queue is confirmed. */
   get progress(): number {
-    return this.#lines.reduce((sum, { progress }) => sum + progress, 0);
+    return this.#lines.reduce((sum, { settledCost }) => sum + settledCost, 0);
   }
 
   start(maxPayloadBytes: number): void {

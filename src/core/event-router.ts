@@ -341,6 +341,7 @@ export class EventRouter {
     parts.classic.spread(now, batch, now - arrivedAt);
     parts.effects.arrived(batch, round, arrivedAt);
     parts.gaps.arrived(batch);
+    if (!parts.catchUp.isDone) parts.catchUp.arrived(batch);
     parts.sequencer.arrived(now, batch, arrivedAt);
   }
 

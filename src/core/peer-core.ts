@@ -24,6 +24,7 @@ import {
   type Hello,
   type Message,
   type NativeGossip,
+  type News,
   type Repair,
   sessionCapability,
   undialableBit,
@@ -31,7 +32,7 @@ import {
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
 import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
-import type { PeerProfile, PeerRecord, PeerState } from "./record.js";
+import type { PeerProfile, PeerState } from "./record.js";
 import type { Questions } from "./session/questions.js";
 import type { DirectRequest, Sessions } from "./session/sessions.js";
 import { feedNonceMin } from "./state/feed.js";
@@ -491,10 +492,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** Releases the messages of peers whose records have arrived. */
-  #takeEarly(now: number, records: readonly PeerRecord[]): void {
+  #takeEarly(now: number, { records, ended }: News): void {
     const { directory, overlay, broadcast } = this.#parts;
     this.#router.drain(now);
-    for (const { id } of records) {
+    for (const { id } of [...records, ...ended.map(({ record }) => record)]) {
       const early = this.#early.get(id);
       if (early === undefined || directory.table.get(id) === undefined) continue;
       this.#early.delete(id);
@@ -533,8 +534,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.serve.wanted(now, neighbor, message);
         break;
       case "inventory":
-        if (parts.inventory.told(now, neighbor, message)) parts.catchUp.told(now, neighbor, message);
-        else this.#router.drop(now, neighbor, "misbehaved");
+        if (parts.inventory.told(now, neighbor, message)) {
+          parts.catchUp.told(now, neighbor, message);
+          parts.serve.told(neighbor, message);
+        } else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":
         parts.catchUp.receive(now, neighbor, message);
@@ -550,9 +553,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         break;
       case "news":
         if (!parts.directory.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
-        if (this.#early.size > 0) {
-          this.#takeEarly(now, [...message.records, ...message.ended.map(({ record }) => record)]);
-        }
+        if (this.#early.size > 0) this.#takeEarly(now, message);
         break;
       case "topics":
         if (!parts.topics.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");

@@ -30,6 +30,12 @@ function scene(bytes = payloadBytes, signatures = noSignatures) {
     sent,
     probes,
     wanted: (now: number, want: Want) => serve.wanted(now, neighbor, want),
+    told: (...seen: number[]) =>
+      serve.told(neighbor, {
+        type: "inventory",
+        isAll: false,
+        epochs: [{ origin: idOf(1), epoch: 1, seen, kept: [] }],
+      }),
     confirmed: (now: number, askedAt: number) => serve.confirmed(now, neighbor, askedAt),
     run: (from: number, until: number) => {
       for (let now = from; now <= until; now++) if (io.timers.next <= now) serve.timeout(now);
@@ -48,6 +54,17 @@ describe("repairs", () => {
     wanted(1, want(1, count));
     run(1, 1_000);
     expect(sent).toHaveLength(window);
+  });
+
+  test("that the neighbor has got elsewhere since it asked are not sent", () => {
+    const { sent, wanted, told, confirmed, run } = scene();
+    wanted(1, want(1, count));
+    run(1, 1_000);
+    const window = sent.length;
+    told(1, count - 2);
+    confirmed(1_100, 1_099);
+    run(1_100, 1_200);
+    expect(sent.slice(window)).toEqual([count - 1, count]);
   });
 
   test("are under way for half a megabyte, and go on as it is taken", () => {

@@ -41,9 +41,7 @@ export class PeerStates {
 
   /** The answer to a stranger's request; undefined if there is none. */
   answer(now: number, message: Message): Message | undefined {
-    if (message.type === "summary") {
-      return this.#sources.directory.table.summary;
-    }
+    if (message.type === "summary") return this.#sources.directory.table.summary;
     if (message.type !== "directory-request") return undefined;
     const classic = this.#sources.classic.neighbors().map(stateWithoutRecord);
     const known = [...this.#sources.directory.table.records(), ...classic];

@@ -8,11 +8,12 @@
  * stays gets it then, but one that leaves never would.
  */
 
+import type { MessageId } from "../batch.js";
 import type { ReconcileConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
-import { countOf, lastOf, subtract } from "../ranges.js";
+import { lastOf, subtract } from "../ranges.js";
 import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
 import { type HistoryParts, patience } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
@@ -54,8 +55,7 @@ export class CatchUp extends InitialSync {
   readonly #io: PartIo<CatchUpEvent>;
   readonly #past = new Map<string, Past>();
   readonly #listed = new WeakSet<Neighbor>();
-  #missingCount = 0;
-  /** Time without progress. It is counted in checks, because this process may be stopped. */
+  /** Time since a message of the past has come, counted in checks, because this process may be stopped. */
   #stalledMs = 0;
   /** The neighbors that a draining peer waits for, and the origin that ends their answers. */
   #asked: readonly Neighbor[] = [];
@@ -86,12 +86,19 @@ export class CatchUp extends InitialSync {
       const past = { origin, epoch, last: lastOf(kept) };
       const key = epochKey(past);
       const isHigher = past.last > (this.#past.get(key)?.last ?? 0);
-      if (isHigher && this.#past.size < pastMax && !this.#isHere(past)) this.#past.set(key, past);
+      if (!isHigher || this.#past.size >= pastMax || this.#isHere(past)) continue;
+      this.#past.set(key, past);
+      this.#stalledMs = 0;
     }
     if (!this.isDone) {
       this.isVouchedFor = isAll;
       this.decide(now);
     } else if (epochs.at(-1)?.origin === this.#lastOrigin) this.#asked = this.#asked.filter((one) => one !== neighbor);
+  }
+
+  /** A batch is new here. Only that is progress: a gap in one epoch must not prolong the wait for another. */
+  arrived(id: MessageId): void {
+    if (id.seq <= (this.#past.get(epochKey(id))?.last ?? 0)) this.#stalledMs = 0;
   }
 
   /** Asks all neighbors what they have of these peers. @returns a function that says whether all of that is here */
@@ -109,14 +116,9 @@ export class CatchUp extends InitialSync {
 
   protected override check(now: number): void {
     const { fetch, gaps } = this.#parts;
-    let count = 0;
-    for (const [key, past] of this.#past) {
-      if (this.#isHere(past)) this.#past.delete(key);
-      else count += countOf(this.#missingOf(past));
-    }
-    this.#stalledMs = count === this.#missingCount ? this.#stalledMs + checkMs : 0;
-    this.#missingCount = count;
-    if (this.#stalledMs > 0 && this.#stalledMs % askMs === 0) {
+    for (const [key, past] of this.#past) if (this.#isHere(past)) this.#past.delete(key);
+    this.#stalledMs += checkMs;
+    if (this.#stalledMs % askMs === 0) {
       const past = [...this.#past.values()];
       const isOffered = past.some(({ origin, epoch }) => fetch.known(origin, epoch).length > 0);
       if (this.#stalledMs >= this.#config.holeAfterMs * (isOffered ? patience : 1)) this.#reportMissing(now);

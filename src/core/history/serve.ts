@@ -7,7 +7,7 @@
 
 import { type Batch, lastOfBatch } from "../batch.js";
 import type { Neighbor } from "../identity.js";
-import { epochKey, type Ranges, type Repair, type Want } from "../message.js";
+import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../message.js";
 import type { PartIo } from "../part.js";
 import { intersect, noRanges, subtract, union } from "../ranges.js";
 import { noSignatures, type Signatures } from "../signatures.js";
@@ -124,6 +124,15 @@ export class Serve {
     if (seqs.length === 0) return;
     wants.set(key, { ...want, seqs: union(wants.get(key)?.seqs ?? noRanges, seqs) });
     if (!this.#timer.isOn) this.timeout(now);
+  }
+
+  /** A neighbor may have got messages elsewhere since it asked. On a narrow link, second copies would delay the rest. */
+  told(neighbor: Neighbor, { epochs }: InventoryList): void {
+    const { wants } = this.#askers.get(neighbor)!;
+    for (const item of epochs) {
+      const want = wants.get(epochKey(item));
+      if (want !== undefined) wants.set(epochKey(item), { ...want, seqs: subtract(want.seqs, item.seen) });
+    }
   }
 
   /** Sends as much as this millisecond allows. A congested neighbor gets nothing: call it again when that ends. */

@@ -52,10 +52,6 @@ export class LinkBuilder {
     if (!this.#timer.isOn) this.#pause(now);
   }
 
-  stop(): void {
-    this.#timer.clear();
-  }
-
   #dialNext(now: number): void {
     if (now > this.#until) return;
     this.#firstLookAt = Math.min(this.#firstLookAt, now);

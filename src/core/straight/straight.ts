@@ -219,7 +219,6 @@ export class StraightWay {
     for (const session of this.#table.all) {
       if (session.link === undefined || session.broadcast.queue.next !== undefined) this.#spread(now, session);
     }
-    this.#builder.stop();
     this.#hasLeft = true;
   }
 
