@@ -277,7 +277,7 @@ export class Suspicion {
     const { observers } = this.#sources.members;
     // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
     const isStale = agreedAt === undefined && now - since >= suspicionMaxMs / 2;
-    if (isStale && !accusations.some(({ accuser }) => accuser === this.#self.contact.id)) return true;
+    if (isStale && this.#sources.health.hearingSince(now) !== never) return true;
     if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
   }

@@ -212,9 +212,12 @@ describe("an accused peer", () => {
     expect(checks()).toBeGreaterThanOrEqual(3);
   });
 
-  test("that one peer of many accuses is checked by this peer before its death", () => {
+  test.each([
+    ["another peer", 1],
+    ["this peer, which may have been cut off,", 99],
+  ])("that only %s accuses is checked by this peer before its death", (_who, accuser) => {
     const scene = new Scene(100_000);
-    scene.accuse(by(1, "silent"));
+    scene.accuse(by(accuser, "silent"));
     scene.run(suspicionMaxMs / 2 - 1);
     expect(scene.told.map(({ type }) => type)).toEqual(["accused"]);
     scene.run(suspicionMaxMs);
