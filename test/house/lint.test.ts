@@ -20,6 +20,17 @@ const refused: readonly Planted[] = [
   ["src/core/session/down.ts", 'import "../broadcast/x.js";', "plugin"],
   ["src/core/state/owner.ts", 'import "../peer-core.js";', "plugin"],
   ["src/core/state/out.ts", 'import "../../api/x.js";', "plugin"],
+  ["src/core/session/old-calls.ts", 'import "../../legacy/api/x.js";', "plugin"],
+  ["src/core/links/old-down.ts", 'import "../../legacy/core/session/x.js";', "plugin"],
+  ["src/adapters/old.ts", 'import "../legacy/api/x.js";', "plugin"],
+  ["src/legacy/api/up.ts", 'import "../../net/x.js";', "plugin"],
+  ["src/legacy/wire/beside.ts", 'import "../api/x.js";', "plugin"],
+  ["src/legacy/core/state/out.ts", 'import "../../../api/x.js";', "plugin"],
+  ["src/legacy/core/state/beside.ts", 'import "../session/x.js";', "plugin"],
+  ["src/legacy/core/session/down.ts", 'import "../../../core/broadcast/x.js";', "plugin"],
+  ["src/legacy/core/session/owner.ts", 'import "../../../core/peer-core.js";', "plugin"],
+  ["src/legacy/core/session/clock.ts", "Date.now();", "noRestrictedGlobals"],
+  ["src/legacy/wire/node.ts", 'import "node:buffer";', "noRestrictedImports"],
   ["lab/experiments/sockets.ts", 'import "../../src/net/x.js";', "plugin"],
   ["web/graph/page.ts", 'import "../dashboard/x.js";', "plugin"],
   ["web/dashboard/core.ts", 'import "../../src/core/x.js";', "plugin"],
@@ -38,6 +49,9 @@ const refused: readonly Planted[] = [
 
 const accepted = {
   "src/core/broadcast/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
+  "src/core/straight/old.ts": 'import "../../legacy/core/session/x.js";',
+  "src/legacy/api/fine.ts": 'import "../../api/calls/x.js";\nimport "../../core/x.js";\nimport "../core/state/x.js";',
+  "src/legacy/core/state/fine.ts": 'import "../../../core/state/x.js";\nimport "../../../core/sync/x.js";',
   "src/net/security/fine.ts": 'import "node:tls";\nimport "../../wire/x.js";\nimport "../x.js";\nDate.now();',
   "web/dashboard/fine.ts": 'import type { X } from "../../src/http/schemas.js";\nexport type Y = X;',
 };

@@ -1,5 +1,6 @@
 /** Reads the answer of a responder that streams. The responder pushes pieces against this reader's credit in bytes. */
 import { Queue } from "../../core/queue.js";
+import { pullsAheadOf } from "../../legacy/api/pulled-pieces.js";
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";
 import { checkWhole } from "../parts.js";
@@ -9,7 +10,6 @@ import { Answer } from "../requests.js";
 import { onAbort } from "../waiting.js";
 import { type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf } from "./control.js";
-import { pullsAheadOf } from "./legacy/pulled-pieces.js";
 
 /** The window begins with room for so many pieces like the first. It doubles whenever the reader has to wait. */
 const firstWindowPieces = 16;

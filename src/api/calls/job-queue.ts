@@ -3,9 +3,9 @@
  * `worker-slots.ts`. The queue tells its demand to as few workers as may cover it, and to more while these are full.
  */
 import { Heap } from "../../core/heap.js";
+import { PushedJobs } from "../../legacy/api/pushed-jobs.js";
 import type { CallSources } from "./call.js";
 import { contentOf } from "./control.js";
-import { PushedJobs } from "./legacy/pushed-jobs.js";
 import type { Provider } from "./providers.js";
 
 /** The pause after a worker has ended a demand. Some failures come at once, and would repeat without end. */

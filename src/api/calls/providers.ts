@@ -3,11 +3,11 @@ import type { PeerId } from "../../core/identity.js";
 import { setRecent } from "../../core/recent.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
 import type { Topics } from "../../core/topics/topics.js";
+import { OfferWatch } from "../../legacy/api/offer-watch.js";
 import type { NativePeerState } from "../peer-choice.js";
 import type { Requests } from "../requests.js";
 import type { Schedule } from "../schedule.js";
 import { FailureAccrual } from "./failure-accrual.js";
-import { OfferWatch } from "./legacy/offer-watch.js";
 
 /** The longest wait of the first calls for the offers of others. */
 const startMaxMs = 1_000;

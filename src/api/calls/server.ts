@@ -5,6 +5,8 @@ import { epochKey, type TopicRole } from "../../core/message.js";
 import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
 import type { Topics } from "../../core/topics/topics.js";
+import { OwnOffers } from "../../legacy/api/own-offers.js";
+import { RoomTickets } from "../../legacy/api/room-tickets.js";
 import { closedError, HearsayError } from "../errors.js";
 import { json } from "../payload.js";
 import { isBroad } from "../topic.js";
@@ -19,8 +21,6 @@ import {
   readControl,
 } from "./control.js";
 import { Isolation } from "./isolation.js";
-import { OwnOffers } from "./legacy/own-offers.js";
-import { RoomTickets } from "./legacy/room-tickets.js";
 import { LiveQuestion, type QuestionHandler, type Worker } from "./question.js";
 import { HandlerCost } from "./run-queue.js";
 import { type Handler, type RunSources, Runs } from "./runs.js";

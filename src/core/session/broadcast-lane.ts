@@ -4,9 +4,10 @@
  * A parcel has the same number in all sessions, so all readers that are owed no ack get the same frame. Acks are lazy.
  * Gossip repairs a retained batch that is dropped here. For unretained ones, the reader is told how many it has lost.
  */
+
+import { InterestExchange } from "../../legacy/core/session/interest-exchange.js";
 import { type Batch, lastOfBatch, NewBatch, unretainedSeqMin } from "../batch.js";
 import { broken } from "../invariant.js";
-import { InterestExchange } from "../legacy/interest-exchange.js";
 import type { Direct, Dropped, Straight, StraightMessage, StraightReceipt } from "../message.js";
 import { smallNetworkMax } from "../pace.js";
 import type { Gap } from "../peer-events.js";

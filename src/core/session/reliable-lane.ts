@@ -7,10 +7,11 @@
  * be taken for dead and still wait. An answer that can't be delivered becomes a short failure, which is parked until
  * the asker is back.
  */
+
+import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
 import { backoffMs } from "../backoff.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
 import { broken } from "../invariant.js";
-import { questionFloorOf } from "../legacy/direct-links.js";
 import { type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { Queue } from "../queue.js";

@@ -5,11 +5,12 @@
  *
  * Before that, `straight/straight.ts` decides whether a retained broadcast takes sessions at all, or a tree.
  */
+
+import type { DirectLinks } from "../../legacy/core/session/direct-links.js";
+import type { OwnInterest } from "../../legacy/core/session/interest.js";
 import type { Directory } from "../directory/directory.js";
 import type { LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
-import type { DirectLinks } from "../legacy/direct-links.js";
-import type { OwnInterest } from "../legacy/interest.js";
 import { isTransferring, type StandingLink, type StandingLinks } from "../links/standing-links.js";
 import { type Direct, epochKey, type Receipt, sessionCapability } from "../message.js";
 import type { PartIo, PartSelf } from "../part.js";

@@ -1,10 +1,11 @@
 /** The sessions of a peer as one part: takes requests and frames to their session, and reports the outcomes. */
+
+import { DirectLinks } from "../../legacy/core/session/direct-links.js";
+import { OwnInterest } from "../../legacy/core/session/interest.js";
 import { NewBatch } from "../batch.js";
 import type { LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
 import { broken } from "../invariant.js";
-import { DirectLinks } from "../legacy/direct-links.js";
-import { OwnInterest } from "../legacy/interest.js";
 import type { StandingLink } from "../links/standing-links.js";
 import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
 import { Budget } from "../pace.js";

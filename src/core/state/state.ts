@@ -5,6 +5,7 @@
  * what gets lost. `replica.ts` decides which entry wins.
  */
 
+import { LegacyCopy } from "../../legacy/core/state/legacy-copy.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -18,7 +19,6 @@ import { type Held, rosterMap } from "./entry.js";
 import { type CopySource, Feed } from "./feed.js";
 import { FirstCopy } from "./first-copy.js";
 import { Flushes } from "./flushes.js";
-import { LegacyCopy } from "./legacy-copy.js";
 import { unknownMaxMs } from "./owners.js";
 import { type Cause, type EntryRequest, Replica, type ReplicaSources } from "./replica.js";
 import type { StoreLimit } from "./store.js";

@@ -1,4 +1,4 @@
-/** Waits until other processes have acknowledged a version of this peer's interest: see `legacy/interest-exchange.ts`. */
+/** Waits until other processes have acknowledged a version of this peer's interest: see `InterestExchange`. */
 import type { Content } from "../batch.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";

@@ -2,7 +2,7 @@
  * A batch as bytes. Its publisher encodes it once, and all others keep these bytes and pass them on. The messages are
  * checked when the batch arrives, and read only when they are needed.
  *
- * A note is a field of its message. For older releases there is a second form: see `legacy/notes-in-topics.ts`.
+ * A note is a field of its message. For older releases there is a second form: see `legacy/wire/notes-in-topics.ts`.
  */
 import type { Address } from "../../core/address.js";
 import {
@@ -16,11 +16,11 @@ import {
 } from "../../core/batch.js";
 import type { PeerId } from "../../core/identity.js";
 import { proofBytes } from "../../core/record.js";
+import { lengthWithNotes, notesIn, withNotes } from "../../legacy/wire/notes-in-topics.js";
 import { address as addressField } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";
 import { ByteWriter, putVarint } from "./byte-writer.js";
 import { seq as seqField } from "./fields.js";
-import { lengthWithNotes, notesIn, withNotes } from "./legacy/notes-in-topics.js";
 import { keptMemory, recycle, sharedMaxBytes } from "./memory.js";
 
 /**

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { Interest, OwnInterest } from "../../../src/core/legacy/interest.js";
 import { straightCapability } from "../../../src/core/message.js";
+import { Interest, OwnInterest } from "../../../src/legacy/core/session/interest.js";
 import { stateOf } from "../../support/api-world.js";
 import { StraightWorld, settled, trees, upTo } from "./streams.js";
 

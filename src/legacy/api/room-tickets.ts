@@ -2,9 +2,10 @@
  * Serves dispatchers of release 0.3 at a worker. They know no credits: they push jobs until one is refused as `full`,
  * and then ask for `room`. Such a ticket waits in the worker's line like any demand.
  */
-import type { Schedule } from "../../schedule.js";
-import type { LiveQuestion } from "../question.js";
-import type { WorkerSlots } from "../worker-slots.js";
+
+import type { LiveQuestion } from "../../api/calls/question.js";
+import type { WorkerSlots } from "../../api/calls/worker-slots.js";
+import type { Schedule } from "../../api/schedule.js";
 
 /** Slots are kept this long for a dispatcher that was told of them. It does not say if it has no job left. */
 const promiseMs = 100;

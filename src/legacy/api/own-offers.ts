@@ -2,9 +2,10 @@
  * Tells callers which requests and jobs this peer takes, in a network with peers of release 0.3. Each caller keeps one
  * question open, which is answered at the next change: see `offer-watch.ts`.
  */
-import type { PeerId } from "../../../core/identity.js";
-import type { OfferList } from "../control.js";
-import type { LiveQuestion } from "../question.js";
+
+import type { OfferList } from "../../api/calls/control.js";
+import type { LiveQuestion } from "../../api/calls/question.js";
+import type { PeerId } from "../../core/identity.js";
 
 /** The offers of one peer, and the peers that watch them. */
 export class OwnOffers {

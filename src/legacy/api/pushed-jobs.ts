@@ -2,9 +2,9 @@
  * Makes credits for a worker of release 0.3, which gives none. The dispatcher assumes that all slots are its own. When
  * the worker says `full`, it asks for `room`.
  */
-import type { CallSources } from "../call.js";
-import { contentOf, readControl } from "../control.js";
-import type { Provider } from "../providers.js";
+import type { CallSources } from "../../api/calls/call.js";
+import { contentOf, readControl } from "../../api/calls/control.js";
+import type { Provider } from "../../api/calls/providers.js";
 
 /** The pause after a question for room has failed. */
 const againMs = 100;

@@ -2,13 +2,13 @@
  * Releases 0.2 and 0.3 take the reliable lane only on a link of its own: a connection (0.2), or a channel (0.3). Such a
  * link stays open after its dial, until it is idle.
  */
-import type { LinkId } from "../effects.js";
-import type { PeerId } from "../identity.js";
-import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
-import type { StandingLinks } from "../links/standing-links.js";
-import type { Direct, Message, Receipt } from "../message.js";
-import type { PartIo } from "../part.js";
-import type { PeerRecord } from "../record.js";
+import type { LinkId } from "../../../core/effects.js";
+import type { PeerId } from "../../../core/identity.js";
+import { type Conversation, Conversations, type HelloSelf } from "../../../core/links/handshake.js";
+import type { StandingLinks } from "../../../core/links/standing-links.js";
+import type { Direct, Message, Receipt } from "../../../core/message.js";
+import type { PartIo } from "../../../core/part.js";
+import type { PeerRecord } from "../../../core/record.js";
 
 type Process = Pick<PeerRecord, "id" | "epoch">;
 

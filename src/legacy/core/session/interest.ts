@@ -3,7 +3,7 @@
  *
  * Release 0.3 tells it on the link to each publisher. While such a peer is in the network, all do: see `topics/`.
  */
-import { type InterestPage, interestPageMax } from "../message.js";
+import { type InterestPage, interestPageMax } from "../../../core/message.js";
 
 /** A peer with more topics than this tells `*` in their place, until half of them are left. */
 const toldMax = 16_384;

@@ -2,12 +2,13 @@
  * Asks a peer what it offers, in a network with peers of release 0.2 or 0.3. These pass no table of topics on, so a
  * caller keeps one question open at every peer. `own-offers.ts` answers it at the next change.
  */
-import type { PeerId } from "../../../core/identity.js";
-import type { TopicEntry } from "../../../core/message.js";
-import { exact, TopicSet } from "../../../core/topics/topic-set.js";
-import type { Asked, Requests } from "../../requests.js";
-import type { Schedule } from "../../schedule.js";
-import { contentOf, isOfferList, type OfferList, readControl } from "../control.js";
+
+import { contentOf, isOfferList, type OfferList, readControl } from "../../api/calls/control.js";
+import type { Asked, Requests } from "../../api/requests.js";
+import type { Schedule } from "../../api/schedule.js";
+import type { PeerId } from "../../core/identity.js";
+import type { TopicEntry } from "../../core/message.js";
+import { exact, TopicSet } from "../../core/topics/topic-set.js";
 
 /** The pause before a question that has failed is asked again. */
 const againMs = 1_000;

@@ -5,10 +5,10 @@
  * A request is a `versions` message that claims one made-up id, and nothing else under some prefixes. The neighbor sends
  * its entries under these, and then asks for that id. It ignores requests while its budget of answers is used up.
  */
-import type { PeerId } from "../identity.js";
-import type { Entry, Message } from "../message.js";
-import { type ComparedVersions, noVersions, Versions } from "../sync/versions.js";
-import { bytesOf } from "./entry.js";
+import type { PeerId } from "../../../core/identity.js";
+import type { Entry, Message } from "../../../core/message.js";
+import { bytesOf } from "../../../core/state/entry.js";
+import { type ComparedVersions, noVersions, Versions } from "../../../core/sync/versions.js";
 
 /** The prefixes have two digits. */
 const prefixCount = 256;
