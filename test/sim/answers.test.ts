@@ -80,6 +80,20 @@ describe("an answer", () => {
     expect(outcomeOf(await network.until(asking))).toBe(outcome);
   });
 
+  test.each(["crash", "freeze"] as const)("to a dead asker holds up no drain (%s)", async (fault) => {
+    const { network, web, worker } = await scene();
+    const finish = answerLater(worker);
+    for (const text of "abc") void web.ask("echo", text, { to: worker.id, timeoutMs: 3_600_000 });
+    await network.advance(500);
+    network[fault](web);
+    await network.until(worker.once("dead"));
+    finish();
+    await network.advance(1);
+    const start = network.now;
+    await network.until(worker.drain());
+    expect(network.now - start).toBeLessThan(2_000);
+  });
+
   test("waits for room, and is a failure if 256 MiB already wait", async () => {
     const { network, web, worker } = await scene();
     const page = new Uint8Array(2 ** 20);

@@ -142,7 +142,7 @@ export class ReliableLane {
       if (replies.bytes >= limits.windowBytes && this.#context.replyBytes() >= limits.allReplyBytes)
         entry = this.#entryOf(this.#failureFor(messages, "its answer was dropped: too many answers wait"), outcome);
       // A peer that closes must not wait for an asker that is most likely dead.
-      if (this.#seemsDead) this.#tell(now, entry, "gone");
+      if (this.#isDead && this.#remote.ownRoute === undefined) this.#tell(now, entry, "gone");
     }
     this.#count(entry, 1);
     const { kind, flow = kind === "message" ? kind : undefined } = messages;
@@ -278,9 +278,13 @@ export class ReliableLane {
     this.isParked &&= this.#queue.size > 0;
   }
 
-  get #seemsDead(): boolean {
-    const { isListed, isConnected, process } = this.#remote;
-    return !isListed && !isConnected && this.#context.members.get(process.id)?.epoch === process.epoch;
+  get #isDead(): boolean {
+    const { isListed, process } = this.#remote;
+    return !isListed && this.#context.members.get(process.id)?.epoch === process.epoch;
+  }
+
+  get #all(): Entry[] {
+    return [...this.#queue.toArray(), ...this.#bulk.toArray()];
   }
 
   #entryOf(messages: ReliableMessages, outcome: Outcome | undefined): Entry {
@@ -390,6 +394,7 @@ export class ReliableLane {
   #retry(now: number): void {
     const remote = this.#remote;
     const { io, links } = this.#context;
+    if (this.#isDead) for (const entry of this.#all) this.#tell(now, entry, "gone");
     // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
     const since = Math.max(this.#expiresAt - limits.timeoutMs, now - overloadWaitMs);
     const isSlow =
@@ -408,7 +413,7 @@ export class ReliableLane {
 
   #expire(now: number): void {
     const { isListed } = this.#remote;
-    const all = [...this.#queue.toArray(), ...this.#bulk.toArray()];
+    const all = this.#all;
     const isAwaited = ({ outcome }: Entry) => typeof outcome === "number" && this.#context.questions.get(outcome);
     // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
     if (!isListed || !all.some(isAwaited)) this.giveUp(now, "timeout");
