@@ -251,8 +251,8 @@ describe("a swarm", () => {
     expect(runScenario(swarmScenario(52_001_647)).violations).toEqual([]);
   });
 
-  test("declares nobody dead when many undialable peers start together on one core", () => {
-    expect(runScenario(swarmScenario(52_002_028)).violations).toEqual([]);
+  test.each([52_002_028, 62_002_771])("declares nobody dead when many undialable peers start together: %i", (seed) => {
+    expect(runScenario(swarmScenario(seed)).violations).toEqual([]);
   });
 
   test("lets newcomers catch up whose search for more neighbors never pauses", () => {

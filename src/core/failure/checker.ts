@@ -320,7 +320,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   #isUntested(now: number, id: PeerId): boolean {
-    return now < (this.#untested.get(id) ?? -never) && !isUndialable(this.#sources.members.get(id));
+    const { members, suspicion } = this.#sources;
+    return (now < (this.#untested.get(id) ?? -never) || suspicion.isSettling(id)) && !isUndialable(members.get(id));
   }
 
   // Steps of a check

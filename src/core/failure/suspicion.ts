@@ -298,18 +298,16 @@ export class Suspicion {
     if (this.#isGone(accusations)) return this.#refutesInMs(true);
     if (accusations.length < accusersNeeded(silentAccusersMin, this.#sources.members.observers)) return undefined;
     // If this peer is slow, a refutation may have arrived and wait unread.
-    const factor = Math.max(
-      this.#sources.health.patience,
-      this.#isSettling(accusations[0]!.subject) ? settlingFactor : 1,
-    );
+    const { patience } = this.#sources.health;
+    const factor = Math.max(patience, this.isSettling(accusations[0]!.subject) ? settlingFactor : 1);
     return Math.max(this.#refutesInMs(false), silentGraceMs * factor);
   }
 
   /**
-   * Whether a peer has just started in a large network where some can't be dialed. Until each of these knows that, many
-   * checks fail. Refutations then cross a sparse overlay, through relays that are busy with handshakes.
+   * Whether a peer has just started in a large network where some can't be dialed. Until all know which ones, many
+   * dials fail. Records and refutations then cross a sparse overlay, through relays that are busy with handshakes.
    */
-  #isSettling(id: PeerId): boolean {
+  isSettling(id: PeerId): boolean {
     if (!this.#hasSeenUndialable || this.#sources.members.present <= smallNetworkMax) return false;
     return Math.abs(this.#io.timers.ranAt - (this.#sources.members.get(id)?.epoch ?? -never)) < settlingMs;
   }

@@ -44,6 +44,7 @@ function scene() {
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
       found: (_now: number, one: PeerRecord) => void found.push(one),
       hasEnoughAccusers: () => false,
+      isSettling: () => false,
     },
     keepalive: { isUnresponsive: () => false },
     health: new LocalHealth(),
@@ -63,7 +64,7 @@ function scene() {
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);
-  return { checker, health: sources.health, table, links, accused, found, ...part, run };
+  return { checker, health: sources.health, suspicion: sources.suspicion, table, links, accused, found, ...part, run };
 }
 
 /** The first link that is dialed. */
@@ -143,6 +144,16 @@ describe("a check", () => {
     checker.secondOpinion(1_000, record.id, true);
     checker.dialFailed(1_000, record, "timeout");
     expect(checker.checkCount).toBe(checks);
+  });
+
+  test("takes a refused dial of a settling peer for evidence only after a link to it has ended", () => {
+    const { checker, suspicion, accused } = scene();
+    suspicion.isSettling = () => true;
+    checker.dialFailed(5_000, record, "refused");
+    expect(accused).toEqual([]);
+    checker.check(5_000, record.id);
+    checker.linkDown(5_001, link, "refused");
+    expect(accused).toEqual(["refused"]);
   });
 
   test.each([
