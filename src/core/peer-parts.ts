@@ -241,7 +241,7 @@ export class PeerParts {
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
     this.suspicion = new Suspicion(self, config.directory, { members, health, pace: this.promptPace }, io);
     const { suspicion } = this;
-    const sources = { members, suspicion, keepalive: this.keepalive, health, stillness, links };
+    const sources = { members, suspicion, keepalive: this.keepalive, health, pace: this.promptPace, stillness, links };
     this.checker = new Checker(config.directory, self, sources, io);
     const { checkTimeoutMs } = config.directory;
     const dialing = { links, members, health, checkTimeoutMs, pace: this.promptPace, meetings: effects.meetings };

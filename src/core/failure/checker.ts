@@ -22,8 +22,7 @@ import { isChannel, type StandingLinks } from "../links/standing-links.js";
 import type { LocalHealth } from "../local-health.js";
 import type { Members } from "../members.js";
 import type { Message, Summary } from "../message.js";
-import type { Stillness } from "../pace.js";
-import { Budget, smallNetworkMax, stillFactor } from "../pace.js";
+import { Budget, type Pace, type Stillness, smallNetworkMax, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
 import { setRecent } from "../recent.js";
@@ -51,6 +50,7 @@ export interface CheckerSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly health: LocalHealth;
+  readonly pace: Pace;
   readonly stillness: Stillness;
   readonly links: Pick<
     StandingLinks,
@@ -80,6 +80,9 @@ interface Check extends Conversation {
 const checksMax = 16;
 /** Dials per check. The kernel resends a lost SYN only after a second. Another dial is faster. */
 const dialsMax = 3;
+/** Round trips that a check gets at least. A dial takes four, and a call through a relay three times as many. */
+const checkTrips = 6;
+const callFactor = 3;
 /** Limit for remembered sightings, and for remembered addresses. */
 const sightingsMax = 4_096;
 /** A peer gets this many times `checkTimeoutMs` to find out that its address can't be dialed, and to say so. */
@@ -183,7 +186,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
     if (this.#isUntested(now, id)) return;
     if (reason === "refused") this.#accuse(now, record, "refused", true);
-    else if (reason === "timeout") this.secondOpinion(now, id, true);
+    // If many dials time out together, the cause is most likely this peer's path, or a relay.
+    else if (reason === "timeout" && this.all.length === 0) this.secondOpinion(now, id, true);
   }
 
   /**
@@ -328,7 +332,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   /** @returns the running check of this peer; undefined if a limit forbids a new one */
   #begin(now: number, record: PeerRecord, timeoutFactor = 1): Check | undefined {
-    const timeoutMs = this.#config.checkTimeoutMs * Math.max(timeoutFactor, this.#sources.health.patience);
+    const { pace, health, links } = this.#sources;
+    const trips = checkTrips * (isUndialable(record) && !links.isStandingTo(record.id) ? callFactor : 1);
+    const timeoutMs = pace.atLeast(this.#config.checkTimeoutMs * Math.max(timeoutFactor, health.patience), trips);
     const redialAt = now + Math.ceil(timeoutMs / dialsMax);
     const known = this.all.find((check) => check.record.id === record.id);
     if (known !== undefined) {

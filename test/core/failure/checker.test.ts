@@ -8,9 +8,10 @@ import type { Neighbor } from "../../../src/core/identity.js";
 import { parsePeerId } from "../../../src/core/identity.js";
 import { LocalHealth } from "../../../src/core/local-health.js";
 import type { Hello } from "../../../src/core/message.js";
-import { Stillness } from "../../../src/core/pace.js";
+import { Pace, Stillness } from "../../../src/core/pace.js";
 import type { Evidence, PeerRecord } from "../../../src/core/record.js";
 import { Timers } from "../../../src/core/timers.js";
+import { relaysTag } from "../../../src/core/undialable.js";
 import { partIo } from "../part-io.js";
 
 const [ownId, subject, ...others] = ["a", "b", "c", "d"].map((digit) => parsePeerId(digit.repeat(32))!);
@@ -48,6 +49,7 @@ function scene() {
     },
     keepalive: { isUnresponsive: () => false },
     health: new LocalHealth(),
+    pace: new Pace(),
     stillness: new Stillness(),
     links: {
       isStandingTo: () => links.isStanding,
@@ -64,7 +66,18 @@ function scene() {
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);
-  return { checker, health: sources.health, suspicion: sources.suspicion, table, links, accused, found, ...part, run };
+  return {
+    checker,
+    health: sources.health,
+    suspicion: sources.suspicion,
+    pace: sources.pace,
+    table,
+    links,
+    accused,
+    found,
+    ...part,
+    run,
+  };
 }
 
 /** The first link that is dialed. */
@@ -144,6 +157,28 @@ describe("a check", () => {
     checker.secondOpinion(1_000, record.id, true);
     checker.dialFailed(1_000, record, "timeout");
     expect(checker.checkCount).toBe(checks);
+  });
+
+  test.each([
+    [{}, 1_500],
+    [{ [relaysTag]: "10.0.0.9:5000" }, 4_500],
+  ])("waits for the round trips that its dial needs (tags %j)", (tags, forMs) => {
+    const { checker, table, pace, accused, run } = scene();
+    table.put(1_000, { ...record, incarnation: 2, tags });
+    pace.measured(250);
+    checker.check(1_000, record.id);
+    run(1_000 + forMs - 1);
+    expect(accused).toEqual([]);
+    run(1_000 + forMs);
+    expect(accused).toEqual(["silent"]);
+  });
+
+  test("follows only one of many dials that time out together", () => {
+    const { checker, table } = scene();
+    const all = others.map((id, index) => ({ ...record, id, address: joinAddress("10.0.1.1", 5000 + index)! }));
+    for (const one of all) table.put(1_000, one);
+    for (const one of all) checker.dialFailed(1_000, one, "timeout");
+    expect(checker.checkCount).toBe(1);
   });
 
   test("takes a refused dial of a settling peer for evidence only after a link to it has ended", () => {
