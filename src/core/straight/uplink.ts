@@ -8,6 +8,8 @@ const tardyMinBytes = 524_288;
 const narrowBytesPerMs = 2_500;
 /** The speed is measured over this time. A publisher that was blocked finds all its receipts at once. */
 const measureMs = 250;
+/** More than most round trips, so that a batch of this age has waited in a queue. */
+const standingMs = 250;
 /** Trees then carry all for this long. A narrow uplink is spared while the load lasts, up to a limit. */
 const reliefMs = 10_000;
 const reliefMaxMs = 300_000;
@@ -37,7 +39,7 @@ interface Relief {
   /** What the uplink could still carry until the end of the relief, if all went straight. */
   spareBytes: number;
   /** Whether even the copies of a tree are too many, and the bytes that prompt receipts have confirmed since. */
-  isNarrow: boolean;
+  readonly isNarrow: boolean;
   promptBytes: number;
 }
 
@@ -127,8 +129,10 @@ export class Uplink {
       this.#tardy = undefined;
       return;
     }
-    // A pause between two bursts says nothing about the speed.
-    if (this.#tardy === undefined || publishedAt > this.#tardy.since) this.#tardy = { since: now, bytes: 0 };
+    // Only a standing queue shows the speed: this batch was long under way when an earlier receipt came without it.
+    // A busy process, at either end, handles all that has arrived whenever it gets a turn.
+    if (this.#tardy === undefined || publishedAt > this.#tardy.since - standingMs)
+      this.#tardy = { since: now, bytes: 0 };
     const forMs = now - this.#tardy.since;
     const isNarrow = forMs >= measureMs && this.#tardy.bytes < forMs * narrowBytesPerMs;
     if (!isNarrow && readers <= 2 * this.#neighborsMax) return;
@@ -146,6 +150,6 @@ export class Uplink {
   /** A stall of the readers looks like a narrow uplink. Prompt receipts at twice the measured speed show the mistake. */
   #checkNarrow(now: number, relief: Relief, bytes: number): void {
     relief.promptBytes += bytes;
-    relief.isNarrow = relief.promptBytes < 2 * relief.bytesPerMs * (now - relief.since + tardyMs);
+    if (relief.promptBytes >= 2 * relief.bytesPerMs * (now - relief.since + tardyMs)) this.#relief = undefined;
   }
 }
