@@ -12,6 +12,12 @@ import type { PeerRunner } from "./runner.js";
 const sliceMs = 10;
 /** Handlers may take this long in total before a slice begins. */
 const untimedMs = 2;
+/**
+ * Each call makes its slice this much longer, up to a limit. Otherwise a turn reads more small messages than it hands
+ * over, also to a subscriber that does next to nothing, and the backlog keeps the garbage collector busy.
+ */
+const perCallMs = 0.02;
+const sliceMaxMs = 50;
 
 /** The slices of one peer. Without a clock, as in virtual time, a slice never ends. */
 export class HandlerSlices {
@@ -22,7 +28,8 @@ export class HandlerSlices {
   #checkedAt = 0;
   #untimedSumMs = 0;
   /** Undefined if the event loop has turned since the last slice began. */
-  #sliceEndsAt: number | undefined;
+  #sliceBegunAt: number | undefined;
+  #sliceMs = sliceMs;
 
   constructor(host: { readonly runner: PeerRunner | undefined }) {
     this.#host = host;
@@ -89,7 +96,11 @@ export class HandlerSlices {
     if (now === undefined) return false;
     const passedMs = now - this.#checkedAt;
     this.#checkedAt = now;
-    if (this.#sliceEndsAt !== undefined) return now >= this.#sliceEndsAt;
+    if (this.#sliceBegunAt !== undefined) {
+      if (now - this.#sliceBegunAt >= this.#sliceMs) return true;
+      this.#sliceMs = Math.min(sliceMaxMs, this.#sliceMs + perCallMs);
+      return false;
+    }
     if (wasBusy) this.#untimedSumMs += passedMs;
     if (this.#untimedSumMs >= untimedMs) this.#beginSlice(now);
     return false;
@@ -98,9 +109,10 @@ export class HandlerSlices {
   #beginSlice(now: number): void {
     const runner = this.#host.runner!;
     this.#untimedSumMs = 0;
-    this.#sliceEndsAt = now + sliceMs;
+    this.#sliceBegunAt = now;
+    this.#sliceMs = sliceMs;
     void runner.nextTurn().then(() => {
-      this.#sliceEndsAt = undefined;
+      this.#sliceBegunAt = undefined;
       if (this.#state !== "paused") return;
       this.#beginSlice(runner.monotonicMs!());
       this.#state = "stepping";

@@ -27,6 +27,8 @@ const progressPauseMs = 10;
 const streamWritesMin = 8;
 const streamPauseMaxMs = 2;
 
+const isStraight = ({ type }: Message): boolean => type === "straight";
+
 /** Limits of one native link. */
 export interface NativeLimits {
   /** Largest payload in bytes; larger ones are refused. Undefined: the default of the wire format. */
@@ -146,7 +148,8 @@ export class NativeConnection extends Connection {
       if (!this.#isIntroduced && !this.#introduce(messages)) return;
       if (messages[0]!.type === "straight") this.#streamWrites = 0;
       this.#owner.received(this, messages);
-      if (isBulk) this.#owner.reads.handled(this, begunAt);
+      // Straight batches need no check, and their receipts must not wait: the publisher would blame its uplink.
+      if (isBulk && !messages.some(isStraight)) this.#owner.reads.handled(this, begunAt);
     }
     this.#unreportedBytes += bytes.length;
     if (this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());

@@ -205,3 +205,19 @@ test("the changes of a map come in slices", async () => {
   for (let i = 0; i < 400; i++, compute()) await changes.next();
   expect(loop.mostInOneTurn).toBeLessThan(100);
 });
+
+test.each(Object.entries(readers))("%s that is quick gets what a turn has read without a backlog", async (_, read) => {
+  const { peer, hear, loop, compute } = slicedScene();
+  read(peer, () => compute(0.01));
+  hear(...envelopes(1, 3_000));
+  await nextTurn();
+  expect(loop.longestMs).toBeCloseTo(30);
+});
+
+test.each(Object.entries(readers))("%s that is quick lets the event loop turn in a long burst", async (_, read) => {
+  const { peer, hear, loop, compute, handled } = slicedScene();
+  read(peer, () => compute(0.01));
+  hear(...envelopes(1, 12_000));
+  await handled(12_000);
+  expect(loop.longestMs).toBeLessThan(55);
+});

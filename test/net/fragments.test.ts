@@ -16,6 +16,7 @@ const large = { type: "repair", ageMs: 0, round: 1, batch: new NewBatch(head, [{
 
 function side() {
   const [written, got, events] = [[], [], []];
+  const bulk = { reads: 0 };
   // Like a kernel with a large buffer, it takes everything at once.
   const socket = new Duplex({
     read() {},
@@ -26,7 +27,7 @@ function side() {
   });
   const owner = {
     writes: { add() {} },
-    reads: { handled() {} },
+    reads: { handled: () => bulk.reads++ },
     received: (_from, messages) => got.push(...messages),
     turned: ({ why, nativeRefusal }) => events.push(why ?? nativeRefusal.message),
     ...Object.fromEntries(
@@ -39,7 +40,7 @@ function side() {
     for (const message of messages) connection.send(message);
     connection.flush(0);
   };
-  return { connection, written, got, events, send };
+  return { connection, written, got, events, bulk, send };
 }
 
 function linked(capabilities = sessionCapability) {
@@ -69,6 +70,18 @@ test.each([999, 70_000])("a receipt passes a large broadcast, and a probe does n
   carryAll(stepBytes);
   expect(types()).toEqual(["receipt", "repair", "probe", "ack"]);
   expect(payload.equals(reader.got[2].batch.messages[0].payload)).toBe(true);
+});
+
+test("repairs count toward a slice of bulk reads, and straight batches do not", () => {
+  const { sender, reader, carryAll, types } = linked();
+  const batch = new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, 60_000) }]);
+  const straight = { number: 1, heard: 0, ageMs: 0, audience: 0, isRetained: true, wantsReceipt: true };
+  sender.send({ type: "straight", ...straight, batch });
+  carryAll();
+  expect([types(), reader.bulk.reads]).toEqual([["straight"], 0]);
+  sender.send({ ...large, batch });
+  carryAll();
+  expect(reader.bulk.reads).toBe(1);
 });
 
 test("an older release gets whole frames", () => {
