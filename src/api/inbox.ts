@@ -95,6 +95,7 @@ export class PeerInbox {
   readonly sender: Sender;
   readonly listeners: Listeners;
   readonly maps = new SharedMaps(this.schedule, (event) => this.#tellLoss(event, event.lost !== undefined));
+  readonly parts = new PartJoiner((gap) => this.#tell({ type: "gap", ...gap }));
   /** The two sides of requests and jobs. They exist from {@link start} on. */
   server!: Server;
   caller!: Caller;
@@ -106,7 +107,6 @@ export class PeerInbox {
   onMembersChange: () => void = () => {};
   readonly #inOrder = new Routes();
   readonly #inAnyOrder = new Routes();
-  readonly #parts = new PartJoiner((gap) => this.#tell({ type: "gap", ...gap }));
   #isSweeping = false;
 
   constructor(clockMs: () => number = () => Date.now()) {
@@ -258,7 +258,7 @@ export class PeerInbox {
 
   /** Parts are collected also if nobody reads their topic: a subscription may begin before the last one. */
   #takePart(part: Batch, arrivedAt: number, isDirect: boolean): void {
-    const whole = this.#parts.take(part, arrivedAt, isDirect);
+    const whole = this.parts.take(part, arrivedAt, isDirect);
     if (!this.#isSweeping) this.schedule.soon(() => this.#sweepParts());
     this.#isSweeping = true;
     const readers = whole === undefined ? [] : [this.#inOrder, this.#inAnyOrder].filter((one) => one.has(whole.topic));
@@ -267,8 +267,8 @@ export class PeerInbox {
   }
 
   #sweepParts(): void {
-    this.#parts.sweep();
-    this.#isSweeping = !this.#parts.isEmpty;
+    this.parts.sweep();
+    this.#isSweeping = !this.parts.isEmpty;
     if (this.#isSweeping) this.schedule.after(partPauseMs, () => this.#sweepParts());
   }
 

@@ -7,7 +7,10 @@ import type { PeerRunner } from "./runner.js";
 /** Without a limit of the caller: the longest wait for responders, and for each further acknowledgement. */
 const patienceMs = 500;
 
-/** Longest wait until callers know that this peer drains, and neighbors have answered. A frozen one is dead before that. */
+/**
+ * Longest wait until callers know that this peer drains, and neighbors have answered. A frozen one is dead before that.
+ * It begins again while data arrives, because a caller's ack comes behind its earlier messages.
+ */
 const watchersMaxMs = 5_000;
 
 /** One call of `close` or `drain`. Its waits share the caller's time limit. */
@@ -30,17 +33,19 @@ export class LastWork {
    */
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
     const limitMs = this.#leftMs;
-    const { server, caller, listeners, schedule } = this.#inbox;
+    const { server, caller, listeners, requests, schedule } = this.#inbox;
     const calls = (): number => server.runs.calls + caller.open;
     server.withdraw("draining");
     const isSynced = schedule.isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
     await this.#settle(() => server.isWithdrawalKnown && isSynced(), watchersMaxMs, watchersMaxMs);
+    const isCutOff = await this.#finishDownloads();
     // Until then the handlers may need what listeners keep up to date.
     await this.#settle(() => calls() === 0, Number.POSITIVE_INFINITY);
     listeners.end();
     await this.#settle(() => calls() + listeners.running === 0, Number.POSITIVE_INFINITY);
-    const unfinished = this.#inbox.schedule.isEnded ? 0 : calls() + listeners.running;
+    let unfinished = schedule.isEnded ? 0 : calls() + listeners.running + Number(isCutOff);
     await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
+    unfinished += requests.lostAnswers;
     if (unfinished === 0) return;
     throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
   }
@@ -67,6 +72,23 @@ export class LastWork {
     }
     // More may have come during the waits above.
     if (handlerQueue.isBehind) await this.#finishListeners();
+  }
+
+  /** Waits for what others have sent before they knew of the drain, while it moves. @returns whether time ran out */
+  async #finishDownloads(): Promise<boolean> {
+    const { server, parts, schedule } = this.#inbox;
+    const runner = this.#runner;
+    const isDone = (): boolean => server.isWithdrawalKnown;
+    while (!schedule.isEnded && !isDone() && runner.call((core, now) => core.isDownloading(now))) {
+      if (this.#leftMs! <= 0) return true;
+      await this.#settle(isDone, watchersMaxMs, watchersMaxMs);
+    }
+    // The later parts of a message wait in front of its sender's core, so no ack covers them.
+    const begun = parts.incomplete();
+    const isMoving = (): boolean =>
+      begun.some(({ origin, isOpen }) => isOpen() && runner.call((core) => core.isTransferringWith(origin)));
+    if (begun.length > 0) await this.#settle(() => !isMoving(), Number.POSITIVE_INFINITY);
+    return !schedule.isEnded && isMoving();
   }
 
   /** Number of messages and answers that wait for an acknowledgement. Readers are asked for theirs. */

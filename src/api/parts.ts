@@ -5,6 +5,7 @@
  * notes, and join the parts by these.
  */
 import { type Batch, type Content, NewBatch, unretainedSeqMin } from "../core/batch.js";
+import type { PeerId } from "../core/identity.js";
 import type { Gap } from "../core/peer-events.js";
 import { setRecent } from "../core/recent.js";
 import { HearsayError } from "./errors.js";
@@ -83,6 +84,14 @@ export class PartJoiner {
 
   get isEmpty(): boolean {
     return this.#begun.size === 0;
+  }
+
+  /** The messages that have begun, each with its sender and a function that says whether it is still incomplete. */
+  incomplete(): { readonly origin: PeerId; isOpen(): boolean }[] {
+    return [...this.#begun].map(([way, one]) => ({
+      origin: one.first.origin,
+      isOpen: () => this.#begun.get(way) === one,
+    }));
   }
 
   /** Takes the next part. @returns the message after its last part */

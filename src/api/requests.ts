@@ -79,12 +79,14 @@ export interface Answers<Value = unknown> {
 }
 
 /** Why one question has no answer. */
-export type Miss = UnansweredReason | "no-handler" | "failed" | "expired";
+export type Miss = Exclude<UnansweredReason, "recalled"> | "no-handler" | "failed" | "expired";
 
 /** Waits for the reply to one question. The core calls it, so it must not call the core. */
 export interface Asked {
   /** Whether it takes further replies, until it is forgotten. */
   readonly staysOpen?: boolean;
+  /** Whether it can take another peer. It then gets `no-handler` if this one goes before it has the question. */
+  readonly isMovable?: boolean;
   answered(payload: Bytes, note: Note | undefined): void;
   /** @param message - for people: what went wrong */
   missing(reason: Miss, message: string, note: Note | undefined): void;
@@ -106,6 +108,8 @@ const ignored: Wait<undefined> = { resolve() {}, reject() {} };
 
 /** The direct messages that one peer sends. */
 export class Requests {
+  /** Answers that were unconfirmed when this peer left. Read-only outside. */
+  lostAnswers = 0;
   readonly #sending = new Map<number, Wait<undefined>>();
   readonly #asked = new BusyMap<number, Asked>();
   readonly #schedule: Schedule;
@@ -147,6 +151,7 @@ export class Requests {
         answerWithinMs,
         isControl,
         staysOpen: asked.staysOpen,
+        isMovable: asked.isMovable,
         flow,
       }),
     );
@@ -222,12 +227,15 @@ export class Requests {
       case "answered":
         this.#answered(event.token, event.message);
         break;
-      case "unanswered":
-        this.#take(event.token)?.missing(event.reason, unanswered[event.reason], undefined);
+      case "unanswered": {
+        const { token, reason } = event;
+        this.#take(token)?.missing(reason === "recalled" ? "no-handler" : reason, unanswered[reason], undefined);
         break;
+      }
       default: {
         const wait = this.#sending.get(event.token);
         this.#sending.delete(event.token);
+        if (event.type === "send-failed" && event.code === "left" && wait === ignored) this.lostAnswers++;
         if (event.type === "sent") wait?.resolve(undefined);
         else wait?.reject(event.code === "left" ? closedError() : new HearsayError(event.code, failures[event.code]));
       }
@@ -277,6 +285,7 @@ const unanswered: Readonly<Record<UnansweredReason, string>> = {
   left: "it left, and had not answered",
   timeout: "it did not answer in time",
   busy: "too many messages already wait for it",
+  recalled: "it drains or has left, and has not got the question",
   closed: "this peer was closed before the answer came",
 };
 

@@ -262,6 +262,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return now - this.#parts.links.progressAt < transferPauseMs;
   }
 
+  /** Whether bulk data of any peer still arrives. */
+  isDownloading(now: number): boolean {
+    return now - this.#parts.links.receivingAt < transferPauseMs;
+  }
+
   neighbors(): readonly NeighborState[] {
     return [
       ...this.#parts.overlay.neighbors.map((neighbor) => this.#parts.keepalive.stateOf(neighbor)),

@@ -53,9 +53,10 @@ export type DirectFailure = "gone" | "busy" | "timeout" | "left";
 
 /**
  * Why a question has no answer. `dead`, `left`: the peer that was asked has died or left. `timeout`: it did not answer
- * in time. `busy`: too many messages wait for it. `closed`: this peer has left.
+ * in time. `busy`: too many messages wait for it. `closed`: this peer has left. `recalled`: it drains or has left, and
+ * has surely not got the question.
  */
-export type UnansweredReason = "dead" | "left" | "timeout" | "busy" | "closed";
+export type UnansweredReason = "dead" | "left" | "timeout" | "busy" | "closed" | "recalled";
 
 /** What a peer reports to its application, apart from messages. */
 export type PeerEvent =

@@ -233,7 +233,8 @@ export class PeerParts {
         pace: this.promptPace,
         patience: () => health.patience,
         isDirectoryKnown,
-        isSendingTo: (id) => this.sessions.isSendingTo(id),
+        flushTo: (now, id) => this.sessions.flushTo(now, id),
+        isTransferringWith: (id) => links.isTransferringWith(id),
       },
       io,
     );

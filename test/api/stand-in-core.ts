@@ -29,6 +29,7 @@ export class CoreStandIn implements PeerRequests {
   hasLeft = false;
   isAlone = false;
   isUploading = () => false;
+  isDownloading = () => false;
   questions = { delete() {}, withdraw: () => false };
   alarms = {} as PeerRequests["alarms"];
   topics = { onChange() {}, announce() {}, own: { withdraw: () => false } };

@@ -150,6 +150,20 @@ for (const [kind, upload] of Object.entries(uploads)) {
   );
 }
 
+for (const kind of ["request", "send"]) {
+  seededRuns(`a burst of small ${kind}s leaves room for probes on a narrow uplink`, 3, async (randomSeed) => {
+    const { world, store, reader, trouble, got } = await uploading(randomSeed, 3);
+    const began = world.network.now;
+    await world.until(
+      Promise.all(Array.from({ length: 100 }, () => uploads[kind](store, reader, Buffer.alloc(10_000)))),
+    );
+    // The link stays full.
+    expect(world.network.now - began).toBeLessThan(11_000);
+    await world.run(100);
+    expect([got.length, trouble]).toEqual([100, []]);
+  });
+}
+
 for (const limit of ["peerBytesPerS", "linkBytesPerS"]) {
   seededRuns(`small requests pass a large broadcast, but later broadcasts do not: ${limit}`, 3, async (randomSeed) => {
     const { world, store, got, ping } = await uploading(randomSeed);

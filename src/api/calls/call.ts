@@ -72,6 +72,7 @@ export function errorOf(
 /** What requests and jobs have in common: a time limit, a signal, and at most one open question. */
 export abstract class Call<Result> implements Asked {
   readonly promise: Promise<Result>;
+  readonly isMovable = true;
   protected readonly request: CallRequest;
   protected readonly sources: CallSources;
   /** The provider that has the open question. */

@@ -157,6 +157,8 @@ export class StandingLinks {
   dialCount = 0;
   /** When any peer last reported that it reads bulk data, or acknowledged a slice. */
   progressAt = Number.NEGATIVE_INFINITY;
+  /** When bulk data last arrived from any peer. */
+  receivingAt = Number.NEGATIVE_INFINITY;
   /** Set by the core, before the first input. */
   owner!: LinkOwner;
   readonly #self: HelloSelf;
@@ -444,7 +446,7 @@ export class StandingLinks {
     const isBulk = now - connection.steppedAt < transferPauseMs;
     connection.steppedAt = now;
     if (!isBulk) return;
-    connection.receivingAt = now;
+    this.receivingAt = connection.receivingAt = now;
     this.#tellProgress(now, connection);
     if (!connection.isStanding || now - connection.reportedAt < progressIntervalMs) return;
     connection.reportedAt = now;

@@ -18,6 +18,11 @@ import { Queue } from "../queue.js";
 export const reliableLimits = {
   /** Unacknowledged payload. More would congest a link that others share: the driver allows 1 MiB. */
   windowBytes: 786_432,
+  /**
+   * Frames that are no slices have a window of what was acknowledged in about the last second, but at least this. A
+   * whole window of them would fill a narrow uplink for so long that the probes behind them count as unanswered.
+   */
+  windowMinBytes: 65_536,
   /** Unacknowledged frames, because empty payloads take memory too. */
   windowFrames: 1_024,
   /** Queued messages and questions. A single one may be larger. */

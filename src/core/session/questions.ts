@@ -9,6 +9,7 @@ export interface Question {
   readonly to: PeerId;
   readonly deadline: number;
   readonly staysOpen: boolean;
+  readonly isMovable: boolean;
   /** What its answer will name: the asked process and the question's number. The first is undefined until it is sent. */
   processKey: string | undefined;
   seq: number;
@@ -42,8 +43,8 @@ export class Questions {
     return this.#byName.get(processKey)?.get(seq);
   }
 
-  add(token: number, to: PeerId, deadline: number, staysOpen = false): void {
-    const question = { token, to, deadline, staysOpen, processKey: undefined, seq: 0, place: 0 };
+  add(token: number, to: PeerId, deadline: number, staysOpen = false, isMovable = false): void {
+    const question = { token, to, deadline, staysOpen, isMovable, processKey: undefined, seq: 0, place: 0 };
     this.#byToken.set(token, question);
     this.#heap.add(question);
   }

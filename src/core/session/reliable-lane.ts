@@ -74,6 +74,9 @@ const questionAckDelayMs = 50;
 /** The ack of a reply waits for the next question, but briefly: a closing responder waits for that ack. */
 const replyAckDelayMs = 5;
 
+/** See `windowMinBytes`. It is longer than a round trip over a satellite, or the window could not grow there. */
+const rateMs = 1_000;
+
 /** Whether it replies to a question. */
 export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolean {
   return about !== 0 && kind !== "message";
@@ -108,12 +111,16 @@ export class ReliableLane {
   readonly #lastOfFlow = new Map<Flow | undefined, Entry>();
   readonly #slices = new SliceWindow(limits.windowBytes);
   #writtenOn: Route | undefined;
+  /** The payload that was acknowledged within {@link rateMs} before the last ack, and the time of that ack. */
+  #recentBytes = 0;
+  #ackedAt = -never;
   #retries = 0;
   #retryAt = never;
   #expiresAt = never;
   /** The ack that this side owes. It goes back on the route of the last frame. */
   #ackAt = never;
   #ackRoute: Route | undefined;
+  #unackedBytes = 0;
 
   constructor(remote: RemoteProcess, context: LaneContext) {
     this.#remote = remote;
@@ -155,6 +162,12 @@ export class ReliableLane {
     else this.#restart(now);
   }
 
+  /** @returns a function that says whether the messages and questions that are queued now have had their outcome */
+  watermark(): () => boolean {
+    const open = this.#all.filter(({ load }) => load !== this.replies);
+    return () => open.every((entry) => entry.outcome === undefined || this.#isGivenUp(entry));
+  }
+
   /** The process has shown that it runs, so it gets the parked replies. */
   resume(now: number): void {
     if (this.isParked) this.#restart(now);
@@ -179,11 +192,14 @@ export class ReliableLane {
         this.#slice(now);
         continue;
       }
+      const unslicedBytes = queue.next.slicedAt === never ? queue.writtenBytes - this.#slices.usedBytes : 0;
+      if (unslicedBytes >= Math.max(limits.windowMinBytes, this.#recentBytes)) return;
       const { kind, about } = queue.next.messages;
       const batch = queue.next.batch ?? this.#number(queue.next);
       if (batch === undefined) return;
       queue.advance();
       this.#ackAt = never;
+      this.#unackedBytes = 0;
       // Earlier numbers were acknowledged or given up, so the receiver must not wait for them.
       const first = (queue.first?.batch ?? broken("frames are numbered in order")).seq;
       const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard: this.receivedSeq, batch };
@@ -198,6 +214,8 @@ export class ReliableLane {
     const before = queue.size;
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
       const { bytes, slicedAt } = queue.first;
+      this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / rateMs);
+      this.#ackedAt = now;
       if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt, this.#context.io.timers.lagMs);
       if (slicedAt !== never) this.#context.links.progressAt = now;
       this.#tell(now, this.#release(queue.shift()));
@@ -215,8 +233,9 @@ export class ReliableLane {
     const isNext = batch.seq === this.receivedSeq + 1 && (kind !== "question" || this.replies.count < limits.replies);
     const taken = isNext ? this.joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
     if (taken !== "refused") this.receivedSeq = lastOfBatch(batch);
-    // The window of slices measures the delay of its acks.
-    const isPrompt = kind === "message" || taken !== frame || batch.payloadBytes > smallMaxBytes;
+    this.#unackedBytes += batch.payloadBytes;
+    // The sender's windows grow with these acks, and that of slices measures their delay.
+    const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
     const delayMs = isPrompt ? 0 : kind === "question" ? questionAckDelayMs : replyAckDelayMs;
     this.#ackAt = Math.min(this.#ackAt, now + delayMs);
     this.#ackRoute = route;
@@ -231,6 +250,7 @@ export class ReliableLane {
   sendAckBy(at: number): void {
     if (this.#ackAt > at || this.#ackRoute === undefined) return;
     this.#ackAt = never;
+    this.#unackedBytes = 0;
     const { id: to, epoch: toEpoch } = this.#remote.process;
     const { contact, epoch: byEpoch } = this.#context.self;
     this.#context.send(this.#ackRoute, {

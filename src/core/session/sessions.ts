@@ -30,6 +30,8 @@ export interface DirectRequest extends ReliableMessages {
   readonly answerWithinMs?: number;
   /** The question takes replies until it is forgotten, and may get one twice. Default: false. */
   readonly staysOpen?: boolean | undefined;
+  /** Another peer may get the question in its place, so it is recalled if its peer goes. Default: false. */
+  readonly isMovable?: boolean | undefined;
 }
 
 /** Events of the sessions. */
@@ -91,10 +93,10 @@ export class Sessions {
 
   /** Sends messages, or one question, as one frame. The outcome is an event. */
   send(now: number, request: DirectRequest): void {
-    const { token, to, asker, answerWithinMs } = request;
+    const { token, to, asker, answerWithinMs, staysOpen, isMovable } = request;
     const { members, self } = this.context;
     const process = asker ?? (members.isPresent(to) ? members.get(to) : undefined);
-    if (answerWithinMs !== undefined) this.#questions.add(token, to, now + answerWithinMs, request.staysOpen);
+    if (answerWithinMs !== undefined) this.#questions.add(token, to, now + answerWithinMs, staysOpen, isMovable);
     if (this.#hasLeft || process === undefined) this.#settle(now, token, this.#hasLeft ? "left" : "gone");
     else if (to === self.contact.id && process.epoch === self.epoch) this.#sendToSelf(now, request);
     else {
@@ -113,9 +115,11 @@ export class Sessions {
     this.dialer.build(now, this.table.open(record));
   }
 
-  /** Whether messages or questions for a peer are unacknowledged. */
-  isSendingTo(id: PeerId): boolean {
-    return this.table.ofPeer(id).some(({ reliable }) => reliable.requests.count + reliable.control.count > 0);
+  /** A peer drains. @returns a function that says whether the messages and questions that it has coming are settled */
+  flushTo(now: number, id: PeerId): () => boolean {
+    this.#recall(now, id);
+    const watermarks = this.table.ofPeer(id).map(({ reliable }) => reliable.watermark());
+    return () => watermarks.every((isReached) => isReached());
   }
 
   /** Whether a session has a use for a connection to this process. */
@@ -140,6 +144,7 @@ export class Sessions {
 
   /** A peer has died, left or restarted. */
   ended(now: number, process: PeerProcess, reason: "dead" | "left"): void {
+    if (reason === "left") this.#recall(now, process.id);
     for (const { token, to } of this.#questions.all()) if (to === process.id) this.#unanswered(now, token, reason);
     this.context.directLinks.closeTo(process);
     for (const session of this.table.ofPeer(process.id)) {
@@ -206,6 +211,13 @@ export class Sessions {
     const neighbor = this.#io.neighbors.find(({ contact }) => contact.id === frame.to);
     if (neighbor !== undefined) this.#io.send(neighbor.link, frame);
     else this.table.open(record).forward(now, frame);
+  }
+
+  /** A question gets its number with its last slice. So a long upload does not have to end, only to be refused. */
+  #recall(now: number, id: PeerId): void {
+    for (const { token, to, seq, isMovable } of this.#questions.all()) {
+      if (to === id && isMovable && seq === 0) this.#unanswered(now, token, "recalled");
+    }
   }
 
   #sendToSelf(now: number, { token, to, kind, about, contents, publishedAt }: DirectRequest): void {

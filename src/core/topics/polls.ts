@@ -25,7 +25,7 @@ const acksPerSecond = 200;
 const acksBurst = 1_000;
 /** The pause between two looks at the budget, or at an ack that must wait. */
 const lookMs = 10;
-/** An ack that must wait is given up after this time. Its poller asks again. */
+/** An ack that waits for a log is given up after this time. Its poller asks again. */
 const deferredMaxMs = 10_000;
 /** The longest pause before a poll is repeated for missing acks. */
 const repeatMaxMs = 8_000;
@@ -41,8 +41,9 @@ export interface PollSources {
   isTarget(id: PeerId): boolean;
   /** Writes this peer's last changes into its log. */
   writeChanges(now: number): void;
-  /** Whether direct messages to a peer are unconfirmed. */
-  isSendingTo(id: PeerId): boolean;
+  /** A peer drains. @returns a function that says whether the direct messages sent to it so far have arrived */
+  flushTo(now: number, id: PeerId): () => boolean;
+  isTransferringWith(id: PeerId): boolean;
   /** The time in which gossip reaches all peers, if none is stopped. */
   spreadMs(): number;
   /** How long a peer may hold a change back, unless a poll asks for it. */
@@ -62,6 +63,13 @@ interface Round {
   readonly waiters: Waiter[];
   /** The peers that it waits for: undefined until their ack, and then the part of their log that must be here. */
   readonly awaited: Map<PeerId, TopicHead | undefined>;
+}
+
+/** An ack that must wait. */
+interface DeferredAck {
+  readonly until: number;
+  /** For a `drain`, from the moment in which the poller's log is here. */
+  isFlushed?: () => boolean;
 }
 
 /** The own polls of one kind. */
@@ -84,7 +92,7 @@ export class Polls {
   /** By nonce: the neighbor that brought the poll, or the place of an own poll. */
   readonly #routes = new Map<number, Neighbor | { readonly series: Series; readonly number: number }>();
   readonly #series = new Map<PollKind, Series>();
-  readonly #deferred = new Map<Poll, number>();
+  readonly #deferred = new Map<Poll, DeferredAck>();
   #polls = 0;
 
   constructor(sources: PollSources, io: PartIo<never>) {
@@ -116,8 +124,9 @@ export class Polls {
       this.#budget.spend(now, this.#sources.members.present);
       this.#sources.writeChanges(now);
     }
-    if (this.#acknowledge(now, poll)) return;
-    setRecent(this.#deferred, poll, now + deferredMaxMs, routesMax);
+    const deferred = { until: now + deferredMaxMs };
+    if (this.#acknowledge(now, poll, deferred)) return;
+    setRecent(this.#deferred, poll, deferred, routesMax);
     this.#timer.setBy(now + lookMs);
   }
 
@@ -147,8 +156,8 @@ export class Polls {
         if (!this.#awaitsAny(kind, round.awaited.keys())) this.#timer.setBy(now);
       }
     }
-    for (const poll of this.#deferred.keys()) {
-      if (poll.id === id && this.#acknowledge(now, poll)) this.#deferred.delete(poll);
+    for (const [poll, deferred] of this.#deferred) {
+      if (poll.id === id && this.#acknowledge(now, poll, deferred)) this.#deferred.delete(poll);
     }
   }
 
@@ -158,21 +167,23 @@ export class Polls {
   }
 
   /** @returns false if the ack must wait */
-  #acknowledge(now: number, poll: Poll): boolean {
-    const { feed, table, isSendingTo, ownHead } = this.#sources;
+  #acknowledge(now: number, poll: Poll, deferred: DeferredAck): boolean {
+    const { feed, table, flushTo, ownHead } = this.#sources;
     const { nonce, kind } = poll;
     if (kind !== "read" && !table.has(poll)) return false;
     // Requests take another way than the ack. A peer that drains must get them first, so that it can refuse them.
-    if (kind === "drain" && isSendingTo(poll.id)) return false;
+    if (kind === "drain") deferred.isFlushed ??= flushTo(now, poll.id);
+    if (deferred.isFlushed?.() === false) return false;
     const back = this.#routes.get(nonce);
     if (back !== undefined && !("series" in back)) feed.sendAck(now, back, { nonce, ...ownHead() });
     return true;
   }
 
   #timeout(now: number): void {
-    for (const [poll, until] of this.#deferred) {
-      if (this.#acknowledge(now, poll) || now >= until) this.#deferred.delete(poll);
-      else this.#timer.setBy(poll.kind === "drain" ? now + lookMs : until);
+    for (const [poll, deferred] of this.#deferred) {
+      const isOver = this.#acknowledge(now, poll, deferred) || (now >= deferred.until && !deferred.isFlushed);
+      if (isOver) this.#deferred.delete(poll);
+      else this.#timer.setBy(poll.kind === "drain" ? now + lookMs : deferred.until);
     }
     for (const series of this.#series.values()) {
       for (const round of series.rounds) {
@@ -191,11 +202,18 @@ export class Polls {
     if (waiters.length > 0) this.#timer.setBy(waiters[0]!.deadline);
   }
 
-  /** A suspect may be cleared, and must then know what was written. But a peer without neighbors buries nobody. */
+  /**
+   * A suspect may be cleared, and must then know what was written. But a peer without neighbors buries nobody. A drain
+   * waits for a suspect whose data still arrives: a full uplink may be why others suspect it.
+   */
   #awaitsAny(kind: PollKind, ids: Iterable<PeerId>): boolean {
-    const { members, isTarget } = this.#sources;
+    const { members, isTarget, isTransferringWith } = this.#sources;
     const awaitsSuspects = kind === "write" && this.#io.neighbors.length > 0;
-    for (const id of ids) if (isTarget(id) && (awaitsSuspects || members.statusOf(id) === "alive")) return true;
+    for (const id of ids) {
+      if (!isTarget(id)) continue;
+      if (awaitsSuspects || members.statusOf(id) === "alive" || (kind === "drain" && isTransferringWith(id)))
+        return true;
+    }
     return false;
   }
 

@@ -42,7 +42,8 @@ export interface TopicsSources {
   readonly pace: Pace;
   patience(): number;
   isDirectoryKnown(): boolean;
-  isSendingTo(id: PeerId): boolean;
+  flushTo(now: number, id: PeerId): () => boolean;
+  isTransferringWith(id: PeerId): boolean;
 }
 
 const pageMaxBytes = 32_768;
@@ -110,7 +111,8 @@ export class Topics implements ComparedSet {
         ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
         isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
         writeChanges: (now) => this.#write(now),
-        isSendingTo: sources.isSendingTo,
+        flushTo: sources.flushTo,
+        isTransferringWith: sources.isTransferringWith,
         spreadMs: () => this.#spreadMs,
         pauseMs: () => this.#pauseMs,
       },
