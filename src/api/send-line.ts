@@ -1,6 +1,16 @@
 /**
  * The queue in front of `publish` and `send`, for one destination. The core holds only some megabytes, and gives up on
  * a message after some seconds. A line gives it no more than it takes at once, so a burst or a large message just waits.
+ *
+ * For a reader that is frozen, the lanes of its session fill up to the limits in `core/session/lane.ts`. In front of them:
+ *
+ * | what | waits in | until |
+ * |---|---|---|
+ * | `enqueue`, messages in parts, and a `publish` or `send` behind them | a line | {@link costMax}, then `busy` |
+ * | any other `publish` | the core's publisher, which one frozen reader does not hold up | 10,000 messages, then `busy` |
+ * | any other `send`, `ask`, `request`, an answer | nothing: it goes into the reliable lane | |
+ * | a job | its queue, until a worker gives a credit | 256 MiB for all jobs, then `busy` |
+ * | a piece of a stream | its stream, which is not read beyond the reader's credit | 2 MiB for each stream |
  */
 
 import type { Content } from "../core/batch.js";

@@ -1,4 +1,15 @@
-/** Turns the calls `publish`, `send` and `enqueue` into messages, and keeps them in the order of the calls. */
+/**
+ * Turns the calls `publish`, `send` and `enqueue` into messages, and keeps them in the order of the calls. A message
+ * that can't go at once waits in the `SendLine` of its destination. From there:
+ *
+ * - **To all.** `Publications` collects a batch, and the core's `Publisher` numbers and signs it. It then takes the
+ *   drop-oldest lane of each reader's session, or a tree: `core/straight/straight.ts` says which. At a reader, the
+ *   `Sequencer` puts retained batches in order, and the `PeerInbox` finds the subscriptions.
+ * - **To one.** `Requests` gives it to the reliable lane of that peer's session, which takes its link or a neighbor:
+ *   `core/session/remote-process.ts` says which. It arrives in order, and goes straight to the `PeerInbox`.
+ *
+ * The first ack settles the promise. `calls/caller.ts` has the way of requests and jobs.
+ */
 import type { Content } from "../core/batch.js";
 import { classicTopic } from "../core/classic.js";
 import type { PeerId } from "../core/identity.js";

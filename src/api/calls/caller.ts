@@ -1,4 +1,20 @@
-/** The calling side of a peer: checks the arguments of `request` and `dispatch`, and holds what is open. */
+/**
+ * The calling side of a peer: checks the arguments of `request` and `dispatch`, and holds what is open.
+ *
+ * The way of a request:
+ * 1. A `Request` chooses a responder among the `Providers`, which read the table of topics.
+ * 2. `Requests` gives it, as a question, to the reliable lane of that process's session. The lane takes its link or a
+ *    neighbor: `core/session/remote-process.ts` says which. The question arrives once.
+ * 3. There the `Server` finds the handler, and `Runs` calls it when the `RunQueue` has reached it.
+ * 4. The reply comes back on the same session, and settles the promise. If it begins a stream, an `AnswerStream` grants
+ *    the credit for further pieces.
+ *
+ * It goes back to step 1 if it has surely not begun: the responder refuses it, or goes before it has wholly left.
+ * At a timeout or an abort, a `cancel` follows it, and fires the handler's signal.
+ *
+ * A job differs in step 1: it waits in a `JobQueue` until the `WorkerSlots` of some peer give a credit. After an error
+ * or the death of that worker, its `DispatchedJob` queues it again.
+ */
 import { BusyMap } from "../../core/busy-map.js";
 import type { PeerId } from "../../core/identity.js";
 import { seededRandom } from "../../core/random.js";

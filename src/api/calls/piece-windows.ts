@@ -1,13 +1,15 @@
 /** Paces the pieces of all streams to one reader, so that they wait in their streams and not in the core's outbox. */
+import { Queue } from "../../core/queue.js";
+import { reliableLimits } from "../../core/session/lane.js";
 import type { Schedule } from "../schedule.js";
 
 /** The core has this much under way to one process, and drops no answer while less waits. */
-const windowBytes = 786_432;
+const { windowBytes } = reliableLimits;
 
 interface Window {
   /** Of the pieces that the reader has not confirmed. */
   bytes: number;
-  readonly waiting: (() => void)[];
+  readonly waiting: Queue<() => void>;
 }
 
 /** The windows of all readers. */
@@ -26,11 +28,11 @@ export class PieceWindows {
    * @returns a function to call once, when the piece is confirmed or given up. The core may call it
    */
   enter(reader: string, bytes: number): Promise<() => void> {
-    const window = this.#windows.get(reader) ?? { bytes: 0, waiting: [] };
+    const window = this.#windows.get(reader) ?? { bytes: 0, waiting: new Queue() };
     this.#windows.set(reader, window);
     const leave = (): void => {
       window.bytes -= bytes;
-      while (window.bytes < windowBytes && !this.#schedule.isEnded && window.waiting.length > 0) {
+      while (window.bytes < windowBytes && !this.#schedule.isEnded && window.waiting.size > 0) {
         window.waiting.shift()!();
       }
       if (window.bytes === 0) this.#windows.delete(reader);

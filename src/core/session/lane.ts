@@ -9,7 +9,8 @@
  * | drop-oldest | broadcasts | the oldest is dropped. Gossip repairs it, or the reader is told of its loss |
  *
  * A session also holds one incomplete payload that it receives: see `slicer.ts`.
- * In front of these, `api/send-line.ts` holds what the application has queued.
+ * Behind the lanes, a link's write buffer counts as congested from 1 MiB on, and the drop-oldest lane then waits.
+ * `api/send-line.ts` lists what waits in front of them. Retained batches share their memory with the history.
  */
 import { broken } from "../invariant.js";
 import { Queue } from "../queue.js";

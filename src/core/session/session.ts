@@ -1,6 +1,11 @@
 /**
  * A session is all that this process and one other process send each other. It outlives its links: each lane keeps what
  * is unacknowledged, and writes it again when the route changes. `lane.ts` has the limits, `remote-process.ts` the route.
+ *
+ * The lanes share the link, its dials and their kind of queue, but number apart. A broadcast has one number for all
+ * readers, so it is encoded once, and numbers may be missing: dropped, or not meant for this reader. The reliable lane
+ * counts for each session and without holes, which is how its receiver sees that a relayed frame is missing. One
+ * numbering would also make a call wait for the broadcasts before it, and releases 0.2 and 0.3 expect these two.
  */
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
