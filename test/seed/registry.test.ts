@@ -4,6 +4,7 @@ import { type Address, parseAddress } from "../../src/core/address.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { type Outcome, Registry } from "../../src/seed/registry.js";
+import { seededRuns } from "../seeded.js";
 
 const leaseMs = 1_000;
 
@@ -158,8 +159,8 @@ describe("a list that does not fit is a random sample", () => {
     }
   });
 
-  test("in which everybody stands equally often", () => {
-    const random = seededRandom(2);
+  seededRuns("in which everybody stands equally often", 6, (randomSeed) => {
+    const random = seededRandom(randomSeed);
     const times = new Map(all.map((address) => [address, 0]));
     const lists = 6_000;
     let listed = 0;
@@ -180,9 +181,9 @@ describe("a list that does not fit is a random sample", () => {
     }
   });
 
-  test("for an asker that is not registered too", () => {
+  seededRuns("for an asker that is not registered too", 9, (randomSeed) => {
     const stranger = addressOf(1_000);
-    const list = registry.listFor(stranger, maxListBytes, seededRandom(3));
+    const list = registry.listFor(stranger, maxListBytes, seededRandom(randomSeed));
     expect(list.at(-1)).toBe(stranger);
     expect(list.join(",").length).toBeLessThanOrEqual(maxListBytes);
     expect(registry.has(stranger)).toBe(false);

@@ -1,11 +1,12 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect } from "vitest";
 import { seededRandom } from "../../src/core/random.js";
 import { type Endpoint, LinkEnd } from "../../src/sim/link-ends.js";
 import { LinkTable } from "../../src/sim/link-table.js";
+import { seededRuns } from "../seeded.js";
 
 describe("LinkTable", () => {
-  it("finds what a map finds, whatever comes and goes, and keeps the order of each owner's links", () => {
-    const random = seededRandom(7);
+  seededRuns("finds what a map finds, whatever comes and goes, in the order of each owner's links", 6, (randomSeed) => {
+    const random = seededRandom(randomSeed);
     const owners = [0, 1, 2].map(() => ({ links: [] }) as unknown as Endpoint<string>);
     const twins = owners.map(() => new Map<number, LinkEnd<string>>());
     const table = new LinkTable<string>();

@@ -19,11 +19,12 @@ import {
 import { shrinkScenario } from "../../src/sim/scenario/shrink.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
+import { seededRuns } from "../seeded.js";
 import { throughTheWire } from "../support/world.js";
 
 /** Everything that can befall a network, in forty seconds. */
 const eventful = scenario({
-  randomSeed: 7,
+  randomSeed: 1,
   peers: 8,
   forMs: 40_000,
   network: { latency: worldRegions, lossRate: 0.01 },
@@ -40,9 +41,10 @@ const eventful = scenario({
 });
 
 describe("a scenario", () => {
-  test("is carried out, its promises are kept, and the same number makes the same run", () => {
+  seededRuns("is carried out, its promises are kept, and the same number makes the same run", 6, (randomSeed) => {
+    const played = { ...eventful, randomSeed };
     const lines: TraceLine[] = [];
-    const report = runScenario(eventful, { trace: (line) => lines.push(line) });
+    const report = runScenario(played, { trace: (line) => lines.push(line) });
     expect(report.violations).toEqual([]);
     expect(report.peers).toBe(8);
     expect(report.lastedMs).toBe(60_000);
@@ -57,8 +59,8 @@ describe("a scenario", () => {
       "leave",
     ]);
     expect(lines.some(({ event }) => event === "dead")).toBe(true);
-    expect(runScenario(eventful).hash).toBe(report.hash);
-    expect(runScenario({ ...eventful, randomSeed: 8 }).hash).not.toBe(report.hash);
+    expect(runScenario(played).hash).toBe(report.hash);
+    expect(runScenario({ ...eventful, randomSeed: randomSeed + 1 }).hash).not.toBe(report.hash);
   });
 
   test("runs the same when every message goes through its bytes", () => {
