@@ -18,6 +18,7 @@ import { addressOf, ExperimentWorld } from "../../lab/experiments/world.js";
 import { lackOf } from "../../lab/table.js";
 import { joinAddress } from "../../src/core/address.js";
 import { seededRandom } from "../../src/core/random.js";
+import { seededRuns } from "../seeded.js";
 
 /** The figures of a small network, by name. */
 function measure(name: string, options: Partial<ExperimentOptions>): Map<string, ExperimentRow> {
@@ -126,21 +127,27 @@ describe("experiments in small networks", () => {
     expect(ours.get("reached-hearsay")!.met).toBe(true);
   });
 
-  test("maelstrom: both parts of the challenge are met by a settled network, with its defaults and tuned", () => {
-    const rows = measure("maelstrom", { randomSeed: 2, kinds: ["defaults", "tuned"] });
-    expect([...rows.values()].filter(({ met }) => met === false)).toEqual([]);
-    expect(rows.get("3e-messages-per-operation-defaults")).toMatchObject({ peers: 25, published: 20, goal: 20 });
-    const cost = (kind: string) => rows.get(`3d-messages-per-operation-${kind}`)!.median;
-    // 24 deliveries for every other operation are the least there can be.
-    expect(cost("tuned")).toBeGreaterThan(12);
-    expect(cost("tuned")).toBeLessThan(cost("defaults"));
-    expect(rows.get("reached-everybody-tuned")!.median).toBe(1);
-    // No reader can notice a delivery that is later than the last one; over three hops it takes 300 ms.
-    expect(rows.get("3d-max-latency-ms-tuned")!.median).toBeLessThanOrEqual(
-      rows.get("max-last-delivery-ms-tuned")!.median,
-    );
-    expect(rows.get("median-last-delivery-ms-tuned")!.median).toBeGreaterThanOrEqual(200);
-  });
+  seededRuns(
+    "maelstrom: a settled network meets both parts of the challenge, with its defaults and tuned",
+    6,
+    (randomSeed) => {
+      const rows = measure("maelstrom", { randomSeed, kinds: ["defaults", "tuned"] });
+      expect([...rows.values()].filter(({ met }) => met === false)).toEqual([]);
+      expect(rows.get("3e-messages-per-operation-defaults")).toMatchObject({ peers: 25, published: 20, goal: 20 });
+      const cost = (kind: string) => rows.get(`3d-messages-per-operation-${kind}`)!.median;
+      // 24 deliveries for every other operation are the least there can be.
+      expect(cost("tuned")).toBeGreaterThan(12);
+      expect(cost("tuned")).toBeLessThan(cost("defaults"));
+      expect(rows.get("reached-everybody-tuned")!.median).toBe(1);
+      // No reader can notice a delivery that is later than the last one; over three hops it takes 300 ms.
+      expect(rows.get("3d-max-latency-ms-tuned")!.median).toBeLessThanOrEqual(
+        rows.get("max-last-delivery-ms-tuned")!.median,
+      );
+      expect(rows.get("median-last-delivery-ms-tuned")!.median).toBeGreaterThanOrEqual(200);
+    },
+    // With rare comparisons, one run in sixteen has a message that is later than the limit.
+    { share: 0.8 },
+  );
 
   test.each(experiments.filter(({ ownSize, kinds }) => ownSize(kinds[0]!) === undefined).map(({ name }) => name))(
     "%s: in the least network that a kind can have each figure has a value",

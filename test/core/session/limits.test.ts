@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { NewBatch } from "../../../src/core/batch.js";
-import { reliableLimits } from "../../../src/core/session/lane.js";
+import { Lane, reliableLimits } from "../../../src/core/session/lane.js";
 import { sliceOf } from "../../../src/core/session/slicer.js";
 import { processOf, sessionsWith } from "./scene.js";
 
@@ -16,6 +16,15 @@ test("a stuck link to an older release is replaced by a new one, not by another 
   sessions.send(0, { ...message, token: 1 });
   run(3_000);
   expect([closed, dialed]).toEqual([[-1, -2], [other.address]]);
+});
+
+test("a lane stops at a broken invariant, and names it", () => {
+  expect(() => new Lane().advance()).toThrow("broken invariant: only a queued item is written");
+  expect(() => new Lane().shift()).toThrow("broken invariant: only a queued item is removed");
+  const [lane, item] = [new Lane(), { bytes: 2 }];
+  lane.push(item);
+  item.bytes = 1;
+  expect(() => lane.shift()).toThrow("broken invariant: an empty lane has no bytes");
 });
 
 test("a full lane refuses a message, but no control message", () => {

@@ -198,6 +198,16 @@ describe("returned streams", () => {
     expect(open).toBe(1);
   });
 
+  test("two dozen with the largest pieces slow down, and none fails", async () => {
+    const { world, caller, server } = await twoPeers();
+    const piece = new Uint8Array(1_048_576);
+    server.answer("file", async function* () {
+      yield* [piece, piece, piece];
+    });
+    const downloads = Array.from({ length: 24 }, () => caller.request("file").then(({ payload }) => payload.length));
+    expect(await world.until(Promise.all(downloads))).toEqual(Array(24).fill(3 * piece.length));
+  });
+
   test("large pieces are made only as fast as the link takes them", async () => {
     const { world, caller, server } = await twoPeers({ bandwidth: { linkBytesPerS: 10_000_000 } });
     const counts = { made: 0, read: 0, aheadMax: 0 };
