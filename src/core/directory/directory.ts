@@ -75,7 +75,7 @@ export class Directory implements ComparedSet {
   constructor(self: PartSelf, config: PeerConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
     this.#io = io;
     this.#holdsAll = config.directory.directory === "full";
-    this.#own = new OwnRecord(self, io.timers, (now) => this.#say(now, this.#own.refute(now)));
+    this.#own = new OwnRecord(self, io.timers, (now) => this.#say(now, this.#own.refute(now), true));
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.table = new DirectoryTable(config.directory, io.timers, changed, config.history.retainedMaxAgeMs);
@@ -278,9 +278,10 @@ export class Directory implements ComparedSet {
   accept(now: number, record: PeerRecord, from: Neighbor, agoMs = 0): void {
     const before = this.table.get(record.id);
     const hasRestarted = before?.epoch !== record.epoch;
+    const isRefutation = this.table.statusOf(record.id) === "suspect";
     if (!this.table.put(now, record, agoMs)) return;
     this.#io.emit(now, { type: "renewed", record, hasRestarted, before });
-    if (this.#holdsAll) this.news.tellRecord(now, record, from);
+    if (this.#holdsAll) this.news.tellRecord(now, record, from, isRefutation);
   }
 
   /** `isOver`: the accused is already dead. Its accuser may have died since. */
@@ -306,9 +307,9 @@ export class Directory implements ComparedSet {
     }
   }
 
-  #say(now: number, record: PeerRecord): void {
+  #say(now: number, record: PeerRecord, isRefutation = false): void {
     this.table.put(now, record);
-    this.news.tellRecord(now, record);
+    this.news.tellRecord(now, record, undefined, isRefutation);
   }
 
   /** Forgets the other peers: these entries are too old to be passed on. Neighbors know better. */

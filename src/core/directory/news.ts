@@ -4,6 +4,7 @@
  * time is collected and sent together. Comparisons find what gets lost: see `sync/`.
  */
 
+import { saysGone } from "../failure/suspicion.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type Ended, listMax, type News } from "../message.js";
 import { Throttle } from "../pace.js";
@@ -25,6 +26,8 @@ const holdPeers = 32;
 const holdFactorMax = 4;
 /** Sends that are not held after a quiet time. A death takes two accusations, and a join a record and its topics. */
 const burst = 3;
+/** More are kept for what a verdict waits for: in a rollout, ordinary news uses up its burst. */
+const urgentBurst = 2 * burst;
 const accusationBytes = 44 + proofBytes;
 
 /** Sends one peer's news, and the directory entries that comparisons ask for. */
@@ -36,7 +39,7 @@ export class NewsSpreader {
   readonly #topicsTimer: Timer;
   readonly #records = new Map<string, Rumor<PeerRecord>>();
   readonly #accusations = new Map<string, Rumor<Accusation>>();
-  readonly #throttle = new Throttle(burst);
+  readonly #throttle = new Throttle(urgentBurst);
 
   /** @param holdMs - the shortest time between two sends. News is collected meanwhile */
   constructor(holdMs: number, table: DirectoryTable, io: PartIo<never>) {
@@ -58,13 +61,14 @@ export class NewsSpreader {
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */
-  tellRecord(now: number, record: PeerRecord, from?: Neighbor): void {
-    this.#spread(now, this.#records, record.id, record, from);
+  tellRecord(now: number, record: PeerRecord, from?: Neighbor, isRefutation = false): void {
+    this.#spread(now, this.#records, record.id, record, from, isRefutation);
   }
 
   /** Passes an accusation on to all neighbors but `from`. */
   tellAccusation(now: number, accusation: Accusation, from?: Neighbor): void {
-    this.#spread(now, this.#accusations, `${accusation.subject}${accusation.accuser}`, accusation, from);
+    const key = `${accusation.subject}${accusation.accuser}`;
+    this.#spread(now, this.#accusations, key, accusation, from, saysGone(accusation));
   }
 
   flush(now: number): void {
@@ -98,11 +102,18 @@ export class NewsSpreader {
     return this.#tell(neighbor, records, ended, accusations);
   }
 
-  #spread<Word>(now: number, rumors: Map<string, Rumor<Word>>, key: string, word: Word, from?: Neighbor): void {
+  #spread<Word>(
+    now: number,
+    rumors: Map<string, Rumor<Word>>,
+    key: string,
+    word: Word,
+    from: Neighbor | undefined,
+    isUrgent: boolean,
+  ): void {
     const to = this.#io.neighbors.filter((neighbor) => neighbor !== from);
     if (to.length === 0) return;
     rumors.set(key, { word, to });
-    this.#timer.setBy(this.#throttle.nextAt(now));
+    this.#timer.setBy(this.#throttle.nextAt(now, isUrgent ? urgentBurst : burst));
   }
 
   #tell(

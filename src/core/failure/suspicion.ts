@@ -369,7 +369,8 @@ function decisive({ accusations, maxPauseMs }: Case): readonly Accusation[] {
   return maxPauseMs === 0 ? accusations : accusations.filter(({ evidence }) => evidence !== "silent");
 }
 
-function saysGone({ evidence }: Accusation): boolean {
+/** Whether the accuser has found the process gone. Lateness never causes that. */
+export function saysGone({ evidence }: Accusation): boolean {
   return evidence === "refused" || evidence === "replaced";
 }
 

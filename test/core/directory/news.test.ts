@@ -1,0 +1,31 @@
+import { expect, test } from "vitest";
+import { NewsSpreader } from "../../../src/core/directory/news.js";
+import type { DirectoryTable } from "../../../src/core/directory/table.js";
+import type { Neighbor } from "../../../src/core/identity.js";
+import type { Accusation, PeerRecord } from "../../../src/core/record.js";
+import { partIo } from "../part-io.js";
+
+const record = { id: "a", address: "10.0.0.1:5000", tags: {}, secrets: [] } as unknown as PeerRecord;
+const accusation = (evidence: string) => ({ subject: "a", accuser: "b", evidence }) as unknown as Accusation;
+
+test.each<[string, number, (news: NewsSpreader) => void]>([
+  ["a record", 0, (news) => news.tellRecord(0, record)],
+  ["an accusation of silence", 0, (news) => news.tellAccusation(0, accusation("silent"))],
+  ["a refused connection", 3, (news) => news.tellAccusation(0, accusation("refused"))],
+  ["a refutation", 3, (news) => news.tellRecord(0, record, undefined, true)],
+])("after a burst of news, %s is sent at once %i more times", (_name, count, tell) => {
+  const { io, neighbors, sent, run } = partIo<never>();
+  neighbors.push({ link: 1 } as Neighbor);
+  const news = new NewsSpreader(50, { present: 64 } as DirectoryTable, io);
+  const repeat = (step: () => void) => {
+    for (let left = 10; left > 0; left--) {
+      step();
+      run(0);
+    }
+    return sent.splice(0).length;
+  };
+  expect(repeat(() => news.tellRecord(0, record))).toBe(3);
+  expect(repeat(() => tell(news))).toBe(count);
+  run(1_000);
+  expect(sent).toHaveLength(1);
+});
