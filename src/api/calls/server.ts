@@ -180,12 +180,10 @@ export class Server {
 
   /** Whether this peer does all of that for others. */
   can({ subscribes, answers, works }: Abilities): boolean {
-    const isOpen = this.#phase === "open";
-    return (
-      (subscribes === undefined || this.#sources.subscribes(String(subscribes))) &&
-      (answers === undefined || (isOpen && this.#responderOf(String(answers))?.kind === "answer")) &&
-      (works === undefined || (isOpen && this.#workers.has(works)))
-    );
+    const serves = (role: TopicRole, topic: string | undefined): boolean =>
+      topic === undefined || (this.#phase === "open" && this.match(role, String(topic)) > 0);
+    const reads = subscribes === undefined || this.#sources.subscribes(String(subscribes));
+    return reads && serves("answers", answers) && serves("works", works);
   }
 
   #add<One extends Handler>(handlers: Map<string, One>, handler: One, what: string): () => void {

@@ -70,7 +70,7 @@ export class Sessions {
       self,
       io,
       questions: this.#questions,
-      ownInterest: new OwnInterest(),
+      ownInterest: new OwnInterest(sources.topics.own),
       directLinks: new DirectLinks(self, sources.links, io, {
         receive: (now, link, from, frame) => this.receive(now, link, from, frame),
         closed: (now, { id, epoch }) => this.table.find(id, epoch)?.routeChanged(now),

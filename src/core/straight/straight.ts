@@ -226,16 +226,20 @@ export class StraightWay {
 
   /** A subscription has begun. `*` stands for all topics. `isExact`: it reads all that `topic` stands for. */
   subscribed(now: number, topic: string, isExact = true): void {
-    const { topics, ownInterest } = this.#context;
-    topics.own.count("subscribes", topic, 1, isExact);
-    topics.announce(now);
-    if (ownInterest.count(topic, 1)) this.rounds.timer.setBy(now);
+    const hasChanged = this.#count(topic, 1, isExact);
+    this.#context.topics.announce(now);
+    if (hasChanged) this.rounds.timer.setBy(now);
   }
 
   /** A subscription has ended. Sets no timer: others are told when the next batch comes. */
   unsubscribed(topic: string, isExact = true): void {
-    this.#context.topics.own.count("subscribes", topic, -1, isExact);
-    this.#context.ownInterest.count(topic, -1);
+    this.#count(topic, -1, isExact);
+  }
+
+  #count(topic: string, step: 1 | -1, isExact: boolean): boolean {
+    const told = this.#context.topics.own.count("subscribes", topic, step, isExact);
+    if (told !== undefined) this.#context.ownInterest.changed.add(told);
+    return told !== undefined;
   }
 
   /** Calls back when all living peers know this peer's interest, or send it everything. */
@@ -282,7 +286,7 @@ export class StraightWay {
             if (forward !== undefined) this.#relay(now, batch, forward);
           } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
         }
-        if (ownInterest.hasChanged) {
+        if (ownInterest.changed.size > 0) {
           this.rounds.timer.setBy(now + holdMs);
           topics.announce(now + holdMs);
         }

@@ -91,6 +91,8 @@ function shortened(topic: string, length: number): string {
 
 /** The topics of this process, and the changes that were not told yet. */
 export class OwnTopics {
+  /** How often topics were shortened, or told whole again. Changes do not describe that. Read-only outside. */
+  refits = 0;
   readonly #patterns = { subscribes: new Patterns(), answers: new Patterns() };
   readonly #workers = new Map<string, number>();
   readonly #changed = { subscribes: new Set<string>(), answers: new Set<string>(), works: new Set<string>() };
@@ -108,11 +110,12 @@ export class OwnTopics {
     return this.#needsSnapshot || subscribes.size + answers.size + works.size > 0;
   }
 
-  /** A subscription or responder has begun (1) or ended (-1). */
-  count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact = true): void {
+  /** A subscription or responder has begun (1) or ended (-1). @returns the entry that has changed, if any */
+  count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact = true): string | undefined {
     this.#hasServed ||= role === "answers";
     const told = this.#patterns[role].count(topic, step, isExact);
     if (told !== undefined && this.#isTold(role)) this.#changed[role].add(told);
+    return told;
   }
 
   /** The concurrency 0 ends a worker. */
@@ -140,35 +143,37 @@ export class OwnTopics {
     this.#fit();
     return roles
       .filter((role) => this.#isTold(role))
-      .flatMap((role) =>
-        this.#entriesOf(role, role === "works" ? this.#workers.keys() : this.#patterns[role].topics()),
-      );
+      .flatMap((role) => this.entriesOf(role, role === "works" ? this.#workers.keys() : this.#patterns[role].topics()));
   }
 
   /** The changes since the last call. Undefined if only all {@link entries} describe them. */
   takeChanges(): TopicEntry[] | undefined {
     this.#fit();
     const changed = this.#changed;
-    const changes = this.#needsSnapshot
-      ? undefined
-      : topicRoles.flatMap((role) => this.#entriesOf(role, changed[role]));
+    const changes = this.#needsSnapshot ? undefined : topicRoles.flatMap((role) => this.entriesOf(role, changed[role]));
     this.#needsSnapshot = false;
     for (const role of topicRoles) changed[role].clear();
     return changes;
   }
 
-  #fit(): void {
-    for (const patterns of Object.values(this.#patterns)) if (patterns.fit()) this.#needsSnapshot = true;
-  }
-
-  #isTold(role: TopicRole): boolean {
-    return role === "subscribes" || !this.#isWithdrawn;
-  }
-
-  #entriesOf(role: TopicRole, topics: Iterable<string>): TopicEntry[] {
+  /** The entries of these topics. One that has ended has the value 0. */
+  entriesOf(role: TopicRole, topics: Iterable<string>): TopicEntry[] {
+    this.#fit();
     return Array.from(topics, (topic) => {
       const value = role === "works" ? (this.#workers.get(topic) ?? 0) : this.#patterns[role].valueOf(topic);
       return { role, topic, value };
     });
+  }
+
+  #fit(): void {
+    for (const patterns of Object.values(this.#patterns)) {
+      if (!patterns.fit()) continue;
+      this.#needsSnapshot = true;
+      this.refits++;
+    }
+  }
+
+  #isTold(role: TopicRole): boolean {
+    return role === "subscribes" || !this.#isWithdrawn;
   }
 }

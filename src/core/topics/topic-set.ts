@@ -31,6 +31,10 @@ export class TopicSet {
     this.#unindexed.push(entries);
   }
 
+  sizeOf(role: TopicRole): number {
+    return this.#indexed()[role].values.size;
+  }
+
   /** The highest value among the entries that match a topic; 0 if none does. Workers have no patterns. */
   match(role: TopicRole, topic: string): number {
     const few = this.#index === undefined && this.#unindexed.length === 1 ? this.#unindexed[0]! : undefined;

@@ -6,6 +6,7 @@ import { Sessions } from "../../../src/core/session/sessions.js";
 import { noSignatures } from "../../../src/core/signatures.js";
 import { StraightWay } from "../../../src/core/straight/straight.js";
 import { Timers } from "../../../src/core/timers.js";
+import { OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
@@ -22,7 +23,7 @@ export function sessionsWith(others: readonly number[], topics = {}) {
   const part = partIo((_now, event) => events.push(event));
   const { io } = part;
   const links = new StandingLinks(self, { ...io, dial: (address) => io.dial(address) }, io.timers);
-  const sources = { links, members, topics, maxPayloadBytes: 100 };
+  const sources = { links, members, topics: { own: new OwnTopics(), ...topics }, maxPayloadBytes: 100 };
   const sessions = new Sessions(self, sources, io);
   const straight = new StraightWay(config, { sessions, isDirectoryKnown: () => true }, io);
   return { ...part, members, events, sessions, straight };

@@ -1,6 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { straightCapability } from "../../../src/core/message.js";
-import { Interest, OwnInterest } from "../../../src/legacy/core/session/interest.js";
+import { OwnTopics } from "../../../src/core/topics/own-topics.js";
+import { TopicSet } from "../../../src/core/topics/topic-set.js";
+import { applyPage, OwnInterest } from "../../../src/legacy/core/session/interest.js";
 import { stateOf } from "../../support/api-world.js";
 import { StraightWorld, settled, trees, upTo } from "./streams.js";
 
@@ -165,17 +167,28 @@ describe("subscription.ready()", () => {
 });
 
 test("very many topics are told coarsely, and exactly again when few are left", () => {
-  const own = new OwnInterest();
-  let told = new Interest();
+  const topics = new OwnTopics();
+  const own = new OwnInterest(topics);
+  let told = new TopicSet([]);
   const readsAfter = (step: 1 | -1, numbers: number[]) => {
-    for (const number of numbers) own.count(`t${number}`, step);
-    for (const page of own.takeChanges()) {
-      if (page.isNew) told = new Interest();
-      told.change(page);
+    for (const number of numbers) {
+      const changed = topics.count("subscribes", `t${number}`, step);
+      if (changed !== undefined) own.changed.add(changed);
     }
-    return ["t300", "t301", "other"].map((topic) => told.hasAny([topic]));
+    for (const page of own.takeChanges()) {
+      if (page.isNew) told = new TopicSet([]);
+      applyPage(told, page);
+    }
+    return ["t300", "t301", "t16000-other"].map((topic) => told.match("subscribes", topic) > 0);
   };
   expect(readsAfter(1, upTo(300))).toEqual([true, false, false]);
   expect(readsAfter(1, upTo(17_000).slice(300))).toEqual([true, true, true]);
   expect(readsAfter(-1, upTo(17_000).slice(300))).toEqual([true, false, false]);
+});
+
+test("a peer that tells an endless interest counts as reading everything, and takes no more memory", () => {
+  const told = new TopicSet([]);
+  for (let page = 0; page < 400; page++) applyPage(told, { added: upTo(100).map((n) => `${page}/${n}`), removed: [] });
+  expect(told.sizeOf("subscribes")).toBeLessThan(33_000);
+  expect(told.match("subscribes", "other")).toBeGreaterThan(0);
 });

@@ -5,7 +5,8 @@
  * comes behind the batches that were held back.
  */
 import type { InterestPage, StraightMessage, StraightReceipt } from "../../../core/message.js";
-import { Interest, type OwnInterest } from "./interest.js";
+import { TopicSet } from "../../../core/topics/topic-set.js";
+import { applyPage, type OwnInterest } from "./interest.js";
 
 /** The drop-oldest lane of the session. */
 interface Lane {
@@ -19,7 +20,7 @@ interface Lane {
 /** The interests of this process and one other. */
 export class InterestExchange {
   /** What the other process has told, and its version. Undefined if it was not asked. */
-  theirs: Interest | undefined = undefined;
+  theirs: TopicSet | undefined = undefined;
   version = 0;
   isAsking = false;
   /** Whether it is told the changes of this peer's interest. */
@@ -32,7 +33,7 @@ export class InterestExchange {
   readonly #lane: Lane;
   #outdatedBelow = 0;
   /** A new interest counts only when it is whole. */
-  #incomplete: Interest | undefined;
+  #incomplete: TopicSet | undefined;
 
   constructor(own: OwnInterest, lane: Lane) {
     this.#own = own;
@@ -48,7 +49,8 @@ export class InterestExchange {
   }
 
   reads(topics: readonly string[]): boolean {
-    return this.version < this.#outdatedBelow || this.theirs?.hasAny(topics) === true;
+    const { theirs } = this;
+    return this.version < this.#outdatedBelow || (!!theirs && topics.some((one) => theirs.match("subscribes", one)));
   }
 
   /** Asks for the interest, now and at each change. */
@@ -79,11 +81,12 @@ export class InterestExchange {
 
   receive(now: number, page: InterestPage): void {
     if (page.version < this.version) return;
-    if (page.isNew) this.#incomplete = new Interest();
-    (this.#incomplete ?? this.theirs)?.change(page);
+    if (page.isNew) this.#incomplete = new TopicSet([]);
+    const changed = this.#incomplete ?? this.theirs;
+    if (changed !== undefined) applyPage(changed, page);
     if (!page.isLast) return;
     const isAnswer = this.isAsking && this.#incomplete !== undefined;
-    this.theirs = this.#incomplete ?? this.theirs;
+    this.theirs = changed;
     this.#incomplete = undefined;
     this.version = page.version;
     this.#lane.interestChanged(now);

@@ -1,84 +1,57 @@
 /**
- * A peer's interest: the topics that it subscribes to. `config/*` stands for all that begin so, and `*` for all.
+ * A peer's interest: its subscriptions in the table of topics, as pages of release 0.3.
  *
- * Release 0.3 tells it on the link to each publisher. While such a peer is in the network, all do: see `topics/`.
+ * That release tells it on the link to each publisher. While such a peer is in the network, all do: see `core/topics/`.
  */
-import { type InterestPage, interestPageMax } from "../../../core/message.js";
+import { type InterestPage, interestPageMax, type TopicEntry } from "../../../core/message.js";
+import { type OwnTopics, toldMax } from "../../../core/topics/own-topics.js";
+import { exact, type TopicSet } from "../../../core/topics/topic-set.js";
 
-/** A peer with more topics than this tells `*` in their place, until half of them are left. */
-const toldMax = 16_384;
-
-/** The interest of another peer. */
-export class Interest {
-  readonly #topics = new Set<string>();
-  /** The lengths of the prefixes that were ever added. There are at most 255. */
-  readonly #prefixLengths: number[] = [];
-
-  change({ added, removed }: InterestPage): void {
-    for (const topic of removed) this.#topics.delete(topic);
-    for (const named of added) {
-      const topic = this.#topics.size < 2 * toldMax ? named : "*";
-      this.#topics.add(topic);
-      const length = topic.length - 1;
-      if (topic.endsWith("*") && !this.#prefixLengths.includes(length)) this.#prefixLengths.push(length);
-    }
-  }
-
-  hasAny(topics: readonly string[]): boolean {
-    const has = (name: string): boolean => this.#topics.has(name);
-    return topics.some((topic) => has(topic) || this.#prefixLengths.some((end) => has(`${topic.slice(0, end)}*`)));
-  }
+/** Applies a page of another peer. One that tells far more topics than any release does counts as reading all. */
+export function applyPage(interest: TopicSet, { added, removed }: InterestPage): void {
+  const entryOf = (topic: string, value: number): TopicEntry => ({ role: "subscribes", topic, value });
+  const taken = interest.sizeOf("subscribes") < 2 * toldMax ? added : ["*"];
+  interest.change([...removed.map((topic) => entryOf(topic, 0)), ...taken.map((topic) => entryOf(topic, exact))]);
 }
 
-/** The interest of this peer, and its changes that were not told yet. */
+/** The interest of this peer. */
 export class OwnInterest {
   /** Grows with each {@link takeChanges}. */
   version = 1;
-  /** The number of subscriptions to each topic. */
-  readonly #counts = new Map<string, number>();
-  readonly #changed = new Set<string>();
-  #isCoarse = false;
+  /** The entries of the table that have changed since then. */
+  readonly changed = new Set<string>();
+  readonly #own: OwnTopics;
+  #refits = 0;
 
-  get hasChanged(): boolean {
-    return this.#changed.size > 0;
-  }
-
-  /** A subscription has begun (1) or ended (-1). @returns whether the interest has changed */
-  count(topic: string, step: 1 | -1): boolean {
-    const count = (this.#counts.get(topic) ?? 0) + step;
-    if (count > 0) this.#counts.set(topic, count);
-    else this.#counts.delete(topic);
-    const hasChanged = count === (step === 1 ? 1 : 0);
-    if (hasChanged) this.#changed.add(topic);
-    return hasChanged;
+  constructor(own: OwnTopics) {
+    this.#own = own;
   }
 
   /** Begins the next version. @returns its pages for peers that have the version before */
   takeChanges(): InterestPage[] {
-    const changed = [...this.#changed];
-    const wasCoarse = this.#isCoarse;
-    this.#changed.clear();
+    const changes = this.#own.entriesOf("subscribes", this.changed);
+    const isWhole = this.#refits !== this.#own.refits;
+    this.#refits = this.#own.refits;
+    this.changed.clear();
     this.version++;
-    this.#isCoarse = this.#counts.size > (wasCoarse ? toldMax / 2 : toldMax);
-    return wasCoarse || this.#isCoarse ? this.whole() : this.#pagesOf(changed, false);
+    return isWhole ? this.whole() : this.#pagesOf(changes, false);
   }
 
   whole(): InterestPage[] {
-    if (!this.#isCoarse) return this.#pagesOf([...this.#counts.keys()], true);
-    return [{ type: "interest", version: this.version, isNew: true, isLast: true, added: ["*"], removed: [] }];
+    return this.#pagesOf(this.#own.entries(["subscribes"]), true);
   }
 
-  #pagesOf(topics: readonly string[], isWhole: boolean): InterestPage[] {
+  #pagesOf(entries: readonly TopicEntry[], isWhole: boolean): InterestPage[] {
     const pages: InterestPage[] = [];
-    for (let at = 0; at === 0 || at < topics.length; at += interestPageMax) {
-      const some = topics.slice(at, at + interestPageMax);
+    for (let at = 0; at === 0 || at < entries.length; at += interestPageMax) {
+      const some = entries.slice(at, at + interestPageMax);
       pages.push({
         type: "interest",
         version: this.version,
         isNew: isWhole && at === 0,
-        isLast: at + interestPageMax >= topics.length,
-        added: some.filter((topic) => this.#counts.has(topic)),
-        removed: some.filter((topic) => !this.#counts.has(topic)),
+        isLast: at + interestPageMax >= entries.length,
+        added: some.flatMap(({ topic, value }) => (value > 0 ? topic : [])),
+        removed: some.flatMap(({ topic, value }) => (value > 0 ? [] : topic)),
       });
     }
     return pages;
