@@ -234,20 +234,17 @@ export class Publisher {
 
   /** There is no other peer. Waiting requests fail, unless they allow that. */
   alone(now: number): void {
-    for (const waiting of this.#takeWaiting()) {
-      if (waiting.request.allowAlone) this.#go(now, waiting);
-      else this.#fail(now, waiting.request.token, "alone");
-    }
+    while (this.#waiting.size > 0) this.#endWait(now, "alone");
     this.#setTimer();
   }
 
   /** All open requests fail. */
   leave(now: number): void {
     this.#hasLeft = true;
-    const open = [...this.#takeWaiting().map(({ request }) => request), ...this.#unconfirmed()];
+    while (this.#waiting.size > 0) this.#fail(now, this.#takeFirst().request.token, "left");
+    for (const { token } of this.#unconfirmed()) this.#fail(now, token, "left");
     this.#sent.clear();
     this.#unretained.clear();
-    for (const { token } of open) this.#fail(now, token, "left");
   }
 
   /** This process was stopped or blocked for `forMs`. Acks may wait unread: overdue requests get more time. */
@@ -309,11 +306,7 @@ export class Publisher {
 
   #failOverdue(now: number, dueBy: number): void {
     const code = this.#io.neighbors.length === 0 ? "alone" : "timeout";
-    while (this.#waiting.first !== undefined && this.#waiting.first.deadline <= dueBy) {
-      const waiting = this.#takeFirst();
-      if (waiting.request.allowAlone) this.#go(now, waiting);
-      else this.#fail(now, waiting.request.token, code, code === "timeout" ? texts.slow : undefined);
-    }
+    while (this.#waiting.first !== undefined && this.#waiting.first.deadline <= dueBy) this.#endWait(now, code);
     for (const sent of this.#unconfirmed()) {
       if (sent.deadline > dueBy) continue;
       this.#settle(sent);
@@ -340,9 +333,11 @@ export class Publisher {
     return waiting;
   }
 
-  #takeWaiting(): Waiting[] {
-    this.#waitingCount = this.#waitingBytes = 0;
-    return this.#waiting.takeAll();
+  /** The first waiting request fails, unless it may go without a neighbor. */
+  #endWait(now: number, code: "alone" | "timeout"): void {
+    const waiting = this.#takeFirst();
+    if (waiting.request.allowAlone) this.#go(now, waiting);
+    else this.#fail(now, waiting.request.token, code, code === "timeout" ? texts.slow : undefined);
   }
 
   #go(now: number, { request, deadline }: Waiting): void {
@@ -486,14 +481,11 @@ export class OwnEpoch {
   next(publishedAt: number, contents: readonly Content[], isRetained = true): Batch {
     const { epoch, contact } = this.#self;
     const { id: origin, address } = contact;
-    if (!isRetained) {
-      const seq = this.#unretainedSeq;
-      this.#unretainedSeq += contents.length;
-      return new NewBatch({ origin, epoch, seq, publishedAt, address }, contents);
-    }
-    const batch = new NewBatch({ origin, epoch, seq: this.#seq + 1, publishedAt, address }, contents);
-    this.#seq += contents.length;
-    return this.#self.signatures.sign(batch);
+    const seq = isRetained ? this.#seq + 1 : this.#unretainedSeq;
+    const batch = new NewBatch({ origin, epoch, seq, publishedAt, address }, contents);
+    if (isRetained) this.#seq += batch.count;
+    else this.#unretainedSeq += batch.count;
+    return isRetained ? this.#self.signatures.sign(batch) : batch;
   }
 
   /** Whether this process published the message, as far as its id tells. */
