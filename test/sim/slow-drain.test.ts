@@ -121,3 +121,10 @@ test.each(["a large send", "a large answer"])("a drain whose limit cuts %s off s
   const { result } = await drainDuring(calls[name][0](caller, first), first, { timeoutMs: 3_000 });
   expect(result).toEqual({ drained: "timeout", call: expect.stringContaining("left") });
 });
+
+seededRuns("a drain waits for the upload of a caller that another peer suspects", 6, async (randomSeed) => {
+  const { world, caller, first, got, drainDuring } = await service(randomSeed);
+  world.separate(caller, world.peers[2]);
+  const { result } = await drainDuring(caller.send(first.id, "up", bytesOf(megabyte)), first);
+  expect([result, got]).toEqual([fine, [megabyte]]);
+});

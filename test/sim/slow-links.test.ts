@@ -262,3 +262,16 @@ seededRuns("close waits for a large answer while its slices are acknowledged", 3
   await world.until(store.close());
   expect(await world.until(length)).toBe(300_000);
 });
+
+seededRuns("on a quick link, a burst of small requests waits for no delayed ack", 3, async (randomSeed) => {
+  const world = new ApiWorld({ randomSeed, latencyMs: [1, 1] });
+  const [caller, server] = [world.add(), world.add()];
+  let arrived = 0;
+  server.answer("ping", () => "");
+  server.answer("slow", () => new Promise(() => arrived++));
+  await world.run(3_000);
+  await world.until(caller.request("ping"));
+  for (let i = 0; i < 100; i++) caller.request("slow", new Uint8Array(5_000)).catch(() => {});
+  await world.run(40);
+  expect(arrived).toBe(100);
+});
