@@ -1,6 +1,6 @@
 /**
  * Bugs that are planted in a copy of the built code, and that the swarm has to find: promises that could not fail would be
- * worth nothing. Three of them here, all with `HEARSAY_LONG=1`.
+ * worth nothing. Six of them here, all with `HEARSAY_LONG=1`.
  */
 import { execFile } from "node:child_process";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
@@ -73,10 +73,10 @@ test.runIf(isLong)(
   },
 );
 
-test("every planted bug fits in one place, and three of them are looked for each time", () => {
+test("every planted bug fits in one place, and six of them are looked for each time", () => {
   for (const { file, from, name } of mutations) {
     expect(readFileSync(`dist/${file}`, "utf8").split(from), name).toHaveLength(2);
   }
   expect(mutations.length).toBeGreaterThanOrEqual(12);
-  expect(mutations.filter(({ isShort }) => isShort)).toHaveLength(3);
+  expect(mutations.filter(({ isShort }) => isShort)).toHaveLength(6);
 });

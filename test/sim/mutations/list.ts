@@ -137,6 +137,7 @@ export const mutations: readonly Mutation[] = [
     to: "",
     promise: "all of it, or told",
     foundBy: 2,
+    isShort: true,
   },
   {
     name: "a poll whose acks were lost is not repeated",
@@ -161,6 +162,7 @@ export const mutations: readonly Mutation[] = [
     to: "#makeRoom(now, newcomer) { return;",
     promise: "bounded",
     foundBy: 2,
+    isShort: true,
   },
   {
     name: "a peer that was declared dead never comes back",
@@ -209,6 +211,7 @@ export const mutations: readonly Mutation[] = [
     to: "this.reliable.giveUp(now, 'gone');",
     promise: "questions are answered",
     foundBy: 649,
+    isShort: true,
   },
   {
     name: "an answer is taken for that of the next question",
