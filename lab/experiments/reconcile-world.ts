@@ -6,14 +6,7 @@
 import type { Address } from "../../src/core/address.js";
 import type { Batch } from "../../src/core/batch.js";
 import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
-import {
-  broadcastDefaults,
-  type HistoryConfig,
-  type HistoryLimits,
-  historyDefaults,
-  type ReconcileConfig,
-  reconcileDefaults,
-} from "../../src/core/config.js";
+import { type HistoryConfig, type HistoryLimits, peerDefaults, type ReconcileConfig } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { Fetch } from "../../src/core/history/fetch.js";
 import { Gaps, type GapsEvent } from "../../src/core/history/gaps.js";
@@ -74,7 +67,7 @@ export class ReconcilePeer {
 
   constructor(world: ReconcileWorld, random: Random, options: WorldOptions) {
     this.#world = world;
-    const limits = { ...historyDefaults, ...options.history };
+    const limits = { ...peerDefaults.history, ...options.history };
     this.history = new History(limits, this.timers, (now, gap) => this.#gaps.tell(now, gap));
     this.sequencer = new Sequencer(limits, this.history, {
       ordered: (batch) => {
@@ -83,7 +76,7 @@ export class ReconcilePeer {
       },
       giveUp: (now, publisher, hole) => this.#gaps.giveUp(now, publisher, hole),
     });
-    const config = { ...reconcileDefaults, ...options.reconcile };
+    const config = { ...peerDefaults.reconcile, ...options.reconcile };
     const io: PartIo<BroadcastEvent | GapsEvent | ServeEvent | ComparisonEvent> = {
       timers: this.timers,
       random,
@@ -96,7 +89,7 @@ export class ReconcilePeer {
     const pace = new Pace();
     this.fetch = new Fetch(this.history, pace, this.timers);
     const self = idOf(random.below(0x1_0000_0000));
-    this.#broadcast = new Broadcast(self, broadcastDefaults, this.history, this.fetch, pace, io);
+    this.#broadcast = new Broadcast(self, peerDefaults.broadcast, this.history, this.fetch, pace, io);
     this.#serve = new Serve(this.history, io);
     this.#gaps = new Gaps(config, this.history, this.fetch, io);
     const parts = { history: this.history, fetch: this.fetch, gaps: this.#gaps, isCaughtUp: () => true };

@@ -1,5 +1,5 @@
 /** The options of a peer's methods, with their defaults and checks. */
-import { historyDefaults } from "../core/config.js";
+import { peerDefaults } from "../core/config.js";
 import type { Abilities } from "./calls/control.js";
 import { HearsayError } from "./errors.js";
 import type { MessageListenOptions } from "./listeners.js";
@@ -164,9 +164,9 @@ type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
 /**
  * Twice `reorderMax`: when a missing message arrives or is given up, that many waiting ones can become free at once.
  */
-const bufferMaxDefault = 2 * historyDefaults.reorderMax;
+const bufferMaxDefault = 2 * peerDefaults.history.reorderMax;
 /** Twice `reorderMaxBytes`, for the same reason. */
-const bufferMaxBytesDefault = 2 * historyDefaults.reorderMaxBytes;
+const bufferMaxBytesDefault = 2 * peerDefaults.history.reorderMaxBytes;
 
 /** Fills in the defaults of a subscription. @throws HearsayError `bad-option` */
 export function checkedRequest(

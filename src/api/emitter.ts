@@ -86,12 +86,8 @@ export class Emitter<Events extends object> {
     return abortable(options?.signal, ({ resolve, reject }) => {
       if (this.#isEnded) throw closedError();
       const close = () => reject(closedError());
-      const off = this.on(type, resolve);
       this.#waiting.add(close);
-      return () => {
-        off();
-        this.#waiting.delete(close);
-      };
+      return [this.on(type, resolve), () => this.#waiting.delete(close)];
     });
   }
 

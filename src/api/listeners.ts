@@ -15,8 +15,8 @@ import { isExpired } from "./message-note.js";
 import { copiesOf, type ReceivedMessage } from "./received-message.js";
 import type { Reader, Routes } from "./routes.js";
 import type { Schedule } from "./schedule.js";
-import type { ReaderInterest } from "./subscription.js";
-import type { TopicFilter, TopicMatch } from "./topic-filter.js";
+import type { SubscriptionRequest } from "./subscription.js";
+import type { TopicMatch } from "./topic-filter.js";
 import { onAbort } from "./waiting.js";
 
 /** Gets each message. The next call does not wait for a promise that it returns. */
@@ -53,14 +53,11 @@ export interface Listening {
 }
 
 /** The arguments of `listen`, checked. */
-export interface ListenRequest extends Pick<MessageListenOptions, "onError" | "signal"> {
-  readonly filter: TopicFilter;
+export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "signal" | "since" | "interest"> {
+  readonly onError: MessageListenOptions["onError"];
   readonly handler: MessageHandler;
   /** Its messages are not wanted. */
   readonly muted: PeerId | undefined;
-  /** Messages that came to the network earlier are not wanted. */
-  readonly since: number;
-  readonly interest: ReaderInterest;
 }
 
 /** What listeners need of their peer. */

@@ -204,10 +204,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       if (typeof to !== "string") throw new HearsayError("gone", "the receiver must be the id of a native peer");
       const send = (): Promise<void> => this.#inbox.sender.send(to, topic, payload, checked);
       if (checked.signal === undefined) return send();
-      return abortable(checked.signal, ({ resolve, reject }) => {
-        send().then(resolve, reject);
-        return () => {};
-      });
+      return abortable(checked.signal, ({ resolve, reject }) => void send().then(resolve, reject));
     });
   }
 

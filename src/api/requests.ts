@@ -160,12 +160,12 @@ export class Requests {
 
   /** Nobody waits for this reply any more. */
   forget(token: number): void {
-    if (this.#asked.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
+    if (this.#asked.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
   }
 
   /** Takes back a question that still waits for a link. @returns false if its peer may get it */
   withdraw(token: number): boolean {
-    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#asked.delete(token);
+    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#asked.current.delete(token);
   }
 
   /** Tells a peer that nobody waits for some calls any more. Not for code that the core has called. */
@@ -245,19 +245,20 @@ export class Requests {
   end(): void {
     for (const wait of this.#sending.values()) wait.reject(closedError());
     this.#sending.clear();
-    for (const token of [...this.#asked.keys()]) this.#take(token)?.missing("closed", unanswered.closed, undefined);
+    for (const token of [...this.#asked.current.keys()])
+      this.#take(token)?.missing("closed", unanswered.closed, undefined);
   }
 
   #take(token: number): Asked | undefined {
-    const asked = this.#asked.get(token);
-    this.#asked.delete(token);
+    const asked = this.#asked.current.get(token);
+    this.#asked.current.delete(token);
     return asked;
   }
 
   #answered(token: number, { kind, batch }: Direct): void {
-    const asked = this.#asked.get(token);
+    const asked = this.#asked.current.get(token);
     if (asked === undefined) return;
-    if (!asked.staysOpen) this.#asked.delete(token);
+    if (!asked.staysOpen) this.#asked.current.delete(token);
     const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
     const note = readNote(batch.notes?.[0]);
     if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not begun the call", note);

@@ -47,10 +47,7 @@ export class Schedule {
   async wait(signal: AbortSignal | undefined, begin: (wait: Wait<void>) => (() => void)[]): Promise<void> {
     await abortable(signal, (wait) => {
       if (this.isEnded) throw closedError();
-      const stops = [...begin(wait), this.whenEnded(() => wait.reject(closedError()))];
-      return () => {
-        for (const stop of stops) stop();
-      };
+      return [...begin(wait), this.whenEnded(() => wait.reject(closedError()))];
     });
   }
 

@@ -108,17 +108,14 @@ export class Sender {
     const parts = this.#contentsOf(topic, payload, options, true);
     const how = { allowAlone, ack, retain };
     const { publications } = this.#sources;
-    const begin = (wait: Wait<Published>): void => {
+    const begin = (wait: Wait<Published>): undefined => {
       if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(parts[0]!, how, wait);
       else this.#toAll.add(new Outgoing(this.#toAll, parts, this.#publisher(how), wait as Wait<unknown>));
     };
     if (signal === undefined) {
       return new Promise((resolve) => begin({ resolve, reject: (error) => resolve(rejectionWithCaller(error)) }));
     }
-    return abortable(signal, (wait) => {
-      begin(wait);
-      return () => {};
-    });
+    return abortable(signal, begin);
   }
 
   send(to: string, topic: string, payload: Payload, options: SendOptions): Promise<void> {

@@ -7,6 +7,8 @@ export interface Wait<Value> {
   readonly reject: (error: unknown) => void;
 }
 
+type CleanUp = () => void;
+
 /** A promise with its two functions, like `Promise.withResolvers`, which Node.js 20 lacks. */
 export function deferred<Value = void>(): Wait<Value> & { readonly promise: Promise<Value> } {
   let wait!: Wait<Value>;
@@ -19,17 +21,17 @@ export function deferred<Value = void>(): Wait<Value> & { readonly promise: Prom
 /**
  * Waits until `begin` or its callbacks end the wait, or the signal fires.
  *
- * @param begin - starts the work, unless the signal has fired. The function that it returns is called once, when the
+ * @param begin - starts the work, unless the signal has fired. The functions that it returns are called once, when the
  *   wait ends for any reason
  * @throws HearsayError as a rejection: `aborted`
  */
 export function abortable<Value = void>(
   signal: AbortSignal | undefined,
-  begin: (wait: Wait<Value>) => () => void,
+  begin: (wait: Wait<Value>) => CleanUp | CleanUp[] | undefined,
 ): Promise<Value> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(abortError(signal));
-    const cleanUps: (() => void)[] = [];
+    let cleanUps: CleanUp[] = [];
     let isOver = false;
     const end = () => {
       isOver = true;
@@ -45,7 +47,7 @@ export function abortable<Value = void>(
         end();
       },
     };
-    cleanUps.push(begin(wait));
+    cleanUps = cleanUps.concat(begin(wait) ?? []);
     if (isOver) end();
     else cleanUps.push(onAbort(signal, () => wait.reject(abortError(signal!))));
   });

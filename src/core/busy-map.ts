@@ -6,35 +6,16 @@
  * took a tenth of the time of a request. A new `Map` ends the chain.
  */
 export class BusyMap<Key, Value> {
-  #map = new Map<Key, Value>();
+  /** The entries, for all but `set`. That may replace this map, so it must not be kept. */
+  current = new Map<Key, Value>();
   #sets = 0;
-
-  get size(): number {
-    return this.#map.size;
-  }
-
-  get(key: Key): Value | undefined {
-    return this.#map.get(key);
-  }
 
   /** Not during an iteration. */
   set(key: Key, value: Value): void {
-    if (++this.#sets > 256 + 2 * this.#map.size) {
-      this.#map = new Map(this.#map);
+    if (++this.#sets > 256 + 2 * this.current.size) {
+      this.current = new Map(this.current);
       this.#sets = 0;
     }
-    this.#map.set(key, value);
-  }
-
-  delete(key: Key): boolean {
-    return this.#map.delete(key);
-  }
-
-  keys(): Iterable<Key> {
-    return this.#map.keys();
-  }
-
-  values(): Iterable<Value> {
-    return this.#map.values();
+    this.current.set(key, value);
   }
 }

@@ -13,12 +13,6 @@ export interface OverlayConfig {
   readonly passiveViewMax: number;
 }
 
-/** HyParView's values for 10,000 peers. That size ran only in the simulator. For 100,000, use a passive view of 60. */
-export const overlayDefaults: OverlayConfig = {
-  activeViewMax: 5,
-  passiveViewMax: 30,
-};
-
 /** How many messages a peer remembers. */
 export interface HistoryConfig {
   /** Messages that are kept whole, of all origins together. The oldest go first, but each origin's last batch stays. */
@@ -43,16 +37,6 @@ export interface HistoryLimits {
   readonly originsMax: number;
 }
 
-/** Ten minutes of up to 100,000 messages. The numbers of 20,000 origins take some 10 MB more. */
-export const historyDefaults: HistoryConfig = {
-  retainedMax: 100_000,
-  retainedPerOriginMax: 10_000,
-  retainedMaxBytes: 67_108_864,
-  retainedMaxAgeMs: 600_000,
-  reorderMax: 16_384,
-  reorderMaxBytes: 16_777_216,
-};
-
 /** How neighbors find and repair what one of them lacks. */
 export interface ReconcileConfig {
   /** `retained` fetches all past messages that neighbors keep. `none` starts with messages published from now on. */
@@ -65,13 +49,6 @@ export interface ReconcileConfig {
   /** A missing message that no neighbor has is given up after this time. */
   readonly holeAfterMs: number;
 }
-
-/** For links with round trips of up to a few hundred milliseconds. */
-export const reconcileDefaults: ReconcileConfig = {
-  history: "retained",
-  reconcileIntervalMs: 2_000,
-  holeAfterMs: 30_000,
-};
 
 /** How a peer keeps its directory, and when it declares others dead. */
 export interface DirectoryConfig {
@@ -109,18 +86,6 @@ export interface DirectoryConfig {
   readonly flapDampingMs: number;
 }
 
-/** For machines near each other. `docs/failure-detection.md` has the times until a peer is dead. */
-export const directoryDefaults: DirectoryConfig = {
-  directory: "full",
-  entriesMax: 100_000,
-  newsHoldMs: 50,
-  checkTimeoutMs: 1_200,
-  sweepIntervalMs: 2_000,
-  refusedGraceMs: 400,
-  silentGraceMs: 800,
-  flapDampingMs: 30_000,
-};
-
 /** When neighbors are probed, and when they are given up. */
 export interface LinkConfig {
   /** A neighbor that is silent for this long is probed; up to a fifth sooner if this peer is awake anyway. */
@@ -138,15 +103,6 @@ export interface LinkConfig {
   readonly slowMaxMs: number;
 }
 
-/** For machines near each other: a stopped neighbor is given up after 2.8 s at most. */
-export const linkDefaults: LinkConfig = {
-  probeIntervalMs: 1_000,
-  probeTimeoutMs: 600,
-  silencesMax: 3,
-  unresponsiveMaxMs: 6_000,
-  slowMaxMs: 10_000,
-};
-
 /** How messages spread. */
 export interface BroadcastConfig {
   /** Announcements go out when this many messages wait, ±25 % from peer to peer. */
@@ -157,9 +113,6 @@ export interface BroadcastConfig {
    */
   readonly straightPeersMax: number;
 }
-
-/** For networks with latencies of some ten milliseconds. */
-export const broadcastDefaults: BroadcastConfig = { ihaveBatchCount: 15, straightPeersMax: 256 };
 
 /** Tunables of publishing. */
 export interface PublishConfig {
@@ -172,14 +125,6 @@ export interface PublishConfig {
   /** Limit for messages that wait. More are refused as `busy`. */
   readonly waitingMax: number;
 }
-
-/** For messages of up to 1 MiB. */
-export const publishDefaults: PublishConfig = {
-  publishTimeoutMs: 5_000,
-  windowMaxBytes: 4_194_304,
-  windowMax: 4_096,
-  waitingMax: 10_000,
-};
 
 /** How a peer behaves. The type of each part describes its settings. */
 export interface PeerConfig {
@@ -201,13 +146,54 @@ export type PeerTuning = {
 
 /** For machines near each other. `docs/api/limits.md` says which sizes of a network were measured or simulated. */
 export const peerDefaults: PeerConfig = {
-  overlay: overlayDefaults,
-  broadcast: broadcastDefaults,
-  history: historyDefaults,
-  reconcile: reconcileDefaults,
-  links: linkDefaults,
-  directory: directoryDefaults,
-  publish: publishDefaults,
+  /** HyParView's values for 10,000 peers. That size ran only in the simulator. For 100,000, use a passive view of 60. */
+  overlay: {
+    activeViewMax: 5,
+    passiveViewMax: 30,
+  },
+  /** For networks with latencies of some ten milliseconds. */
+  broadcast: { ihaveBatchCount: 15, straightPeersMax: 256 },
+  /** Ten minutes of up to 100,000 messages. The numbers of 20,000 origins take some 10 MB more. */
+  history: {
+    retainedMax: 100_000,
+    retainedPerOriginMax: 10_000,
+    retainedMaxBytes: 67_108_864,
+    retainedMaxAgeMs: 600_000,
+    reorderMax: 16_384,
+    reorderMaxBytes: 16_777_216,
+  },
+  /** For links with round trips of up to a few hundred milliseconds. */
+  reconcile: {
+    history: "retained",
+    reconcileIntervalMs: 2_000,
+    holeAfterMs: 30_000,
+  },
+  /** For machines near each other: a stopped neighbor is given up after 2.8 s at most. */
+  links: {
+    probeIntervalMs: 1_000,
+    probeTimeoutMs: 600,
+    silencesMax: 3,
+    unresponsiveMaxMs: 6_000,
+    slowMaxMs: 10_000,
+  },
+  /** For machines near each other. `docs/failure-detection.md` has the times until a peer is dead. */
+  directory: {
+    directory: "full",
+    entriesMax: 100_000,
+    newsHoldMs: 50,
+    checkTimeoutMs: 1_200,
+    sweepIntervalMs: 2_000,
+    refusedGraceMs: 400,
+    silentGraceMs: 800,
+    flapDampingMs: 30_000,
+  },
+  /** For messages of up to 1 MiB. */
+  publish: {
+    publishTimeoutMs: 5_000,
+    windowMaxBytes: 4_194_304,
+    windowMax: 4_096,
+    waitingMax: 10_000,
+  },
   maxPayloadBytes: 1_048_576,
 };
 

@@ -90,10 +90,8 @@ export class LocalHealth {
     this.#wrongDoubtMs = Math.min(wrongDoubtMaxMs, 2 * this.#wrongDoubtMs);
   }
 
-  /** A neighbor answered in time. @returns whether {@link patience} has decreased */
-  answered(): boolean {
-    if (this.#score === 0) return false;
-    this.#score--;
-    return true;
+  /** A neighbor answered in time. */
+  answered(): void {
+    if (this.#score > 0) this.#score--;
   }
 }

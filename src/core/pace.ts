@@ -49,18 +49,14 @@ export class Stillness {
 
   /** Something has changed here, or is different elsewhere. @returns whether the peer was still before */
   stir(now: number): boolean {
-    const wasStill = this.#isStill(now);
+    const wasStill = this.factor(now) > 1;
     this.#stirredAt = now;
     return wasStill;
   }
 
   /** Factor for the pauses between comparisons. */
   factor(now: number): number {
-    return this.#isStill(now) ? stillFactor : 1;
-  }
-
-  #isStill(now: number): boolean {
-    return now - this.#stirredAt >= stillAfterMs;
+    return now - this.#stirredAt >= stillAfterMs ? stillFactor : 1;
   }
 }
 

@@ -3,7 +3,7 @@
  * an observer this is a reserved tag, which peers of release 0.2 verify and pass on.
  */
 import { type Address, parseWireAddress, splitAddress } from "./address.js";
-import { type Tags, tagsFault } from "./record.js";
+import { type PeerProfile, type Tags, tagsFault } from "./record.js";
 
 /** The name of the reserved tag. Applications see `PeerState.isDialable` in its place. */
 export const relaysTag = "hearsay.relays";
@@ -11,9 +11,7 @@ export const relaysTag = "hearsay.relays";
 /** Relays of one peer. With three, it can still be called while two have failed. */
 export const relaysMax = 3;
 
-interface Tagged {
-  readonly tags: Tags;
-}
+type Tagged = Pick<PeerProfile, "tags">;
 
 /** Whether a record says that its address can't be dialed. False without a record. */
 export function isUndialable(record: Tagged | undefined): boolean {

@@ -7,7 +7,7 @@ import { nativeIdOf } from "../classic/texts.js";
 import { type Address, joinAddress, splitAddress } from "../core/address.js";
 import { classicPeerDefaults, classicTopic, type Gossip } from "../core/classic.js";
 import type { PeerTuning } from "../core/config.js";
-import { linkDefaults } from "../core/config.js";
+import { peerDefaults } from "../core/config.js";
 import type { PeerState } from "../core/record.js";
 import { now } from "../net/clock.js";
 import type { Wires } from "../net/wires.js";
@@ -173,7 +173,7 @@ function keyOf({ origin, epoch, seq }: Pick<ReceivedMessage, "origin" | "epoch" 
 
 function paceOf(livenessMs: number | undefined): PeerTuning {
   if (livenessMs === undefined) return {};
-  const probeTimeoutMs = Math.min(linkDefaults.probeTimeoutMs, livenessMs);
+  const probeTimeoutMs = Math.min(peerDefaults.links.probeTimeoutMs, livenessMs);
   return { links: { probeIntervalMs: livenessMs, probeTimeoutMs } };
 }
 

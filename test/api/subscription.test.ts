@@ -4,7 +4,7 @@ import type { HearsayError } from "../../src/api/errors.js";
 import type { Overflow } from "../../src/api/message-buffer.js";
 import type { SubscribeOptions, Subscription } from "../../src/api/subscription.js";
 import type { Envelope } from "../../src/core/batch.js";
-import { historyDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { batchOf, envelopeOf, envelopes, scene, settled } from "./stand-in-core.js";
 
 /** Reads so many messages. */
@@ -38,7 +38,7 @@ describe("a subscription", () => {
   test("has room, by default, for all that a hole sets free when it closes", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
-    const { reorderMax } = historyDefaults;
+    const { reorderMax } = peerDefaults.history;
     hear(...envelopes(1, reorderMax), ...envelopes(reorderMax + 1, reorderMax + 5_000));
     expect([subscription.buffered, subscription.dropped]).toEqual([reorderMax + 5_000, 0]);
   });

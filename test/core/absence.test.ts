@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { linkDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { Absence } from "../../src/core/history/absence.js";
 import { historyCapability } from "../../src/core/message.js";
 import { idOf } from "../support/numbered.js";
@@ -7,7 +7,7 @@ import { PeerWorld } from "../support/peer-world.js";
 
 /** A peer that has known the network since the time 0. */
 function scene() {
-  const absence = new Absence(linkDefaults);
+  const absence = new Absence(peerDefaults.links);
   let count = 0;
   const tell = (neighbor, knownForMs, isCaughtUp = true) =>
     absence.told(neighbor, { type: "watermarks", knownForMs, isCaughtUp, marks: [] }, 0);

@@ -5,7 +5,7 @@ import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { announcementsMax } from "../../src/core/broadcast/announcements.js";
 import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
 import { treesMax } from "../../src/core/broadcast/trees.js";
-import { broadcastDefaults, historyDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
@@ -34,10 +34,10 @@ function peerWith(count: number) {
   const { io, sent, run, neighbors } = partIo<BroadcastEvent>((_now, event) => {
     if (event.type === "delivered") delivered.push(event.batch.seq);
   });
-  const history = new History(historyDefaults);
+  const history = new History(peerDefaults.history);
   const pace = new Pace();
   const fetch = new Fetch(history, pace, io.timers);
-  const broadcast = new Broadcast(idOf(0), broadcastDefaults, history, fetch, pace, io);
+  const broadcast = new Broadcast(idOf(0), peerDefaults.broadcast, history, fetch, pace, io);
   for (let slot = 0; slot < count; slot++) {
     neighbors.push(neighborOf(slot, (100 + slot) as LinkId));
     broadcast.neighborUp(neighbors[slot]!);

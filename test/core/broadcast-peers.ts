@@ -2,7 +2,7 @@
 import type { Address } from "../../src/core/address.js";
 import { NewBatch } from "../../src/core/batch.js";
 import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
-import { broadcastDefaults, historyDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import type { Effects, LinkId } from "../../src/core/effects.js";
 import { Fetch } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
@@ -23,7 +23,7 @@ class TreeCore extends ToyCore {
   readonly #self: PeerId;
   readonly #neighbors = new Map<LinkId, Neighbor>();
   readonly #bySlot: Neighbor[] = [];
-  readonly #history = new History(historyDefaults);
+  readonly #history = new History(peerDefaults.history);
   #seq = 0;
 
   constructor(index: number, effects: Effects<AnyMessage, never>) {
@@ -32,7 +32,7 @@ class TreeCore extends ToyCore {
     const pace = new Pace();
     const fetch = new Fetch(this.#history, pace, this.timers);
     const io = this.partIo<BroadcastEvent>(seededRandom(index), (_now, event) => this.#on(event));
-    this.broadcast = new Broadcast(this.#self, broadcastDefaults, this.#history, fetch, pace, {
+    this.broadcast = new Broadcast(this.#self, peerDefaults.broadcast, this.#history, fetch, pace, {
       ...io,
       neighbors: this.#bySlot,
     });

@@ -8,9 +8,9 @@ seededRuns("a busy map has the entries of a plain one, in the same order", 3, (r
   const [busy, plain] = [new BusyMap<number, number>(), new Map<number, number>()];
   for (let step = 0; step < 5_000; step++) {
     const key = random.below(100);
-    if (random.below(2) === 0) expect(busy.delete(key)).toBe(plain.delete(key));
+    if (random.below(2) === 0) expect(busy.current.delete(key)).toBe(plain.delete(key));
     else for (const map of [busy, plain]) map.set(key, step);
-    expect([busy.get(key), busy.size]).toEqual([plain.get(key), plain.size]);
+    expect([busy.current.get(key), busy.current.size]).toEqual([plain.get(key), plain.size]);
   }
-  expect([[...busy.keys()], [...busy.values()]]).toEqual([[...plain.keys()], [...plain.values()]]);
+  expect([[...busy.current.keys()], [...busy.current.values()]]).toEqual([[...plain.keys()], [...plain.values()]]);
 });

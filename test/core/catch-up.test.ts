@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { historyDefaults, peerDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { CatchUp } from "../../src/core/history/catch-up.js";
 import { History } from "../../src/core/history/history.js";
 import { batch, idOf, neighborOf } from "../support/numbered.js";
@@ -12,7 +12,7 @@ test.each([
   ["is given up", holeAfterMs],
   ["arrives", 20_000 + holeAfterMs],
 ])("a message of the past %s after 20 s: the wait for those that nobody offers ends at %d ms", (what, endMs) => {
-  const history = new History(historyDefaults);
+  const history = new History(peerDefaults.history);
   const ends = [];
   const { io, run } = partIo((now) => ends.push(now));
   const gaps = {

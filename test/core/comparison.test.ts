@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { joinAddress } from "../../src/core/address.js";
-import { directoryDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { NewsSpreader } from "../../src/core/directory/news.js";
 import { DirectoryTable } from "../../src/core/directory/table.js";
 import type { LinkId } from "../../src/core/effects.js";
@@ -23,7 +23,7 @@ const neighbor: Neighbor = { ...neighborOf(0, 1 as LinkId), since: 1_000_000 };
 
 /** Two directories, and what they say to each other until they are done. */
 class Pair {
-  readonly tables = [0, 1].map(() => new DirectoryTable(directoryDefaults, new Timers(), () => {})) as [
+  readonly tables = [0, 1].map(() => new DirectoryTable(peerDefaults.directory, new Timers(), () => {})) as [
     DirectoryTable,
     DirectoryTable,
   ];

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { historyDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { History } from "../../src/core/history/history.js";
 import type { Gap } from "../../src/core/peer-events.js";
 import { seededRandom } from "../../src/core/random.js";
@@ -8,7 +8,7 @@ import { Timers } from "../../src/core/timers.js";
 import { seededRuns } from "../seeded.js";
 import { batch, idOf } from "../support/numbered.js";
 
-const config = { ...historyDefaults, retainedMax: 100, holesMax: 8, originsMax: 50 };
+const config = { ...peerDefaults.history, retainedMax: 100, holesMax: 8, originsMax: 50 };
 
 describe("the history", () => {
   test("takes a message once, in whatever order messages come", () => {
@@ -154,7 +154,7 @@ describe("the history", () => {
 
   seededRuns("knows what a plain twin knows, its sums included", 30, (randomSeed) => {
     const random = seededRandom(randomSeed);
-    const config = { ...historyDefaults, retainedMax: 60, retainedPerOriginMax: 20, retainedMaxAgeMs: 1_280 };
+    const config = { ...peerDefaults.history, retainedMax: 60, retainedPerOriginMax: 20, retainedMaxAgeMs: 1_280 };
     const history = new History(config);
     const seen = new Map<string, { origin: number; epoch: number; seqs: Set<number> }>();
     let now = 1_000_000;

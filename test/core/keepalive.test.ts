@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { linkDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import type { Contact, Neighbor } from "../../src/core/identity.js";
 import { Keepalive, type KeepaliveEvent } from "../../src/core/links/keepalive.js";
 import { LocalHealth } from "../../src/core/local-health.js";
@@ -45,7 +45,7 @@ function scene(): Scene {
   const send: typeof io.send = (link, message) => {
     if (message.type === "probe" || message.type === "ack") sent.push(`${link} ${message.type} ${message.nonce}`);
   };
-  const watch: Keepalive = new Keepalive(linkDefaults, health, { ...io, send });
+  const watch: Keepalive = new Keepalive(peerDefaults.links, health, { ...io, send });
   return {
     watch,
     sent,
@@ -159,7 +159,7 @@ describe("a watch over links", () => {
     world.watch.heard(126_000, neighbors[0]!);
     world.run(160_000);
     expect(world.lost.map(([slot]) => slot)).toEqual([1, 0]);
-    expect(world.lost[0]![2]).toBeGreaterThanOrEqual(120_000 + 3 * 8 * linkDefaults.probeTimeoutMs);
+    expect(world.lost[0]![2]).toBeGreaterThanOrEqual(120_000 + 3 * 8 * peerDefaults.links.probeTimeoutMs);
   });
 
   test("gives a silent neighbor up the sooner, the sooner others answer again: its patience was for all", () => {

@@ -1,6 +1,6 @@
 /** A network of peers that have an overlay and nothing else, and what a test wants to know about its shape. */
 import type { Address } from "../../src/core/address.js";
-import { type OverlayConfig, overlayDefaults } from "../../src/core/config.js";
+import { type OverlayConfig, peerDefaults } from "../../src/core/config.js";
 import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import type { Contact, PeerId } from "../../src/core/identity.js";
 import type { HelloSelf } from "../../src/core/links/handshake.js";
@@ -69,7 +69,7 @@ export class OverlayWorld extends World<OverlayPeer> {
   constructor(randomSeed: number, { network, overlay, helpsLonely = true }: OverlayOptions = {}) {
     // Bytes would cost more than the overlay itself.
     super(randomSeed, { network: { recheck: (message) => message, ...network } });
-    this.#config = { ...overlayDefaults, ...overlay };
+    this.#config = { ...peerDefaults.overlay, ...overlay };
     this.#helpsLonely = helpsLonely;
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { Publisher, type PublisherEvent } from "../../src/core/broadcast/publisher.js";
-import { type PublishConfig, publishDefaults } from "../../src/core/config.js";
+import { type PublishConfig, peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import type { PeerId } from "../../src/core/identity.js";
 import { Uplink } from "../../src/core/straight/uplink.js";
@@ -33,7 +33,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
   });
   Object.defineProperty(io, "neighbors", { get: neighbors });
   const publisher = new Publisher(
-    { ...publishDefaults, ...config },
+    { ...peerDefaults.publish, ...config },
     {
       links: { progressAt: Number.NEGATIVE_INFINITY },
       own: {

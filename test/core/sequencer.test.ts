@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Batch } from "../../src/core/batch.js";
-import { type HistoryConfig, type HistoryLimits, historyDefaults } from "../../src/core/config.js";
+import { type HistoryConfig, type HistoryLimits, peerDefaults } from "../../src/core/config.js";
 import { gapOf, History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { PeerId } from "../../src/core/identity.js";
@@ -10,7 +10,7 @@ import { seededRuns } from "../seeded.js";
 import { batch, idOf } from "../support/numbered.js";
 
 function make(config: Partial<HistoryConfig & HistoryLimits> = {}) {
-  const limits = { ...historyDefaults, ...config };
+  const limits = { ...peerDefaults.history, ...config };
   const released: Batch[] = [];
   const gaps: Gap[] = [];
   /** Numbers that were released and gaps that were told, as an application hears of them. */

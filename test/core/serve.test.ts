@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { historyDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { History } from "../../src/core/history/history.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
@@ -13,7 +13,7 @@ const count = 100;
 
 /** One neighbor, and a hundred large messages of one life. */
 function scene(bytes = payloadBytes, signatures = noSignatures) {
-  const history = new History(historyDefaults);
+  const history = new History(peerDefaults.history);
   for (let seq = 1; seq <= count; seq++) {
     history.add(0, batch(1, 1, seq, bytes), 1, 0);
   }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Address } from "../../src/core/address.js";
-import { overlayDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { parsePeerId } from "../../src/core/identity.js";
 import { Views } from "../../src/core/membership/views.js";
 import { seededRandom } from "../../src/core/random.js";
@@ -8,7 +8,7 @@ import { seededRandom } from "../../src/core/random.js";
 /** Which IPs the neighbors have that may give way to a new one. */
 function expendable(ips: readonly string[], ip: string): string {
   const self = { id: parsePeerId("f".repeat(32))!, address: "10.0.0.2:5000" as Address };
-  const views = new Views(self, overlayDefaults, seededRandom(1));
+  const views = new Views(self, peerDefaults.overlay, seededRandom(1));
   for (const [index, one] of ips.entries()) {
     const contact = { id: parsePeerId(`${index}`.repeat(32))!, address: "10.0.0.1:5000" as Address };
     views.addNeighbor({ contact, link: index, epoch: 0, since: 0, ip: one, rttMs: 0 });

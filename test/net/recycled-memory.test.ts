@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import type { Address } from "../../src/core/address.js";
 import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { Publisher } from "../../src/core/broadcast/publisher.js";
-import { historyDefaults, publishDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { Neighbor, PeerId } from "../../src/core/identity.js";
@@ -19,7 +19,7 @@ import { encodeBatch, sealedBatch } from "../../src/wire/native/batch.js";
 import { NativeReader } from "../../src/wire/native.js";
 import { serve } from "../support/ports.js";
 
-const config = { ...historyDefaults, retainedMax: 1 };
+const config = { ...peerDefaults.history, retainedMax: 1 };
 const payloadOf = (seq: number) => Buffer.alloc(40_000, seq);
 /** The number that fills a payload; 0 if its bytes differ. */
 const numberIn = (payload: Uint8Array) => (payloadOf(payload[0]!).equals(payload) ? payload[0]! : 0);
@@ -92,7 +92,7 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
     keepalive: { request() {} },
     isAlone: () => false,
   };
-  const publisher = new Publisher(publishDefaults, parts, { timers: new Timers(), neighbors: [next] } as never);
+  const publisher = new Publisher(peerDefaults.publish, parts, { timers: new Timers(), neighbors: [next] } as never);
   await add(history, numbers, (batch) => {
     latest = batch;
     publisher.publish(0, { token: batch.seq, contents: [], allowAlone: false });

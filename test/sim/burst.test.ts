@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { historyDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/core/config.js";
 import { History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import { Timers } from "../../src/core/timers.js";
@@ -35,7 +35,7 @@ test.each([
 
 test("the reserve is limited in bytes and time, and is not for later processes", () => {
   const timers = new Timers();
-  const history = new History({ ...historyDefaults, retainedPerOriginMax: 2, retainedMaxBytes: 110_000 }, timers);
+  const history = new History({ ...peerDefaults.history, retainedPerOriginMax: 2, retainedMaxBytes: 110_000 }, timers);
   for (let seq = 1; seq <= 20; seq++) {
     const one = batch(1, 1, seq, 10_000);
     history.add(0, one, 1, 0);
@@ -48,7 +48,7 @@ test("the reserve is limited in bytes and time, and is not for later processes",
 });
 
 test("messages behind a young hole may exceed the limit, and are released in slices and in order", () => {
-  const config = { ...historyDefaults, reorderMax: 8 };
+  const config = { ...peerDefaults.history, reorderMax: 8 };
   const [history, timers] = [new History(config), new Timers()];
   const seqs: number[] = [];
   const sequencer = new Sequencer(

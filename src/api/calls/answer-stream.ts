@@ -156,7 +156,7 @@ export class AnswerStream {
 
   #stop(): void {
     const { open, requests } = this.#sources;
-    if (!open.delete(this.#request.note.call)) return;
+    if (!open.current.delete(this.#request.note.call)) return;
     for (const { token } of this.#credits.takeAll()) requests.forget(token);
     if (this.#end !== "end") requests.cancel(this.#peer.id, { call: this.#request.note.call });
   }

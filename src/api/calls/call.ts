@@ -140,7 +140,7 @@ export abstract class Call<Result> implements Asked {
     const { provider } = this;
     this.isSettled = true;
     this.provider = undefined;
-    this.sources.open.delete(this.request.note.call);
+    this.sources.open.current.delete(this.request.note.call);
     this.#stopTimer?.();
     this.#stopWatching?.();
     this.ended(provider);

@@ -69,7 +69,7 @@ export class Caller {
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
       changed: () => this.#goOn(),
       returned: (worker) =>
-        [...this.#sources.open.values()].flatMap((call) =>
+        [...this.#sources.open.current.values()].flatMap((call) =>
           call instanceof DispatchedJob && call.workerReturned(worker) ? call.number : [],
         ),
     });
@@ -80,7 +80,7 @@ export class Caller {
 
   /** Number of requests, streams and jobs that are not finished. */
   get open(): number {
-    return this.#sources.open.size;
+    return this.#sources.open.current.size;
   }
 
   /** The jobs that wait for a worker, by topic. */
@@ -148,7 +148,7 @@ export class Caller {
   /** The core has ended. */
   end(): void {
     const error = closedError();
-    for (const call of [...this.#sources.open.values()]) call.fail(error);
+    for (const call of [...this.#sources.open.current.values()]) call.fail(error);
   }
 
   #checked(topic: string, payload: Payload, options: RequestOptions | DispatchOptions, timeoutMs: number): CallRequest {

@@ -1,5 +1,7 @@
 /** The answering side of a peer: its responders and workers, and which of them gets a question. */
+
 import type { Batch } from "../../core/batch.js";
+import { saysGone } from "../../core/failure/suspicion.js";
 import type { PeerId } from "../../core/identity.js";
 import { epochKey, type TopicRole } from "../../core/message.js";
 import { workersMax } from "../../core/topics/own-topics.js";
@@ -213,9 +215,7 @@ export class Server {
   /** Whether nothing proves that a dead process has ended: its port has refused nobody, and it has no successor. */
   #isOnlySilent(id: PeerId, epoch: number): boolean {
     return this.#sources.schedule.runner.call(
-      (core) =>
-        core.peer(id)?.epoch === epoch &&
-        !core.inspection.accusationsOf(id).some(({ evidence }) => evidence === "refused" || evidence === "replaced"),
+      (core) => core.peer(id)?.epoch === epoch && !core.inspection.accusationsOf(id).some(saysGone),
     );
   }
 

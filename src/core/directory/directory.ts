@@ -75,7 +75,7 @@ export class Directory implements ComparedSet {
   constructor(self: PartSelf, config: PeerConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
     this.#io = io;
     this.#holdsAll = config.directory.directory === "full";
-    this.#own = new OwnRecord(self, io.timers, (now) => this.#say(now, this.#own.refute(now), true));
+    this.#own = new OwnRecord(self, io.timers, (now, record) => this.#say(now, record, true));
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.table = new DirectoryTable(config.directory, io.timers, changed, config.history.retainedMaxAgeMs);

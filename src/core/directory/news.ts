@@ -82,7 +82,8 @@ export class NewsSpreader {
     this.#records.clear();
     this.#accusations.clear();
     for (const neighbor of this.#io.neighbors) {
-      this.#tell(neighbor, wordsFor(neighbor, records), [], wordsFor(neighbor, accusations));
+      const all = newsOf(wordsFor(neighbor, records), [], wordsFor(neighbor, accusations));
+      for (const news of all) this.#io.send(neighbor.link, news);
     }
   }
 
@@ -99,7 +100,9 @@ export class NewsSpreader {
       else ended.push({ record, agoMs });
       accusations.push(...this.#table.accusationsOf(id));
     }
-    return this.#tell(neighbor, records, ended, accusations);
+    const all = newsOf(records, ended, accusations);
+    for (const news of all) this.#io.send(neighbor.link, news);
+    return all.length * messageMaxBytes;
   }
 
   #spread<Word>(
@@ -115,17 +118,6 @@ export class NewsSpreader {
     rumors.set(key, { word, to });
     this.#timer.setBy(this.#throttle.nextAt(now, isUrgent ? urgentBurst : burst));
   }
-
-  #tell(
-    { link }: Neighbor,
-    records: readonly PeerRecord[],
-    ended: readonly Ended[],
-    accusations: readonly Accusation[],
-  ): number {
-    const all = newsOf(records, ended, accusations);
-    for (const news of all) this.#io.send(link, news);
-    return all.length * messageMaxBytes;
-  }
 }
 
 function wordsFor<Word>(neighbor: Neighbor, rumors: readonly Rumor<Word>[]): Word[] {
@@ -133,11 +125,7 @@ function wordsFor<Word>(neighbor: Neighbor, rumors: readonly Rumor<Word>[]): Wor
 }
 
 /** Packs entries into few messages. Accusations travel with the record that they are about, or after all records. */
-export function newsOf(
-  records: readonly PeerRecord[],
-  ended: readonly Ended[],
-  accusations: readonly Accusation[],
-): News[] {
+function newsOf(records: readonly PeerRecord[], ended: readonly Ended[], accusations: readonly Accusation[]): News[] {
   const bySubject = new Map<PeerId, Accusation[]>();
   for (const accusation of accusations) {
     const group = bySubject.get(accusation.subject);

@@ -5,7 +5,7 @@
 import type { PartSelf } from "../part.js";
 import { type PeerProfile, type PeerRecord, profileOf } from "../record.js";
 import type { Signatures } from "../signatures.js";
-import type { Timer, TimerHandler, Timers } from "../timers.js";
+import type { Timer, Timers } from "../timers.js";
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
 const pauseMinMs = 100;
@@ -23,12 +23,15 @@ export class OwnRecord {
   /** The highest incarnation of a wrong claim. A refutation must exceed it. */
   #above = 0;
 
-  /** The first incarnation is the epoch. `refute` calls {@link refute}, and spreads the result. */
-  constructor(self: PartSelf, timers: Timers, refute: TimerHandler) {
+  /** The first incarnation is the epoch. `refuted` spreads the record of each refutation. */
+  constructor(self: PartSelf, timers: Timers, refuted: (now: number, record: PeerRecord) => void) {
     const { contact, epoch, signatures } = self;
     const { id, address } = contact;
     this.#signatures = signatures;
-    this.#refuteTimer = timers.add("refute-claims", refute);
+    this.#refuteTimer = timers.add("refute-claims", (now) => {
+      this.#refutedAt = now;
+      refuted(now, this.change({}));
+    });
     this.record = signatures.sign({ id, address, epoch, incarnation: epoch, hasLeft: false, ...profileOf(self) });
   }
 
@@ -47,11 +50,6 @@ export class OwnRecord {
     const isSoon = now - this.#refutedAt < 4 * this.#pauseMs;
     this.#pauseMs = isSoon ? Math.min(pauseMaxMs, this.#pauseMs * 1.5) : pauseMinMs;
     this.#contradicted(now, record.incarnation, this.#pauseMs);
-  }
-
-  refute(now: number): PeerRecord {
-    this.#refutedAt = now;
-    return this.change({});
   }
 
   change(changes: Partial<PeerProfile & Pick<PeerRecord, "hasLeft" | "address">>): PeerRecord {

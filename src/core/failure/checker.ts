@@ -19,17 +19,15 @@ import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
 import { isChannel, type StandingLinks } from "../links/standing-links.js";
-import type { LocalHealth } from "../local-health.js";
-import type { Members } from "../members.js";
 import type { Message, Summary } from "../message.js";
-import { Budget, type Pace, type Stillness, smallNetworkMax, stillFactor } from "../pace.js";
+import { Budget, type Stillness, smallNetworkMax, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
 import { setRecent } from "../recent.js";
 import type { Evidence, PeerRecord } from "../record.js";
 import { never, type Timer } from "../timers.js";
 import { isUndialable } from "../undialable.js";
-import type { Suspicion } from "./suspicion.js";
+import type { Suspicion, SuspicionSources } from "./suspicion.js";
 
 /** A checked peer sent the summary of its directory. */
 export interface CheckerEvent {
@@ -45,12 +43,9 @@ export interface Sighting {
 }
 
 /** Parts of the peer that the checker reads. */
-export interface CheckerSources {
-  readonly members: Members;
+export interface CheckerSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
-  readonly health: LocalHealth;
-  readonly pace: Pace;
   readonly stillness: Stillness;
   readonly links: Pick<
     StandingLinks,

@@ -5,23 +5,21 @@
  * Each step has a deadline. After a stop, a process sees its timers before its sockets. Answers may then wait unread,
  * so a late timer gives all conversations a little more time.
  */
+
 import type { Address } from "../address.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, PeerId } from "../identity.js";
 import { type Hello, type Message, seedCapability } from "../message.js";
 import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
+import type { PeerSelf } from "../peer-events.js";
 import { lateMs, never, type Timer, type TimerName } from "../timers.js";
 
 /** The version of the protocol that this code speaks. */
 export const nativeVersion = 1;
 
 /** The sender of a hello. */
-export interface HelloSelf {
-  readonly contact: Contact;
-  /** When this process started, in milliseconds since 1970. */
-  readonly epoch: number;
-  readonly network: string;
+export interface HelloSelf extends Pick<PeerSelf, "contact" | "epoch" | "network"> {
   /** Capability bits. Default: 0. */
   readonly capabilities?: number;
 }

@@ -11,7 +11,7 @@
  * A link to a peer that can't be dialed is *called*: it waits until that peer opens a connection (`calls.ts`).
  */
 import type { Address } from "../address.js";
-import type { DownReason, Effects, LinkId } from "../effects.js";
+import type { Core, DownReason, Effects, LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
 import {
   type Channel,
@@ -38,11 +38,8 @@ export interface StandingLink
 }
 
 /** Gets the events of the parts' links, and those of standing links. None comes during a call of a part. */
-export interface LinkOwner {
+export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "receive" | "congested">> {
   linkUp(now: number, link: LinkId, remote: Address): void;
-  linkDown(now: number, link: LinkId, reason: DownReason): void;
-  receive(now: number, link: LinkId, message: Message): void;
-  congested(now: number, link: LinkId, isCongested: boolean): void;
   /** Something has arrived on the connection that carries this link, on whichever channel. */
   heard(now: number, link: LinkId): void;
   /** Bulk data moves on the connection that carries this link, in either direction. */

@@ -167,7 +167,10 @@ export class Overlay {
   }
 
   neighborOn(link: LinkId): Neighbor | undefined {
-    return this.#views.neighborOn(link);
+    // This runs for each frame, so it calls nothing.
+    const { neighbors } = this;
+    for (let i = 0; i < neighbors.length; i++) if (neighbors[i]!.link === link) return neighbors[i];
+    return undefined;
   }
 
   /** Joins through any of these addresses. Without addresses this peer is the first one, or gets contacts by `meet`. */
@@ -579,7 +582,7 @@ export class Overlay {
    * handshake only to find a nearer neighbor.
    */
   #shuffle(now: number, contact: Contact | undefined): void {
-    const neighbor = this.#views.anyNeighbor();
+    const [neighbor] = sample(this.#io.random, this.neighbors, 1);
     const isWorthDial = this.#views.hasFarNeighbors(now) && !this.#io.timers.isBusy;
     if (contact !== undefined && (isWorthDial || !this.#ask.isLarge?.())) this.#dial(now, "shuffle", contact);
     else if (neighbor !== undefined) this.#io.send(neighbor.link, this.#makeShuffle());

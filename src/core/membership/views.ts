@@ -8,7 +8,6 @@
  */
 import type { Address } from "../address.js";
 import type { OverlayConfig } from "../config.js";
-import type { LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Random, sample } from "../random.js";
 
@@ -69,13 +68,6 @@ export class Views {
     return this.neighbors.length * 2 < this.neighborsMax;
   }
 
-  neighborOn(link: LinkId): Neighbor | undefined {
-    // This runs for each frame, so it calls nothing.
-    const { neighbors } = this;
-    for (let i = 0; i < neighbors.length; i++) if (neighbors[i]!.link === link) return neighbors[i];
-    return undefined;
-  }
-
   neighbor(id: PeerId): Neighbor | undefined {
     return this.neighbors.find(({ contact }) => contact.id === id);
   }
@@ -120,11 +112,6 @@ export class Views {
   /** Whether a much nearer contact could replace a neighbor. */
   hasFarNeighbors(now: number): boolean {
     return this.neighbors.filter(({ rttMs, since }) => rttMs > nearerMs && now - since >= measuringMs).length > farKept;
-  }
-
-  /** A random neighbor; undefined if there is none. */
-  anyNeighbor(): Neighbor | undefined {
-    return sample(this.#random, this.neighbors, 1)[0];
   }
 
   /**

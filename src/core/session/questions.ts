@@ -31,16 +31,16 @@ export class Questions {
 
   /** In the order of asking. Questions may be deleted meanwhile. */
   all(): Iterable<Question> {
-    return this.#byToken.values();
+    return this.#byToken.current.values();
   }
 
   get(token: number): Question | undefined {
-    return this.#byToken.get(token);
+    return this.#byToken.current.get(token);
   }
 
   /** The question that a process, named by its `epochKey`, knows by this number. */
   find(processKey: string, seq: number): Question | undefined {
-    return this.#byName.get(processKey)?.get(seq);
+    return this.#byName.get(processKey)?.current.get(seq);
   }
 
   add(token: number, to: PeerId, deadline: number, staysOpen = false, isMovable = false): void {
@@ -51,12 +51,12 @@ export class Questions {
 
   /** A question has got its number. It may have ended while it waited for that. */
   numbered(token: number, processKey: string, seq: number): void {
-    const question = this.#byToken.get(token);
+    const question = this.#byToken.current.get(token);
     if (question === undefined) return;
     question.processKey = processKey;
     question.seq = seq;
     const others = this.#byName.get(processKey) ?? new BusyMap();
-    if (others.size === 0) this.#byName.set(processKey, others);
+    if (others.current.size === 0) this.#byName.set(processKey, others);
     others.set(seq, question);
   }
 
@@ -68,12 +68,12 @@ export class Questions {
   }
 
   delete(token: number): void {
-    const question = this.#byToken.get(token);
+    const question = this.#byToken.current.get(token);
     if (question === undefined) return;
-    this.#byToken.delete(token);
+    this.#byToken.current.delete(token);
     this.#heap.remove(question);
     if (question.processKey === undefined) return;
     const others = this.#byName.get(question.processKey);
-    if (others?.delete(question.seq) && others.size === 0) this.#byName.delete(question.processKey);
+    if (others?.current.delete(question.seq) && others.current.size === 0) this.#byName.delete(question.processKey);
   }
 }

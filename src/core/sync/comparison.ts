@@ -123,7 +123,12 @@ export class Comparison {
   }
 
   compare(neighbor: Neighbor, sets: readonly SetName[] = setNames): void {
-    for (const set of sets) this.#tellSum(neighbor, set);
+    for (const set of sets) {
+      const versions = this.#sets[set].versionsFor(neighbor);
+      if (versions === undefined) continue;
+      const { lower, upper, count } = versions;
+      this.#io.send(neighbor.link, { type: "summary", set, lower, upper, count });
+    }
   }
 
   /** Compares with the next neighbor that is not congested. */
@@ -164,13 +169,6 @@ export class Comparison {
     return now + nearly(this.#io.random, this.#intervalMs * factor);
   }
 
-  #tellSum(neighbor: Neighbor, set: SetName): void {
-    const versions = this.#sets[set].versionsFor(neighbor);
-    if (versions === undefined) return;
-    const { lower, upper, count } = versions;
-    this.#io.send(neighbor.link, { type: "summary", set, lower, upper, count });
-  }
-
   #tell(now: number, neighbor: Neighbor, side: Side, set: SetName, ids: Iterable<PeerId>, isAll = false): void {
     side.answersLeft -= Math.floor(this.#sets[set].tell(now, neighbor, ids, isAll) / answerBytes);
   }
@@ -197,7 +195,7 @@ export class Comparison {
       return;
     }
     this.#passedOver.delete(set);
-    if (versions.count < count * fewShare) this.#tellSum(neighbor, set);
+    if (versions.count < count * fewShare) this.compare(neighbor, [set]);
     else this.#io.send(neighbor.link, { type: "sums", set, parts: versions.sums([""]) });
   }
 

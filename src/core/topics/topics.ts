@@ -23,7 +23,7 @@ import type { ComparedSet } from "../sync/comparison.js";
 import type { ComparedVersions } from "../sync/versions.js";
 import { never, type Timer } from "../timers.js";
 import { OwnTopics } from "./own-topics.js";
-import { Polls } from "./polls.js";
+import { type PollSources, Polls } from "./polls.js";
 import { entryBytes, TopicFeed } from "./topic-feed.js";
 import { TopicFetch } from "./topic-fetch.js";
 import { scannedMax, type TopicSet } from "./topic-set.js";
@@ -36,14 +36,12 @@ export type TopicsEvent =
   | { readonly type: "mixed-changed" };
 
 /** What the table needs of the other parts. */
-export interface TopicsSources {
+export interface TopicsSources extends Pick<PollSources, "flushTo" | "isTransferringWith"> {
   readonly directory: Pick<Directory, "table" | "news">;
   /** Round trips to the neighbors. */
   readonly pace: Pace;
   patience(): number;
   isDirectoryKnown(): boolean;
-  flushTo(now: number, id: PeerId): () => boolean;
-  isTransferringWith(id: PeerId): boolean;
 }
 
 const pageMaxBytes = 32_768;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseAddress } from "../../../src/core/address.js";
-import { directoryDefaults } from "../../../src/core/config.js";
+import { peerDefaults } from "../../../src/core/config.js";
 import { DirectoryTable, endedMinAgeMs, versionOf } from "../../../src/core/directory/table.js";
 import { parsePeerId } from "../../../src/core/identity.js";
 import type { PeerRecord } from "../../../src/core/record.js";
@@ -13,10 +13,10 @@ function record(number: number, changes: Partial<PeerRecord> = {}): PeerRecord {
   return { id, address, epoch: 100, incarnation: 100, hasLeft: false, tags: {}, secrets: [], ...changes };
 }
 
-function scene(config: Partial<typeof directoryDefaults> = {}) {
+function scene(config: Partial<typeof peerDefaults.directory> = {}) {
   const told: string[] = [];
   const timers = new Timers();
-  const table = new DirectoryTable({ ...directoryDefaults, ...config }, timers, (_now, type, { address }) => {
+  const table = new DirectoryTable({ ...peerDefaults.directory, ...config }, timers, (_now, type, { address }) => {
     told.push(`${type} ${address.split(":")[0]!.split(".")[3]}`);
   });
   return { table, told, timers };

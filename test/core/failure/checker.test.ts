@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { joinAddress } from "../../../src/core/address.js";
-import { directoryDefaults } from "../../../src/core/config.js";
+import { peerDefaults } from "../../../src/core/config.js";
 import { DirectoryTable } from "../../../src/core/directory/table.js";
 import type { LinkId } from "../../../src/core/effects.js";
 import { Checker, type CheckerEvent, type CheckerSources } from "../../../src/core/failure/checker.js";
@@ -34,7 +34,7 @@ function helloOf(id = ownId!): Hello {
 function scene() {
   const accused: Evidence[] = [];
   const found: PeerRecord[] = [];
-  const table = new DirectoryTable(directoryDefaults, new Timers(), () => {});
+  const table = new DirectoryTable(peerDefaults.directory, new Timers(), () => {});
   table.put(1_000, record);
   const neighbors = others.map((id, index) => ({ link: 100 + index, contact: { id } }) as unknown as Neighbor);
   const links = { isStanding: false, hasRedials: true, wasHeard: false };
@@ -62,7 +62,7 @@ function scene() {
   const part = partIo<CheckerEvent>();
   part.neighbors.push(...neighbors);
   const self = { contact: helloOf().self, epoch: 1, network: "test" };
-  const checker = new Checker(directoryDefaults, self, sources, part.io);
+  const checker = new Checker(peerDefaults.directory, self, sources, part.io);
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);
@@ -97,9 +97,9 @@ describe("a check", () => {
   test("dials three times in the time that it has, and then accuses the peer of silence", () => {
     const { checker, dialed, accused, run } = scene();
     checker.check(1_000, record.id);
-    run(1_000 + directoryDefaults.checkTimeoutMs - 1);
+    run(1_000 + peerDefaults.directory.checkTimeoutMs - 1);
     expect([dialed.length, accused]).toEqual([3, []]);
-    run(1_000 + directoryDefaults.checkTimeoutMs);
+    run(1_000 + peerDefaults.directory.checkTimeoutMs);
     expect(accused).toEqual(["silent"]);
   });
 
@@ -122,9 +122,9 @@ describe("a check", () => {
     run(1_000);
     io.timers.get("check-next-peer").clear();
     if (isAsked) checker.secondOpinion(1_000, record.id, false);
-    run(1_000 + factor * directoryDefaults.checkTimeoutMs - 1);
+    run(1_000 + factor * peerDefaults.directory.checkTimeoutMs - 1);
     expect([accused, dialed.length]).toEqual([[], 3]);
-    run(1_000 + factor * directoryDefaults.checkTimeoutMs);
+    run(1_000 + factor * peerDefaults.directory.checkTimeoutMs);
     expect(accused).toEqual(["silent"]);
   });
 
@@ -133,10 +133,10 @@ describe("a check", () => {
     const sweep = io.timers.get("check-next-peer");
     sweep.set(100_000);
     checker.check(1_000, record.id);
-    run(1_000 + directoryDefaults.checkTimeoutMs);
+    run(1_000 + peerDefaults.directory.checkTimeoutMs);
     expect(sweep.at).toBe(100_000);
     checker.hurry(3_000);
-    expect(sweep.at).toBeLessThan(3_000 + directoryDefaults.sweepIntervalMs / 4);
+    expect(sweep.at).toBeLessThan(3_000 + peerDefaults.directory.sweepIntervalMs / 4);
   });
 
   test("dials once if the budget for further dials is used up", () => {
@@ -199,7 +199,7 @@ describe("a check", () => {
     links.wasHeard = wasHeard;
     io.timers.noteOverload(1_000);
     checker.check(1_000, record.id);
-    run(1_000 + directoryDefaults.checkTimeoutMs);
+    run(1_000 + peerDefaults.directory.checkTimeoutMs);
     expect(accused).toEqual(expected);
   });
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { directoryDefaults } from "../../../src/core/config.js";
+import { peerDefaults } from "../../../src/core/config.js";
 import { FlapDamping, scoreNeeded } from "../../../src/core/failure/flap-damping.js";
 import type { Neighbor } from "../../../src/core/identity.js";
 import { parsePeerId } from "../../../src/core/identity.js";
 import { seededRandom } from "../../../src/core/random.js";
 import type { PeerRecord } from "../../../src/core/record.js";
 
-const { flapDampingMs } = directoryDefaults;
+const { flapDampingMs } = peerDefaults.directory;
 const id = parsePeerId("ab".repeat(16))!;
 const record: PeerRecord = {
   id,
@@ -26,7 +26,7 @@ function scene() {
   const believed: PeerRecord[] = [];
   const probed: Neighbor[] = [];
   const damping = new FlapDamping(
-    directoryDefaults,
+    peerDefaults.directory,
     { probeNow: (_now, one) => void probed.push(one) },
     { emit: (_now, event) => void believed.push(event.record) },
   );

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { directoryDefaults } from "../../../src/core/config.js";
+import { peerDefaults } from "../../../src/core/config.js";
 import {
   accusersNeeded,
   Credibility,
@@ -17,7 +17,7 @@ import { relaysTag } from "../../../src/core/undialable.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
-const { refusedGraceMs, silentGraceMs } = directoryDefaults;
+const { refusedGraceMs, silentGraceMs } = peerDefaults.directory;
 
 const subject = idOf(0);
 
@@ -57,7 +57,7 @@ class Scene {
       network: "test",
       signatures: noSignatures,
     };
-    this.suspicion = new Suspicion(self, directoryDefaults, { members, health: this.health, pace }, this.#io.io);
+    this.suspicion = new Suspicion(self, peerDefaults.directory, { members, health: this.health, pace }, this.#io.io);
   }
 
   /** @returns whether it is news */

@@ -216,8 +216,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: "an answer is taken for that of the next question",
     file: "core/session/questions.js",
-    from: "return this.#byName.get(processKey)?.get(seq);",
-    to: "return this.#byName.get(processKey)?.get(seq + 1) ?? this.#byName.get(processKey)?.get(seq);",
+    from: "return this.#byName.get(processKey)?.current.get(seq);",
+    to: "return this.#byName.get(processKey)?.current.get(seq + 1) ?? this.#byName.get(processKey)?.current.get(seq);",
     promise: "questions are answered",
     foundBy: 2_762,
   },
