@@ -9,15 +9,13 @@
 
 import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
-import type { PeerEvent } from "../core/peer-events.js";
-import { listenedEvents } from "../core/peer-events.js";
+import { listenedEvents, type PeerEvent } from "../core/peer-events.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
 import { HandlerQueue } from "./handler-queue.js";
-import type { HandlerSlices } from "./handler-slices.js";
 import { Interceptors } from "./interceptors.js";
 import { Listeners } from "./listeners.js";
 import { isPart, PartJoiner } from "./parts.js";
@@ -82,74 +80,52 @@ const partPauseMs = 600_000;
 
 /** The inbox of one peer. */
 export class PeerInbox {
+  readonly #inOrder = new Routes();
+  readonly #inAnyOrder = new Routes();
   readonly schedule = new Schedule();
-  readonly slices: HandlerSlices = this.schedule.slices;
   /** The calls of message and event listeners that wait. */
-  readonly handlerQueue: HandlerQueue = new HandlerQueue(this.slices);
+  readonly handlerQueue: HandlerQueue = new HandlerQueue(this.schedule.slices);
   readonly events = new Emitter<PeerEventMap>(this.handlerQueue);
   readonly interceptors = new Interceptors();
   readonly counts = new TopicCounts();
   readonly publications = new Publications(this.counts, this.schedule);
   /** Direct messages of this peer: questions, answers, and promises of `send`. */
-  readonly requests: Requests;
-  readonly sender: Sender;
-  readonly listeners: Listeners;
-  readonly maps = new SharedMaps(this.schedule, (event) => this.#tellLoss(event, event.lost !== undefined));
+  readonly requests = new Requests(this.schedule);
+  readonly listeners: Listeners = new Listeners(this, this.#inOrder);
+  readonly maps = new SharedMaps(this.schedule, (event) => this.tellLoss(event, event.lost !== undefined));
   readonly parts = new PartJoiner((gap) => this.#tell({ type: "gap", ...gap }));
-  /** The two sides of requests and jobs. They exist from {@link start} on. */
+  /** These exist from {@link start} on. The last two are the sides of requests and jobs. */
+  sender!: Sender;
   server!: Server;
   caller!: Caller;
-  /** Reads the clock of the machine, in milliseconds since 1970. */
-  readonly clockMs: () => number;
   /** Prints a warning, where the runtime has a place for it. */
   warn: (message: string) => void = () => {};
   /** Called when keys may have new owners. The core calls it, so it must not call the core. */
   onMembersChange: () => void = () => {};
-  readonly #inOrder = new Routes();
-  readonly #inAnyOrder = new Routes();
   #isSweeping = false;
 
   constructor(clockMs: () => number = () => Date.now()) {
-    const { publications, interceptors } = this;
-    const schedule = this.schedule;
-    const requests = new Requests(schedule, clockMs);
-    this.clockMs = clockMs;
-    this.requests = requests;
-    this.sender = new Sender({
-      publications,
-      requests,
-      schedule,
-      clockMs,
-      report: (event) => this.#tellLoss(event, true),
-    });
-    this.listeners = new Listeners({
-      routes: this.#inOrder,
-      queue: this.handlerQueue,
-      interceptors,
-      clockMs,
-      schedule,
-    });
+    this.schedule.clockMs = clockMs;
   }
 
   /** Connects all parts with the core. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
-    const { requests, interceptors, counts, clockMs } = this;
+    const { schedule, requests, interceptors, counts } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void => this.#tell(event);
-    const shared = { report, id, schedule: this.schedule, requests, interceptors, counts, clockMs, maxPayloadBytes };
-    this.schedule.runner = runner;
+    schedule.runner = runner;
     this.events.isolated = runner.isolated;
-    this.sender.start(maxPayloadBytes);
+    this.sender = new Sender(this, maxPayloadBytes);
     this.maps.start();
     const table = runner.call((core) => core.topics);
+    const context = { report, id, schedule, requests, interceptors, counts, table, maxPayloadBytes };
     this.server = new Server({
-      ...shared,
-      table,
+      ...context,
       changed: () => this.caller.providers.outdate(),
       subscribes: (topic) => this.#inOrder.isWanted(topic) || this.#inAnyOrder.isWanted(topic),
       topics: () => this.topics(),
       credit: (from, credit) => this.caller.credit(from, credit),
     });
-    this.caller = new Caller({ ...shared, topics: table, ownOffers: this.server });
+    this.caller = new Caller(context, this.server);
     table.onChange = (isOfPeers) => this.caller.providers.outdate(isOfPeers);
   }
 
@@ -219,8 +195,7 @@ export class PeerInbox {
     if (this.schedule.isEnded) throw closedError();
     return new LiveSubscription(request, past, {
       routes: request.order === "origin" ? this.#inOrder : this.#inAnyOrder,
-      clockMs: this.clockMs,
-      slices: this.slices,
+      schedule: this.schedule,
       overflowed: (dropped) => this.#tell({ type: "overflow", topic: request.topic, dropped }),
     });
   }
@@ -233,7 +208,7 @@ export class PeerInbox {
     this.requests.end();
     this.caller.end();
     this.sender.end();
-    this.server.end();
+    this.server.runs.abortAll(closedError());
     this.maps.end();
     for (const subscription of [...this.#inOrder.all, ...this.#inAnyOrder.all]) subscription.end();
     this.events.end();
@@ -243,7 +218,8 @@ export class PeerInbox {
 
   /** When `publish` resolves, this peer's own listeners have had the message. */
   #published(event: Extract<PeerEvent, { type: "published" }>): void {
-    const { slices, publications, handlerQueue } = this;
+    const { publications, handlerQueue } = this;
+    const { slices } = this.schedule;
     const mayBeQueued = slices.isBusy && slices.hasClock && event.batch.topics.some((one) => this.#inOrder.has(one));
     const run = publications.published(event);
     if (mayBeQueued) handlerQueue.push({ bytes: 0, run });
@@ -277,7 +253,7 @@ export class PeerInbox {
   }
 
   /** A program that listens to nothing must still learn that it has lost data. */
-  #tellLoss(event: StorageEvent | UnsentEvent, isLoss: boolean): void {
+  tellLoss(event: StorageEvent | UnsentEvent, isLoss = true): void {
     if (isLoss && !this.events.has(event.type)) this.warn(event.message);
     this.#tell(event);
   }

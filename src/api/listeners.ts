@@ -62,22 +62,22 @@ export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "sig
 
 /** What listeners need of their peer. */
 export interface ListenerSources {
-  readonly routes: Routes;
-  readonly queue: HandlerQueue;
+  readonly handlerQueue: HandlerQueue;
   readonly interceptors: Interceptors;
-  readonly clockMs: () => number;
   readonly schedule: Schedule;
 }
 
 /** The listeners of one peer. */
 export class Listeners {
   readonly #sources: ListenerSources;
+  readonly #routes: Routes;
   readonly #all = new Set<Reader>();
   #queued = 0;
   #pending = 0;
 
-  constructor(sources: ListenerSources) {
+  constructor(sources: ListenerSources, routes: Routes) {
     this.#sources = sources;
+    this.#routes = routes;
   }
 
   /** Calls that wait, or whose promise is open. */
@@ -96,14 +96,14 @@ export class Listeners {
       dropped: 0,
       take: (message, publishedBy) => {
         if (publishedBy < since || message.origin === muted) return;
-        const { queue, clockMs, schedule } = this.#sources;
+        const { handlerQueue, schedule } = this.#sources;
         this.#queued++;
-        queue.push({
+        handlerQueue.push({
           bytes: message.payload.length,
           run: () => {
             const before = this.#pending;
             this.#queued--;
-            if (!isCancelled && !isExpired(message, clockMs))
+            if (!isCancelled && !isExpired(message, schedule.clockMs))
               schedule.runner.isolated(() => this.#call(request, message, { publishedBy }));
             return this.#pending > before;
           },
@@ -111,7 +111,7 @@ export class Listeners {
       },
       end: () => {
         if (!this.#all.delete(reader)) return;
-        this.#sources.routes.remove(reader);
+        this.#routes.remove(reader);
         stopWatching?.();
         interest.end();
       },
@@ -121,7 +121,7 @@ export class Listeners {
       reader.end();
     };
     this.#all.add(reader);
-    this.#sources.routes.add(reader);
+    this.#routes.add(reader);
     for (const batch of past) {
       for (const message of copiesOf(batch.messages.filter(({ topic }) => filter.matches(topic)))) {
         reader.take(message, Number.POSITIVE_INFINITY);
@@ -136,7 +136,7 @@ export class Listeners {
     for (const reader of this.#all) reader.end();
   }
 
-  #call({ handler, onError = rethrow }: ListenRequest, message: ReceivedMessage, delivery: Delivery): void {
+  #call({ handler, onError }: ListenRequest, message: ReceivedMessage, delivery: Delivery): void {
     let result: unknown;
     try {
       result = this.#sources.interceptors.handling("listen", message, () => handler(message, delivery));
@@ -146,11 +146,7 @@ export class Listeners {
     if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function") return;
     this.#pending++;
     void Promise.resolve(result)
-      .catch((error) => onError(error, message))
+      .catch(onError === undefined ? undefined : (error) => onError(error, message))
       .finally(() => this.#pending--);
   }
-}
-
-function rethrow(error: unknown): never {
-  throw error;
 }

@@ -324,11 +324,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       const wantsObservers = typeof where === "object" && where?.isObserver === true;
       const isAsked = ({ isSelf, isObserver }: PeerState) => !isSelf && isObserver === wantsObservers;
       const peers = to === undefined ? this.#present().filter(isAsked) : [to].flat().map((id) => this.#known(id));
-      const { requests, counts, clockMs } = this.#inbox;
+      const { requests, counts, schedule } = this.#inbox;
       const content = {
         topic,
         payload: this.#copies.copy(payload),
-        note: writeNote(withTimeout(noteOf(checked, clockMs), timeoutMs)),
+        note: writeNote(withTimeout(noteOf(checked, schedule.clockMs), timeoutMs)),
       };
       // Dashboards ask for reports on such a topic. Their questions are not the application's.
       if (!topic.startsWith("\u0001")) counts.of(topic).requested++;

@@ -7,7 +7,16 @@
  * A batch closes sooner when it has 64 KiB, or no room for the next message.
  */
 
-import { type Batch, batchMax, batchMaxBytes, batchTopicsMax, type Content, hasRoomForNotes } from "../core/batch.js";
+import {
+  type Batch,
+  batchMax,
+  batchMaxBytes,
+  batchTopicsMax,
+  type Content,
+  hasRoomForNotes,
+  type MessageId,
+} from "../core/batch.js";
+import type { PublishRequest } from "../core/broadcast/publisher.js";
 import type { PeerId } from "../core/identity.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { closedError, HearsayError } from "./errors.js";
@@ -17,12 +26,9 @@ import type { TopicCounts } from "./topic-counts.js";
 import type { Wait } from "./waiting.js";
 
 /** A published message. Subscribers see the same `origin`, `epoch` and `seq`. */
-export interface Published {
+export interface Published extends MessageId {
   /** Readable id for logs, as from {@link printMessageId}. */
   readonly id: string;
-  readonly origin: PeerId;
-  readonly epoch: number;
-  readonly seq: number;
   /** Number of peers that this one sends the message to. 0 only with `allowAlone`, or with `retain: false`. */
   readonly neighbors: number;
 }
@@ -30,11 +36,7 @@ export interface Published {
 type Publication = Wait<Published>;
 
 /** Options that are the same for all messages of a batch. */
-export interface HowToPublish {
-  readonly allowAlone: boolean;
-  readonly ack: boolean;
-  readonly retain: boolean;
-}
+export type HowToPublish = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
 
 /** A batch that is open, or waits for its answer. */
 interface Pending {

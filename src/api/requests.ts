@@ -113,12 +113,10 @@ export class Requests {
   readonly #sending = new Map<number, Wait<undefined>>();
   readonly #asked = new BusyMap<number, Asked>();
   readonly #schedule: Schedule;
-  readonly #clockMs: () => number;
   #lastToken = 0;
 
-  constructor(schedule: Schedule, clockMs: () => number) {
+  constructor(schedule: Schedule) {
     this.#schedule = schedule;
-    this.#clockMs = clockMs;
   }
 
   /** Messages and answers that their receivers have not confirmed. */
@@ -208,7 +206,7 @@ export class Requests {
           missing(reason, message, note) {
             missing.push({
               peer,
-              reason: publicReasons[reason],
+              reason: publicReasonOf(reason),
               message,
               ...(note?.detail && { detail: note.detail }),
             });
@@ -265,21 +263,15 @@ export class Requests {
     else if (kind === "no-handler") asked.missing("no-handler", "it answers no questions on this topic", note);
     else if (note?.state === "expired") asked.missing("expired", "it got the question after its expiry", note);
     else if (kind !== "answer") asked.missing("failed", new TextDecoder().decode(payload), note);
-    else if (isExpired(note, this.#clockMs)) asked.missing("expired", "its answer had expired", note);
+    else if (isExpired(note, this.#schedule.clockMs)) asked.missing("expired", "its answer had expired", note);
     else asked.answered(payload, note);
   }
 }
 
-const publicReasons: Readonly<Record<Miss, MissingAnswer["reason"]>> = {
-  dead: "dead",
-  left: "left",
-  timeout: "timeout",
-  expired: "timeout",
-  "no-handler": "no-handler",
-  failed: "failed",
-  busy: "failed",
-  closed: "failed",
-};
+function publicReasonOf(miss: Miss): MissingAnswer["reason"] {
+  if (miss === "expired") return "timeout";
+  return miss === "busy" || miss === "closed" ? "failed" : miss;
+}
 
 const unanswered: Readonly<Record<UnansweredReason, string>> = {
   dead: "it died, and had not answered",

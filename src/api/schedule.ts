@@ -7,6 +7,8 @@ import { abortable, type Wait } from "./waiting.js";
 /** The schedule of one peer. */
 export class Schedule {
   runner!: PeerRunner;
+  /** Reads the clock of the machine, in milliseconds since 1970. */
+  clockMs!: () => number;
   isEnded = false;
   /** All calls of the application's handlers share these. */
   readonly slices: HandlerSlices = new HandlerSlices(this);

@@ -53,8 +53,7 @@ export interface SenderSources {
   readonly publications: Publications;
   readonly requests: Requests;
   readonly schedule: Schedule;
-  readonly clockMs: () => number;
-  report(event: UnsentEvent): void;
+  tellLoss(event: UnsentEvent): void;
 }
 
 type Payload = Uint8Array | string;
@@ -71,6 +70,8 @@ const callsPerCheck = 4;
 /** Sends the messages of one peer. */
 export class Sender {
   readonly #sources: SenderSources;
+  readonly #copies: PayloadCopies;
+  readonly #partBytes: number;
   readonly #toAll: SendLine;
   /** By receiver. None of them is empty. */
   readonly #toOne = new Map<string, SendLine>();
@@ -80,11 +81,11 @@ export class Sender {
   #turn: Promise<void> | undefined;
   /** The result of the newest burst. */
   #burstQueued!: Promise<Queued>;
-  #copies = new PayloadCopies(0);
-  #partBytes = 0;
 
-  constructor(sources: SenderSources) {
+  constructor(sources: SenderSources, maxPayloadBytes: number) {
     this.#sources = sources;
+    this.#copies = new PayloadCopies(maxPayloadBytes, "pass inParts: true, or store it elsewhere and pass its address");
+    this.#partBytes = partBytesOf(maxPayloadBytes);
     this.#toAll = new SendLine(sources.schedule);
   }
 
@@ -96,11 +97,6 @@ export class Sender {
   /** Changes whenever a message from a queue is confirmed. */
   get progress(): number {
     return this.#lines.reduce((sum, { settledCost }) => sum + settledCost, 0);
-  }
-
-  start(maxPayloadBytes: number): void {
-    this.#copies = new PayloadCopies(maxPayloadBytes, "pass inParts: true, or store it elsewhere and pass its address");
-    this.#partBytes = partBytesOf(maxPayloadBytes);
   }
 
   publish(topic: string, payload: Payload, options: PublishOptions): Promise<Published> {
@@ -237,7 +233,7 @@ export class Sender {
         `the topic "${classicTopic}" is for the texts of classic peers: take another`,
       );
     }
-    const note = noteOf(options, this.#sources.clockMs);
+    const note = noteOf(options, this.#sources.schedule.clockMs);
     let small = payload;
     if (options.inParts !== undefined && choice("inParts", options.inParts, [true, false])) {
       checkPayload(payload);
@@ -263,7 +259,8 @@ export class Sender {
   #reportUnsent(): void {
     for (const { topic, to, count, error } of this.#unsent.values()) {
       const what = `${count} of the queued messages on ${JSON.stringify(topic)}${to === undefined ? "" : ` to ${to}`}`;
-      this.#sources.report({ type: "unsent", topic, to, count, error, message: `${what} failed: ${error.message}` });
+      const message = `${what} failed: ${error.message}`;
+      this.#sources.tellLoss({ type: "unsent", topic, to, count, error, message });
     }
     this.#unsent.clear();
   }

@@ -10,11 +10,11 @@
 
 import type { Batch } from "../core/batch.js";
 import { abortError, HearsayError } from "./errors.js";
-import type { HandlerSlices } from "./handler-slices.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { isExpired } from "./message-note.js";
 import type { ReceivedMessage } from "./received-message.js";
 import { onlookers, type Routes, type Reader as TopicReader } from "./routes.js";
+import type { Schedule } from "./schedule.js";
 import type { TopicFilter, TopicMatch } from "./topic-filter.js";
 import { onAbort, type Wait } from "./waiting.js";
 
@@ -113,9 +113,7 @@ export interface ReaderInterest extends Pick<Subscription, "ready"> {
 /** What a subscription needs of its peer. */
 export interface SubscriptionSources {
   readonly routes: Routes;
-  /** The time of the machine's clock. */
-  readonly clockMs: () => number;
-  readonly slices: HandlerSlices;
+  readonly schedule: Schedule;
   /** So many messages were lost since the last call. */
   overflowed(dropped: number): void;
 }
@@ -147,7 +145,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.request = request;
     this.#sources = sources;
     this.filter = request.filter;
-    this.#buffer = new MessageBuffer(request, past, request.filter, sources.clockMs());
+    this.#buffer = new MessageBuffer(request, past, request.filter, sources.schedule.clockMs());
     sources.routes.add(this);
     const { signal } = request;
     this.#stopListening = onAbort(signal, () => this.#fail(abortError(signal!)));
@@ -167,8 +165,8 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   /** Takes a message that came to the network at `arrivedAt`. */
   take(message: ReceivedMessage, arrivedAt: number): void {
-    if (arrivedAt < this.request.since || isExpired(message, this.#sources.clockMs)) return;
-    const { slices } = this.#sources;
+    if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
+    const { slices } = this.#sources.schedule;
     if (this.#readers.length > 0) {
       const reader = this.#readers.shift()!;
       const isResumed = this.#held.length === 0 && slices.tryResume(reader.resolve, { done: false, value: message });
@@ -202,8 +200,8 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
     let message = this.#buffer.shift();
-    while (isExpired(message, this.#sources.clockMs)) message = this.#buffer.shift();
-    const mustWait = this.#held.length > 0 || (this.#sources.slices.isOver() && !this.#buffer.isAtLimit);
+    while (isExpired(message, this.#sources.schedule.clockMs)) message = this.#buffer.shift();
+    const mustWait = this.#held.length > 0 || (this.#sources.schedule.slices.isOver() && !this.#buffer.isAtLimit);
     if (message !== undefined) {
       if (!mustWait) return Promise.resolve({ done: false, value: message });
       return new Promise((resolve, reject) => this.#hold({ resolve, reject }, message));
@@ -246,12 +244,14 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   #hold(reader: Reader, message: ReceivedMessage): void {
-    if (this.#held.push({ reader, message }) === 1) this.#sources.slices.run(() => this.#release());
+    if (this.#held.push({ reader, message }) === 1) this.#sources.schedule.slices.run(() => this.#release());
   }
 
   #release(): void {
     for (const { reader, message } of this.#held.splice(0)) {
-      reader.resolve(isExpired(message, this.#sources.clockMs) ? this.next() : { done: false, value: message });
+      reader.resolve(
+        isExpired(message, this.#sources.schedule.clockMs) ? this.next() : { done: false, value: message },
+      );
     }
   }
 

@@ -6,10 +6,14 @@
 import type { Address } from "./address.js";
 import type { PeerId } from "./identity.js";
 
-/** Identifies a message: its publisher (origin), the start time of that process (epoch), and a number from 1. */
-export interface MessageId {
+/** One run of a publisher's process: the publisher (origin), and the start time of that process (epoch). */
+export interface EpochId {
   readonly origin: PeerId;
   readonly epoch: number;
+}
+
+/** Identifies a message: its epoch, and a number from 1. */
+export interface MessageId extends EpochId {
   readonly seq: number;
 }
 

@@ -87,6 +87,7 @@ export class EventRouter {
       case "entry":
       case "caught-up":
       case "undialable":
+      case "turned-away":
         parts.effects.notify(event);
         break;
       case "publish-failed": {
@@ -135,6 +136,7 @@ export class EventRouter {
         break;
       case "silent":
       case "slow":
+      case "misbehaved":
       case "unresponsive":
         this.drop(now, event.neighbor, event.type);
         break;
@@ -150,11 +152,6 @@ export class EventRouter {
       case "neighbor-down":
         this.#neighborDown(now, event);
         break;
-      case "turned-away": {
-        const [remote, message] = [event.address, `unexpected message: ${event.said}`];
-        parts.effects.notify({ type: "turned-away", remote, reason: "misbehaved", message });
-        break;
-      }
 
       // The way into the network
       case "registered": {
@@ -316,9 +313,6 @@ export class EventRouter {
         if (parts.state.size > 0)
           for (const neighbor of parts.neighbors) parts.comparison.compare(neighbor, ["entries"]);
         parts.effects.notify(event);
-        break;
-      case "forged-entry":
-        this.drop(now, event.neighbor, "misbehaved");
         break;
 
       // Direct messages

@@ -6,10 +6,9 @@
  * link to a seed carries registrations.
  */
 import type { Address } from "./address.js";
-import type { Batch, MessageId } from "./batch.js";
-import type { Dialect } from "./effects.js";
+import type { Batch, EpochId, MessageId } from "./batch.js";
 import type { Contact, LinkedContact, PeerId } from "./identity.js";
-import type { Accusation, PeerProfile, PeerRecord, PeerStatus } from "./record.js";
+import type { Accusation, PeerProfile, PeerRecord, PeerState } from "./record.js";
 
 /** The first message on a link, from each side. */
 export interface Hello {
@@ -58,7 +57,7 @@ export interface ShuffleReply {
 }
 
 /** A key for maps that names one run of an origin's process. */
-export function epochKey({ origin, epoch }: Pick<MessageId, "origin" | "epoch">): string {
+export function epochKey({ origin, epoch }: EpochId): string {
   return `${origin}/${epoch}`;
 }
 
@@ -134,9 +133,7 @@ export interface Ack {
 export type Ranges = readonly number[];
 
 /** What a peer has of one epoch of an origin: one run of its process. */
-export interface EpochInventory {
-  readonly origin: PeerId;
-  readonly epoch: number;
+export interface EpochInventory extends EpochId {
   /** Numbers that were seen or given up. */
   readonly seen: Ranges;
   /** Numbers of messages that are kept whole. These can be requested. */
@@ -152,9 +149,7 @@ export interface InventoryList {
 }
 
 /** Says that an epoch had messages up to `last`, and that a history has dropped that one. */
-export interface Watermark {
-  readonly origin: PeerId;
-  readonly epoch: number;
+export interface Watermark extends EpochId {
   /** 0: the process went out of reach, and nobody knows what it published after that. */
   readonly last: number;
   /** How long ago that message entered the network, or the process went out of reach. */
@@ -181,10 +176,8 @@ export interface CatchingUp {
 export const historyCapability = 8;
 
 /** Asks for the batches that begin with these numbers. Those that are kept come as repairs. Trees do not change. */
-export interface Want {
+export interface Want extends EpochId {
   readonly type: "want";
-  readonly origin: PeerId;
-  readonly epoch: number;
   readonly seqs: Ranges;
 }
 
@@ -580,14 +573,9 @@ export interface DirectoryRequest {
 }
 
 /** A peer, as another peer or a seed sees it. */
-export interface DirectoryEntry extends PeerProfile {
-  /** Undefined for peers of the classic dialect. */
-  readonly id: PeerId | undefined;
-  readonly address: Address;
-  readonly dialect: Dialect;
-  readonly status: PeerStatus;
-  readonly epoch: number;
-  readonly incarnation: number;
+export interface DirectoryEntry
+  extends PeerProfile,
+    Pick<PeerState, "id" | "address" | "dialect" | "status" | "epoch" | "incarnation"> {
   /** How long it has been in this state. */
   readonly forMs: number;
   /** How long ago it last showed a sign of life. Undefined if unknown. */

@@ -21,7 +21,6 @@ export class Pace {
 
   /** Shortens a wait that suits any network to one that suits this peer's neighbors. In whole milliseconds. */
   atMost(waitMs: number): number {
-    if (this.#rttMs === Number.POSITIVE_INFINITY) return waitMs;
     return Math.min(waitMs, Math.max(waitMinMs, Math.ceil(this.#rttMs * roundTrips)));
   }
 

@@ -43,13 +43,8 @@ import type { StraightWay } from "./straight/straight.js";
 import type { Topics } from "./topics/topics.js";
 import { relaysOf } from "./undialable.js";
 
-/** A part that owns links. */
-interface LinkUser {
-  owns(link: LinkId): boolean;
-  linkUp(now: number, link: LinkId, remote: Address): void;
-  linkDown(now: number, link: LinkId, reason: DownReason): void;
-  receive(now: number, link: LinkId, message: Message): void;
-}
+/** A part that gets the events of some links. */
+type LinkUser = Pick<LinkOwner, "linkUp" | "linkDown" | "receive">;
 
 /** Limit for messages that wait for their publisher's record. If it is reached, all are dropped, and repaired later. */
 const earlyMaxBytes = 4_194_304;
@@ -60,7 +55,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   readonly inspection: Inspection;
   readonly #parts: PeerParts;
   readonly #router: EventRouter;
-  readonly #users: readonly LinkUser[];
+  readonly #users: readonly (LinkUser & { on(link: LinkId): object | undefined })[];
   readonly #drain = (now: number): void => this.#router.drain(now);
   #hasLeft = false;
   /** Messages that wait for their publisher's record. */
@@ -446,21 +441,19 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   wake(now: number): void {
+    const { timers, classic, registration } = this.#parts;
     this.#linksAt(now);
-    if (this.#hasLeft) {
-      this.#parts.registration.timeout(now);
-      this.#router.drain(now);
-      return;
+    if (this.#hasLeft) registration.timeout(now);
+    else {
+      timers.run(now, this.#drain);
+      if (classic.nextWake <= now) classic.wake(now);
     }
-    const { timers, classic } = this.#parts;
-    timers.run(now, this.#drain);
-    if (classic.nextWake <= now) classic.wake(now);
     this.#router.drain(now);
   }
 
   /** The part that a link belongs to. The overlay gets all links that no part owns: another peer has just dialed. */
-  #userOf(link: LinkId): Omit<LinkUser, "owns"> {
-    return this.#users.find((user) => user.owns(link)) ?? this.#parts.overlay;
+  #userOf(link: LinkId): LinkUser {
+    return this.#users.find((user) => user.on(link) !== undefined) ?? this.#parts.overlay;
   }
 
   /**

@@ -16,14 +16,14 @@ import { Checker, type CheckerEvent } from "./failure/checker.js";
 import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent } from "./failure/suspicion.js";
 import { CatchUp, type CatchUpEvent } from "./history/catch-up.js";
-import { Fetch } from "./history/fetch.js";
+import { Fetch, type IsComing } from "./history/fetch.js";
 import { Gaps, type GapsEvent } from "./history/gaps.js";
 import { History } from "./history/history.js";
 import { Inventory } from "./history/inventory.js";
 import { Sequencer } from "./history/sequencer.js";
 import { Serve, type ServeEvent } from "./history/serve.js";
 import { Watermarks } from "./history/watermarks.js";
-import type { Contact, Neighbor } from "./identity.js";
+import type { Contact, Neighbor, PeerId } from "./identity.js";
 import { Calls } from "./links/calls.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { RequestedDials } from "./links/requested-dials.js";
@@ -142,18 +142,19 @@ export class PeerParts {
   readonly stillness = new Stillness();
 
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
+    const { timers, neighbors, pace, stillness } = this;
     const signatures = given.signatures ?? noSignatures;
     const self = { ...given, contact: { ...given.contact }, signatures };
     this.self = self;
     this.config = config;
     this.effects = effects;
     // Logs count only behind their records, so a peer without the whole directory can pass none on.
-    const capabilities = peerCapabilities & ~(config.directory.directory === "full" ? 0 : topicsCapability);
-    const links = new StandingLinks({ ...self, capabilities }, effects, this.timers);
+    const capabilities = peerCapabilities & ~(this.holdsAll ? 0 : topicsCapability);
+    const links = new StandingLinks({ ...self, capabilities }, effects, timers);
     this.links = links;
     this.history = new History(
       config.history,
-      this.timers,
+      timers,
       (now, gap) => this.gaps.tell(now, gap),
       (now, retained, isLast) => this.watermarks.dropped(now, retained, isLast),
     );
@@ -165,48 +166,34 @@ export class PeerParts {
         ordered: (batch, arrivedAt) => effects.ordered(batch, arrivedAt),
         giveUp: (now, publisher, hole) => this.gaps.giveUp(now, publisher, hole),
       },
-      this.timers,
+      timers,
     );
     const emit = (_now: number, event: PartEvent): void => void this.outbox.push(event);
-    const health = new LocalHealth(this.timers);
+    const health = new LocalHealth(timers);
     const io: PartIo<PartEvent> = {
-      timers: this.timers,
+      timers,
       random,
-      neighbors: this.neighbors,
+      neighbors,
       dial: (address, id, isFresh) => links.dial(address, id, isFresh),
       send: (link, message) => links.send(link, message),
       close: (link) => links.close(link),
       emit,
     };
     this.keepalive = new Keepalive(config.links, health, io);
-    const { history } = this;
-    const fetch = new Fetch(
-      history,
-      this.pace,
-      this.timers,
-      (id, knownSince) => this.straight.isComing(links.now, id, knownSince),
-      ({ link }) => links.isTransferringOn(link),
-    );
-    this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, this.pace, io);
+    const { history, sequencer, keepalive, own } = this;
+    const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
+    const fetch = new Fetch(history, pace, timers, isComing, ({ link }) => links.isTransferringOn(link));
+    this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, pace, io);
     this.serve = new Serve(history, io, signatures);
     this.gaps = new Gaps(config.reconcile, history, fetch, io);
-    const isCaughtUp = () => this.catchUp.isDone;
-    this.inventory = new Inventory({ history, fetch, gaps: this.gaps, isCaughtUp }, io);
-    const { gaps, inventory, sequencer } = this;
     const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
-    const past = { history, fetch, gaps, inventory, sequencer, isSearching, isCaughtUp };
-    this.catchUp = new CatchUp(
-      config.reconcile,
-      {
-        ...past,
-        collectHeld: (now, end) =>
-          this.straight.rounds.collectHeld(now, (then) => emit(then, { type: "held-collected", end })),
-      },
-      io,
-    );
+    const past = { history, fetch, gaps: this.gaps, sequencer, isSearching, isCaughtUp: () => this.catchUp.isDone };
+    this.inventory = new Inventory(past, io);
+    const collectHeld = (now: number, end: (now: number) => void) =>
+      this.straight.rounds.collectHeld(now, (then) => emit(then, { type: "held-collected", end }));
+    this.catchUp = new CatchUp(config.reconcile, { ...past, inventory: this.inventory, collectHeld }, io);
     this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch } = self;
-    const { stillness } = this;
     this.directory = new Directory(self, config, stillness, io);
     if (this.holdsAll) this.firstCopy = new FirstCopy(() => this.overlay.searchingSince, io);
     const members = this.directory.table;
@@ -225,55 +212,31 @@ export class PeerParts {
       io,
     );
     const isDirectoryKnown = () => this.isDirectoryKnown;
-    this.topics = new Topics(
-      self,
-      config.directory,
-      {
-        directory: this.directory,
-        pace: this.promptPace,
-        patience: () => health.patience,
-        isDirectoryKnown,
-        flushTo: (now, id) => this.sessions.flushTo(now, id),
-        isTransferringWith: (id) => links.isTransferringWith(id),
-      },
-      io,
-    );
+    // Each of the following parts names in its sources which of these it reads.
+    const shared = { links, members, health, keepalive, stillness, pace: this.promptPace, isDirectoryKnown };
+    const flushTo = (now: number, id: PeerId) => this.sessions.flushTo(now, id);
+    this.topics = new Topics(self, config.directory, { ...shared, directory: this.directory, flushTo }, io);
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
-    this.suspicion = new Suspicion(self, config.directory, { members, health, pace: this.promptPace }, io);
-    const { suspicion } = this;
-    const sources = { members, suspicion, keepalive: this.keepalive, health, pace: this.promptPace, stillness, links };
-    this.checker = new Checker(config.directory, self, sources, io);
-    const { checkTimeoutMs } = config.directory;
-    const dialing = { links, members, health, checkTimeoutMs, pace: this.promptPace, meetings: effects.meetings };
+    this.suspicion = new Suspicion(self, config.directory, shared, io);
+    this.checker = new Checker(config.directory, self, { ...shared, suspicion: this.suspicion }, io);
+    const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
     this.calls = new Calls(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
     this.requestedDials = new RequestedDials(self, dialing, io);
     this.relays = new Relays(self, { members, isObserver, probeIntervalMs: config.links.probeIntervalMs }, io);
     const anyRelay = () => this.relays.first;
-    this.dialability = new Dialability(self, self.testsAddress ?? false, { ...dialing, anyRelay }, io);
-    const { topics } = this;
+    this.dialability = new Dialability(self, self.testsAddress ?? false, { ...shared, anyRelay }, io);
     const { maxPayloadBytes } = config;
-    this.sessions = new Sessions(self, { links, members, topics, maxPayloadBytes }, io);
-    this.flapDamping = new FlapDamping(config.directory, this.keepalive, io);
-    this.straight = new StraightWay(
-      config,
-      {
-        sessions: this.sessions,
-        keepalive: this.keepalive,
-        isDirectoryKnown,
-        // Soon all batches will go straight, so no tree grows for these.
-        chooseTree: (now) => this.broadcast.trees.choose(now, epoch, false).id,
-      },
-      io,
-    );
-    const { own, broadcast, straight, keepalive } = this;
+    this.sessions = new Sessions(self, { links, members, topics: this.topics, maxPayloadBytes }, io);
+    this.flapDamping = new FlapDamping(config.directory, keepalive, io);
+    // Soon all batches will go straight, so no tree grows for these.
+    const chooseTree = (now: number) => this.broadcast.trees.choose(now, epoch, false).id;
+    this.straight = new StraightWay(config, { ...shared, sessions: this.sessions, chooseTree }, io);
+    const { broadcast, straight } = this;
     const isAlone = () => this.overlay.isAlone;
     const isLarge = () => this.holdsAll && members.present > smallNetworkMax;
-    this.publisher = new Publisher(
-      config.publish,
-      { own, broadcast, treeDelay: fetch.treeDelay, straight, keepalive, links, isAlone, isLarge },
-      io,
-    );
+    const publishing = { ...shared, own, broadcast, treeDelay: fetch.treeDelay, straight, isAlone, isLarge };
+    this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(
       self,

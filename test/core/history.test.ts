@@ -9,6 +9,7 @@ import { seededRuns } from "../seeded.js";
 import { batch, idOf } from "../support/numbered.js";
 
 const config = { ...peerDefaults.history, retainedMax: 100, holesMax: 8, originsMax: 50 };
+const keptOf = (history, origin, epoch) => history.epoch(origin, epoch)?.kept.bounds.slice() ?? [];
 
 describe("the history", () => {
   test("takes a message once, in whatever order messages come", () => {
@@ -34,28 +35,28 @@ describe("the history", () => {
     const history = new History(config);
     for (const seq of [1, 2]) history.add(0, batch(1, 1, seq), 1, 0);
     for (let seq = 1; seq <= 500; seq++) history.add(0, batch(2, 1, seq), 1, 0);
-    expect([history.size, history.kept(idOf(1), 1)]).toEqual([101, [2, 2]]);
+    expect([history.size, keptOf(history, idOf(1), 1)]).toEqual([101, [2, 2]]);
     history.add(0, batch(1, 1, 3), 1, 0);
-    expect([history.size, history.kept(idOf(1), 1)]).toEqual([100, [3, 3]]);
+    expect([history.size, keptOf(history, idOf(1), 1)]).toEqual([100, [3, 3]]);
   });
 
   test("gives last batches half of its bytes at most, and drops them for a batch that needs all of them", () => {
     const history = new History({ ...config, retainedMax: 10, retainedMaxBytes: 10_000 });
     for (let origin = 2; origin <= 20; origin++) history.add(0, batch(origin, 1, 1, 900), 1, 0);
     for (let seq = 1; seq <= 50; seq++) history.add(0, batch(1, 1, seq, 10), 1, 0);
-    expect([history.size, history.kept(idOf(1), 1)]).toEqual([15, [41, 50]]);
+    expect([history.size, keptOf(history, idOf(1), 1)]).toEqual([15, [41, 50]]);
     history.add(0, batch(1, 1, 51, 9_900), 1, 0);
-    expect([history.size, history.kept(idOf(1), 1)]).toEqual([1, [51, 51]]);
+    expect([history.size, keptOf(history, idOf(1), 1)]).toEqual([1, [51, 51]]);
   });
 
   test("bounds what is kept by weight, and what is kept of one life by number", () => {
     const history = new History({ ...config, retainedMaxBytes: 10_000, retainedPerOriginMax: 5 });
     for (let seq = 1; seq <= 20; seq++) history.add(0, batch(1, 1, seq, 100), 1, 0);
-    expect(history.kept(idOf(1), 1)).toEqual([16, 20]);
+    expect(keptOf(history, idOf(1), 1)).toEqual([16, 20]);
     expect(history.bytes).toBe(1_000);
     for (let origin = 2; origin <= 20; origin++) history.add(0, batch(origin, 1, 1, 900), 1, 0);
     expect(history.bytes).toBe(9_200);
-    expect(history.kept(idOf(1), 1)).toEqual([20, 20]);
+    expect(keptOf(history, idOf(1), 1)).toEqual([20, 20]);
     expect(history.seen(idOf(1), 1)).toEqual([1, 20]);
   });
 
@@ -65,12 +66,12 @@ describe("the history", () => {
     history.add(100_000, batch(1, 1, 1), 1, 0);
     history.add(101_000, batch(1, 1, 2), 1, 0, 5_000);
     expect(history.add(101_000, batch(1, 1, 3), 1, 0, 13_000)).toBe(true);
-    expect(history.kept(idOf(1), 1)).toEqual([1, 2]);
+    expect(keptOf(history, idOf(1), 1)).toEqual([1, 2]);
     expect(timers.next).toBe(96_000 + 12_800 + 100);
     history.wake(timers.next - 1);
     expect(history.size).toBe(2);
     history.wake(timers.next);
-    expect(history.kept(idOf(1), 1)).toEqual([1, 1]);
+    expect(keptOf(history, idOf(1), 1)).toEqual([1, 1]);
     history.wake(timers.next);
     expect(history.size).toBe(0);
     expect(timers.next).toBe(Number.POSITIVE_INFINITY);
@@ -108,8 +109,8 @@ describe("the history", () => {
     history.add(300, batch(1, 999, 3), 1, 0);
     expect(history.size).toBe(251);
     expect(history.add(400, batch(1, 1, 1), 1, 0)).toBe(true);
-    expect(history.kept(idOf(1), 999)).toEqual([2, 3]);
-    expect(history.kept(idOf(1), 998)).toEqual([]);
+    expect(keptOf(history, idOf(1), 999)).toEqual([2, 3]);
+    expect(keptOf(history, idOf(1), 998)).toEqual([]);
     expect([...history.epochsOf(idOf(1))]).toHaveLength(250);
     expect(lost).toEqual([{ origin: idOf(1), epoch: 998, first: 1, last: 1, count: 1 }]);
     // What was seen of it stays seen, and what it says now is new.
@@ -178,7 +179,7 @@ describe("the history", () => {
     let kept = 0;
     for (const { origin, epoch, seqs } of seen.values()) {
       for (let seq = 1; seq <= 45; seq++) expect(history.has(batch(origin, epoch, seq))).toBe(seqs.has(seq));
-      const bounds = history.kept(idOf(origin), epoch);
+      const bounds = keptOf(history, idOf(origin), epoch);
       for (let seq = 1; seq <= 45; seq++) {
         const isKept = bounds.some((first, i) => i % 2 === 0 && first <= seq && seq <= bounds[i + 1]!);
         expect(history.get(batch(origin, epoch, seq)) !== undefined).toBe(isKept);

@@ -55,7 +55,7 @@ export class RegisteringCore extends ToyCore {
   }
 
   override receive(now: number, link: LinkId, message: AnyMessage): void {
-    if (this.registration.owns(link)) this.registration.receive(now, link, message as Message);
+    if (this.registration.on(link)) this.registration.receive(now, link, message as Message);
     else super.receive(now, link, message);
   }
 

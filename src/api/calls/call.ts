@@ -5,30 +5,23 @@ import type { Random } from "../../core/random.js";
 import type { PeerState } from "../../core/record.js";
 import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
 import type { Note } from "../message-note.js";
-import type { Asked, Miss, Requests } from "../requests.js";
-import type { Schedule } from "../schedule.js";
+import type { Asked, Miss } from "../requests.js";
 import { onAbort } from "../waiting.js";
-import type { NoWorkerEvent } from "./call-events.js";
+import type { CallContext } from "./context.js";
 import type { Provider, Providers } from "./providers.js";
 
 /** What calls need of their peer. */
-export interface CallSources {
-  readonly schedule: Schedule;
-  readonly requests: Requests;
+export interface CallSources extends CallContext {
   readonly providers: Providers;
-  readonly clockMs: () => number;
   /** All calls that are not settled, by number. */
   readonly open: BusyMap<number, { fail(error: unknown): void }>;
   /** The requests that wait for the offers of other peers. */
   readonly parked: Set<{ place(): void }>;
   readonly random: Random;
-  report(event: NoWorkerEvent): void;
 }
 
 /** What the application has passed, checked. */
-export interface CallRequest {
-  readonly topic: string;
-  readonly payload: Uint8Array;
+export interface CallRequest extends Omit<Content, "note"> {
   /** With the number of the call. */
   readonly note: Note & { readonly call: number };
   readonly timeoutMs: number;

@@ -16,7 +16,6 @@
  * or the death of that worker, its `DispatchedJob` queues it again.
  */
 import { BusyMap } from "../../core/busy-map.js";
-import type { PeerId } from "../../core/identity.js";
 import { seededRandom } from "../../core/random.js";
 import { type DispatchOptions, limit, type RequestOptions, timeLimit } from "../call-options.js";
 import { abortError, closedError, HearsayError } from "../errors.js";
@@ -26,24 +25,15 @@ import { PayloadCopies } from "../payload.js";
 import { isWanted } from "../peer-choice.js";
 import type { Answer } from "../requests.js";
 import { checkTopic } from "../topic.js";
-import type { TopicCounts } from "../topic-counts.js";
 import { AnswerStream } from "./answer-stream.js";
 import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
+import type { CallContext } from "./context.js";
 import { type Credit, controlTopic } from "./control.js";
 import { DispatchedJob, type JobQueues } from "./dispatched-job.js";
 import { JobQueue } from "./job-queue.js";
-import { type ProviderSources, Providers } from "./providers.js";
+import { type Offers, Providers } from "./providers.js";
 import type { LiveQuestion } from "./question.js";
 import { Request } from "./requester.js";
-
-/** What the caller needs of its peer. */
-export interface CallerSources
-  extends Pick<CallSources, "clockMs" | "report">,
-    Omit<ProviderSources, "changed" | "isWaiting" | "returned"> {
-  readonly id: PeerId;
-  readonly counts: TopicCounts;
-  readonly maxPayloadBytes: number;
-}
 
 const attemptsDefault = 5;
 /** Limits for the unfinished jobs of one peer. */
@@ -55,7 +45,7 @@ type Payload = Uint8Array | string;
 /** The requests and jobs of one peer. */
 export class Caller {
   readonly providers: Providers;
-  readonly #sources: CallerSources & CallSources;
+  readonly #sources: CallSources;
   readonly #copies: PayloadCopies;
   /** By topic. Each has unfinished jobs. */
   readonly #queues = new Map<string, JobQueues & { jobs: number }>();
@@ -63,9 +53,10 @@ export class Caller {
   #jobsBytes = 0;
   #lastCall = 0;
 
-  constructor(sources: CallerSources) {
+  constructor(sources: CallContext, ownOffers: Offers) {
     this.providers = new Providers({
       ...sources,
+      ownOffers,
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
       changed: () => this.#goOn(),
       returned: (worker) =>
@@ -155,7 +146,7 @@ export class Caller {
     const { signal } = options;
     checkTopic(topic);
     if (topic === controlTopic) throw new HearsayError("bad-topic", `the topic ${controlTopic} is reserved`);
-    const note = { ...noteOf(options, this.#sources.clockMs), call: ++this.#lastCall };
+    const note = { ...noteOf(options, this.#sources.schedule.clockMs), call: ++this.#lastCall };
     const bytes = this.#copies.copy(payload);
     if (signal?.aborted) throw abortError(signal);
     this.#sources.counts.of(topic).requested++;

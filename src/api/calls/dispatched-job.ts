@@ -59,7 +59,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     this.begin();
     const { expiresAt } = request.note;
     if (expiresAt !== undefined) {
-      this.#stopExpiry = sources.schedule.after(expiresAt - sources.clockMs(), () => {
+      this.#stopExpiry = sources.schedule.after(expiresAt - sources.schedule.clockMs(), () => {
         this.#stopExpiry = undefined;
         this.#goOn();
       });

@@ -2,11 +2,9 @@
 import type { PeerId } from "../../core/identity.js";
 import { setRecent } from "../../core/recent.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
-import type { Topics } from "../../core/topics/topics.js";
 import { OfferWatch } from "../../legacy/api/offer-watch.js";
 import type { NativePeerState } from "../peer-choice.js";
-import type { Requests } from "../requests.js";
-import type { Schedule } from "../schedule.js";
+import type { CallContext } from "./context.js";
 import { FailureAccrual } from "./failure-accrual.js";
 
 /** The longest wait of the first calls for the offers of others. */
@@ -58,10 +56,7 @@ export class Provider {
 }
 
 /** What the providers need of their peer. */
-export interface ProviderSources {
-  readonly schedule: Schedule;
-  readonly requests: Requests;
-  readonly topics: Topics;
+interface ProviderSources extends CallContext {
   readonly ownOffers: Offers;
   /** Whether calls wait for a provider. */
   isWaiting(): boolean;
@@ -101,10 +96,10 @@ export class Providers {
 
   /** Whether a peer that seems alive has yet to tell its offers. */
   get isAwaiting(): boolean {
-    const { topics } = this.#sources;
-    if (!topics.knowsPeers) return true;
+    const { table } = this.#sources;
+    if (!table.knowsPeers) return true;
     for (const { peer, watch, offers } of this.#byId.values()) {
-      if (peer.status === "alive" && (watch?.isAwaited ?? (offers === undefined || topics.isBehind(peer.id))))
+      if (peer.status === "alive" && (watch?.isAwaited ?? (offers === undefined || table.isBehind(peer.id))))
         return true;
     }
     return false;
@@ -126,8 +121,8 @@ export class Providers {
   outdate(isOfPeers = false): void {
     if (this.#outdated !== "peers") this.#outdated = isOfPeers ? "peers" : "offers";
     if (this.#phase === "unused") return;
-    const { isWaiting, topics } = this.#sources;
-    if (isWaiting() || topics.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#goOnSoon();
+    const { isWaiting, table } = this.#sources;
+    if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#goOnSoon();
   }
 
   /** A process counts as dead. If it comes back, it is a new provider. The core calls this. */
@@ -190,17 +185,17 @@ export class Providers {
   }
 
   #refreshOffers(): void {
-    const { topics, ownOffers } = this.#sources;
+    const { table, ownOffers } = this.#sources;
     this.#outdated = "nothing";
     this.#byTopic.answers.clear();
     this.#byTopic.works.clear();
     for (const provider of this.#byId.values()) {
       const { id, epoch, isSelf } = provider.peer;
       if (!isSelf) this.#watch(provider);
-      provider.offers = isSelf ? ownOffers : (provider.watch?.offers ?? topics.of(id, epoch));
+      provider.offers = isSelf ? ownOffers : (provider.watch?.offers ?? table.of(id, epoch));
     }
     if (this.#phase === "joining") this.#start();
-    if (this.#phase === "starting" && this.#isFresh && !(topics.isMixed && this.isAwaiting)) this.#phase = "running";
+    if (this.#phase === "starting" && this.#isFresh && !(table.isMixed && this.isAwaiting)) this.#phase = "running";
   }
 
   /** The first calls wait for the latest offers, so that they don't all go to the peer that was quickest. */
@@ -228,8 +223,8 @@ export class Providers {
   }
 
   #watch(provider: Provider): void {
-    const { schedule, requests, topics } = this.#sources;
-    if (topics.isMixed) {
+    const { schedule, requests, table } = this.#sources;
+    if (table.isMixed) {
       provider.watch ??= new OfferWatch(provider.peer.id, { schedule, requests, outdate: () => this.outdate() });
       provider.watch.renew();
     } else {

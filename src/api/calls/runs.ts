@@ -1,14 +1,10 @@
 /** Runs the application's responders and workers, and makes one reply for each question. */
 import { smallMaxBytes } from "../../core/session/reliable-lane.js";
 import { detailOf, HearsayError } from "../errors.js";
-import type { Interceptors } from "../interceptors.js";
 import { isExpired, type Note, noteOf, writeNote } from "../message-note.js";
 import { joined, PayloadCopies, text } from "../payload.js";
-import type { Requests } from "../requests.js";
-import type { Schedule } from "../schedule.js";
-import type { TopicCounts } from "../topic-counts.js";
 import { defaultTimeoutMs } from "./call.js";
-import type { HandlerErrorEvent } from "./call-events.js";
+import type { CallContext } from "./context.js";
 import { PieceWindows } from "./piece-windows.js";
 import type { LiveQuestion, QuestionHandler, Reply, Returned, Worker } from "./question.js";
 import { RecentResults, type SentReply } from "./recent-results.js";
@@ -27,17 +23,6 @@ export interface Handler {
   admit?(job: LiveQuestion, start: () => void): void;
   /** Called when a run has ended, begun or not. @returns the `state` for its reply */
   ended?(job: LiveQuestion): "full" | undefined;
-}
-
-/** What the runs need of their peer. */
-export interface RunSources {
-  readonly schedule: Schedule;
-  readonly requests: Requests;
-  readonly interceptors: Interceptors;
-  readonly counts: TopicCounts;
-  readonly clockMs: () => number;
-  readonly maxPayloadBytes: number;
-  report(event: HandlerErrorEvent): void;
 }
 
 /** A question may wait for longer than its handler stays. */
@@ -89,7 +74,7 @@ const streamEnded = "its stream has ended";
 export class Runs {
   /** Number of requests and jobs that have no reply yet. Read-only outside. */
   calls = 0;
-  readonly #sources: RunSources;
+  readonly #sources: CallContext;
   readonly #routing: Routing;
   readonly #copies: PayloadCopies;
   readonly #queue: RunQueue;
@@ -103,7 +88,7 @@ export class Runs {
   readonly #byCall = new Map<string, Run>();
   #isDraining = false;
 
-  constructor(sources: RunSources, routing: Routing) {
+  constructor(sources: CallContext, routing: Routing) {
     this.#sources = sources;
     this.#routing = routing;
     this.#copies = new PayloadCopies(sources.maxPayloadBytes);
@@ -209,8 +194,8 @@ export class Runs {
 
   #begin(run: Run): "done" | "async" | "skipped" {
     const { question, handler } = run;
-    const { schedule, clockMs } = this.#sources;
-    if (isExpired(question, clockMs)) {
+    const { schedule } = this.#sources;
+    if (isExpired(question, schedule.clockMs)) {
       this.#end(run, false);
       this.#reply(run.replyTo, this.#failure("", { state: "expired" }));
     } else if (!this.#routing.mayBegin(question, handler)) {
@@ -369,7 +354,7 @@ export class Runs {
   #checked(result: Returned): Checked {
     if (result === undefined || result === null) return { payload: noBytes, note: undefined };
     const isReply = typeof result === "object" && "payload" in result;
-    const note = isReply ? noteOf(result, this.#sources.clockMs) : undefined;
+    const note = isReply ? noteOf(result, this.#sources.schedule.clockMs) : undefined;
     return { payload: this.#copies.copy(isReply ? result.payload : (result as Reply["payload"])), note };
   }
 

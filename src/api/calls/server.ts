@@ -1,18 +1,17 @@
 /** The answering side of a peer: its responders and workers, and which of them gets a question. */
-
 import type { Batch } from "../../core/batch.js";
 import { saysGone } from "../../core/failure/suspicion.js";
 import type { PeerId } from "../../core/identity.js";
 import { epochKey, type TopicRole } from "../../core/message.js";
 import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
-import type { Topics } from "../../core/topics/topics.js";
 import { OwnOffers } from "../../legacy/api/own-offers.js";
 import { RoomTickets } from "../../legacy/api/room-tickets.js";
-import { closedError, HearsayError } from "../errors.js";
+import { HearsayError } from "../errors.js";
 import { json } from "../payload.js";
 import { isBroad } from "../topic.js";
 import type { TopicState } from "../topic-counts.js";
+import type { CallContext } from "./context.js";
 import {
   type Abilities,
   type Control,
@@ -25,13 +24,11 @@ import {
 import { Isolation } from "./isolation.js";
 import { LiveQuestion, type QuestionHandler, type Worker } from "./question.js";
 import { HandlerCost } from "./run-queue.js";
-import { type Handler, type RunSources, Runs } from "./runs.js";
+import { type Handler, Runs } from "./runs.js";
 import { WorkerSlots } from "./worker-slots.js";
 
 /** What the server needs of its peer. */
-export interface ServerSources extends RunSources {
-  readonly id: PeerId;
-  readonly table: Topics;
+export interface ServerSources extends CallContext {
   /** The responders or workers have changed. */
   changed(): void;
   subscribes(topic: string): boolean;
@@ -174,10 +171,6 @@ export class Server {
       const hasJobs = this.runs.abortAll(reason, process, mayReturn);
       if (hasJobs && !schedule.isEnded) this.#silent.set(process, schedule.after(pausedDispatcherMs, abortLater));
     });
-  }
-
-  end(): void {
-    this.runs.abortAll(closedError());
   }
 
   /** Whether this peer does all of that for others. */

@@ -8,8 +8,7 @@
  * neighbor they are frequent.
  */
 import type { BroadcastConfig } from "../config.js";
-import type { PeerId } from "../identity.js";
-import { bySlot, type Neighbor } from "../identity.js";
+import { bySlot, type Neighbor, type PeerId } from "../identity.js";
 import type { Announcement } from "../message.js";
 import type { Pace } from "../pace.js";
 import { never, type Timer, type TimerHandler, type Timers } from "../timers.js";

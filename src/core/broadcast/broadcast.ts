@@ -117,7 +117,8 @@ export class Broadcast {
   /** Announces messages that went straight, as far as they are kept: some peer may not have got them. */
   announce(now: number, messages: Omit<Announcement, "tree">): void {
     const { origin, epoch, seq, count } = messages;
-    const kept = count === 0 ? [] : intersect(this.#history.kept(origin, epoch), [seq, lastOfBatch(messages)]);
+    const log = count === 0 ? undefined : this.#history.epoch(origin, epoch);
+    const kept = log === undefined ? [] : intersect(log.kept.bounds, [seq, lastOfBatch(messages)]);
     const others = this.#io.neighbors.filter(({ contact }) => contact.id !== origin);
     if (kept.length > 0) this.#announcements.unrest(now);
     for (let i = 0; i < kept.length; i += 2) {

@@ -416,7 +416,7 @@ export class Trees {
   #findParent(now: number, tree: Tree, asker?: Neighbor): boolean {
     const strangers = tree.edges.filter(({ isChild }) => !isChild);
     const nearer = strangers.filter((edge) => edge.distance <= tree.distance || edge.neighbor === tree.parent);
-    const parent = this.#shortest(nearer) ?? this.#shortest(strangers);
+    const parent = shortest(nearer) ?? shortest(strangers);
     if (parent === undefined) {
       const others = strangers.length > 0 ? strangers : tree.edges.filter(({ neighbor }) => neighbor !== asker);
       for (const edge of others) this.#ask(now, tree, edge);
@@ -427,19 +427,6 @@ export class Trees {
     if (tree.distance !== Number.POSITIVE_INFINITY && pathMs <= tree.distance * (1 + differenceShare)) return false;
     tree.distance = pathMs;
     return true;
-  }
-
-  /** The edge with the shortest path to the root, if any path is known. */
-  #shortest(edges: readonly Edge[]): Edge | undefined {
-    let shortest: Edge | undefined;
-    let leastMs = Number.POSITIVE_INFINITY;
-    for (const edge of edges) {
-      const pathMs = edge.distance + latencyMs(edge.neighbor);
-      if (pathMs >= leastMs) continue;
-      shortest = edge;
-      leastMs = pathMs;
-    }
-    return shortest;
   }
 
   #nearest(now: number, isReady: boolean): Tree | undefined {
@@ -485,6 +472,13 @@ export class Trees {
     this.#trees.set(id, tree);
     return tree;
   }
+}
+
+/** The edge with the shortest path to the root, if any path is known. */
+function shortest(edges: readonly Edge[]): Edge | undefined {
+  const pathsMs = edges.map(({ distance, neighbor }) => distance + latencyMs(neighbor));
+  const leastMs = Math.min(...pathsMs);
+  return Number.isFinite(leastMs) ? edges[pathsMs.indexOf(leastMs)] : undefined;
 }
 
 /** The delay to a neighbor in whole milliseconds, at least one, so that each hop counts. */

@@ -62,15 +62,11 @@ const deathsMax = 4_096;
 export class FlapDamping {
   readonly #config: DirectoryConfig;
   readonly #keepalive: Pick<Keepalive, "probeNow">;
-  readonly #io: Pick<PartIo<FlapDampingEvent>, "emit">;
+  readonly #io: PartIo<FlapDampingEvent>;
   readonly #trials = new WeakMap<Neighbor, Trial>();
   readonly #deaths = new Map<PeerId, Death>();
 
-  constructor(
-    config: DirectoryConfig,
-    keepalive: Pick<Keepalive, "probeNow">,
-    io: Pick<PartIo<FlapDampingEvent>, "emit">,
-  ) {
+  constructor(config: DirectoryConfig, keepalive: Pick<Keepalive, "probeNow">, io: PartIo<FlapDampingEvent>) {
     this.#config = config;
     this.#keepalive = keepalive;
     this.#io = io;

@@ -374,13 +374,11 @@ export function saysGone({ evidence }: Accusation): boolean {
   return evidence === "refused" || evidence === "replaced";
 }
 
+const weights: Readonly<Record<Evidence, number>> = { refused: 2, replaced: 2, unresponsive: 1, silent: 0 };
+
 /** Whether `one` replaces `other`, an accusation by the same accuser. */
 export function outweighs(one: Accusation, other: Accusation): boolean {
-  return weightOf(one) > weightOf(other);
-}
-
-function weightOf(accusation: Accusation): number {
-  return saysGone(accusation) ? 2 : saysUnresponsive(accusation) ? 1 : 0;
+  return weights[one.evidence] > weights[other.evidence];
 }
 
 /** Whether the accuser received messages from the accused, but no answers. */

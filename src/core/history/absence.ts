@@ -2,6 +2,7 @@
  * Notices an absence that has no witness. This peer lost touch with a neighbor, which may have gone on publishing.
  * It meets peers that began anew after that. They can't tell what it has missed, and so nobody can.
  */
+import type { EpochId } from "../batch.js";
 import type { LinkConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { historyCapability, type WatermarkList } from "../message.js";
@@ -11,9 +12,7 @@ const intervalsMax = 5;
 const overloadedIntervalsMax = 8;
 
 /** A process that went out of reach, and when it last answered. */
-export interface LostTouch {
-  readonly origin: PeerId;
-  readonly epoch: number;
+export interface LostTouch extends EpochId {
   readonly at: number;
 }
 

@@ -8,11 +8,12 @@
  * stays gets it then, but one that leaves never would.
  */
 
-import type { MessageId } from "../batch.js";
+import type { EpochId, MessageId } from "../batch.js";
 import type { ReconcileConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
+import type { PeerEventOf } from "../peer-events.js";
 import { lastOf, subtract } from "../ranges.js";
 import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
 import { type HistoryParts, patience } from "./gaps.js";
@@ -27,9 +28,7 @@ const askMs = 1_000;
 const pastMax = 160_000;
 
 /** This peer has the past. Emitted once. */
-export interface CatchUpEvent {
-  readonly type: "caught-up";
-}
+export type CatchUpEvent = PeerEventOf<"caught-up">;
 
 /** The parts that catching up uses. */
 interface CatchUpParts extends HistoryParts {
@@ -42,9 +41,7 @@ interface CatchUpParts extends HistoryParts {
 }
 
 /** The past of one epoch: its numbers up to `last`. */
-interface Past {
-  readonly origin: PeerId;
-  readonly epoch: number;
+interface Past extends EpochId {
   readonly last: number;
 }
 
@@ -152,7 +149,7 @@ export class CatchUp extends InitialSync {
   #list(now: number, neighbor: Neighbor): void {
     if (this.#listed.has(neighbor)) return;
     this.#listed.add(neighbor);
-    this.#parts.collectHeld(now, (then) => this.#parts.inventory.tellPast(then, neighbor));
+    this.#parts.collectHeld(now, (then) => this.#parts.inventory.tell(then, neighbor, [], true, true));
   }
 
   #missingOf(past: Past): Ranges {

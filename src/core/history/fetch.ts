@@ -2,7 +2,7 @@
  * Fetches batches that neighbors have and this peer lacks. Neighbors announce such batches, or name them in a
  * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
  */
-import type { Batch, MessageId } from "../batch.js";
+import type { Batch, EpochId, MessageId } from "../batch.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import type { Pace } from "../pace.js";
@@ -47,9 +47,7 @@ interface Source {
   askedAt: number | undefined;
 }
 
-interface Missing {
-  readonly origin: PeerId;
-  readonly epoch: number;
+interface Missing extends EpochId {
   sources: Source[];
   /** When to look at the sources again. */
   dueAt: number;
@@ -64,9 +62,7 @@ interface Asked {
 }
 
 /** What was known of a batch before it arrived. */
-export interface Expected {
-  readonly tree: PeerId;
-  readonly knownSince: number;
+export interface Expected extends Pick<Source, "tree" | "knownSince"> {
   /** Neighbors that have it. */
   readonly holders: readonly Neighbor[];
   /** Whether a neighbor was asked for it. */
@@ -74,7 +70,7 @@ export interface Expected {
 }
 
 /** A request to send to a neighbor. */
-export type Request = Pick<Missing, "origin" | "epoch"> & Pick<Source, "neighbor" | "seqs" | "tree" | "knownSince">;
+export type Request = EpochId & Pick<Source, "neighbor" | "seqs" | "tree" | "knownSince">;
 
 /** Whether a publisher will most likely send its messages from `seq` on by itself. `knownSince`: since when they lack. */
 export type IsComing = (id: MessageId, knownSince?: number) => boolean;
@@ -143,14 +139,7 @@ export class Fetch {
    * @param tree - the tree that should deliver them; {@link untreed} for none
    * @param forMs - how long to wait before asking for them
    */
-  add(
-    now: number,
-    neighbor: Neighbor,
-    { origin, epoch }: { readonly origin: PeerId; readonly epoch: number },
-    seqs: Ranges,
-    tree: PeerId,
-    forMs: number,
-  ): void {
+  add(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, seqs: Ranges, tree: PeerId, forMs: number): void {
     const key = epochKey({ origin, epoch });
     // A longer wait is one of overload. It goes on in steps, and ends with the overload.
     const dueAt = now + Math.min(forMs, overloadWaitMinMs);
@@ -197,7 +186,7 @@ export class Fetch {
   }
 
   /** A neighbor has told everything that it keeps of an epoch. Others are asked at once for the rest. */
-  told(now: number, neighbor: Neighbor, { origin, epoch }: Pick<Missing, "origin" | "epoch">, kept: Ranges): void {
+  told(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
     const missing = this.#missing.get(epochKey({ origin, epoch }));
     if (missing === undefined) return;
     this.#lose(now, missing, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);

@@ -14,7 +14,7 @@
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */
 
-import type { MessageId } from "../batch.js";
+import type { EpochId, MessageId } from "../batch.js";
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
@@ -63,8 +63,6 @@ export const patience = 4;
 /** Limit for epochs with settled numbers. Beyond it, a loss may be reported twice. */
 const settledMax = 20_000;
 
-type Epoch = Pick<EpochView, "origin" | "epoch">;
-
 /** Gives up one peer's missing messages. */
 export class Gaps {
   /** Whether this peer wants no past messages, and does not know yet where the past ends. Read-only outside. */
@@ -102,7 +100,7 @@ export class Gaps {
   }
 
   /** Asks all neighbors what they have of these epochs. What they offer is fetched. */
-  askAbout(epochs: readonly Epoch[]): void {
+  askAbout(epochs: readonly EpochId[]): void {
     const ids = [...new Set(epochs.map(({ origin }) => origin))];
     for (const neighbor of this.#io.neighbors) this.#ask(neighbor, ids);
   }
@@ -114,24 +112,24 @@ export class Gaps {
   }
 
   /** Numbers of an epoch that were reported or excused. */
-  settled(epoch: Epoch): Ranges {
+  settled(epoch: EpochId): Ranges {
     return this.#settled.get(epochKey(epoch)) ?? noRanges;
   }
 
   /** Reports a loss that only neighbors vouch for. The messages are still delivered if they arrive after all. */
-  report(now: number, epoch: Epoch, seqs: Ranges): void {
+  report(now: number, epoch: EpochId, seqs: Ranges): void {
     this.#emitUnsettled(now, epoch, seqs);
     this.excuse(epoch, seqs);
   }
 
   /** Reports that an epoch may have had more messages, and that nobody knows how many. */
-  reportUncounted(now: number, { origin, epoch }: Epoch): void {
+  reportUncounted(now: number, { origin, epoch }: EpochId): void {
     const last = lastOf(this.#history.seen(origin, epoch));
     this.#io.emit(now, { type: "gap", gap: gapOf(origin, epoch, last + 1, last) });
   }
 
   /** These numbers need no `gap` event from now on. */
-  excuse(epoch: Epoch, seqs: Ranges): void {
+  excuse(epoch: EpochId, seqs: Ranges): void {
     this.#settled.set(epochKey(epoch), union(this.settled(epoch), seqs));
     if (this.#settled.size > settledMax) this.#settled.delete(this.#settled.keys().next().value!);
   }
@@ -143,7 +141,7 @@ export class Gaps {
     if (id.seq <= lastOf(settled)) this.#settled.set(epochKey(id), subtract(settled, [id.seq, lastOf(settled)]));
   }
 
-  #emitUnsettled(now: number, { origin, epoch }: Epoch, seqs: Ranges): void {
+  #emitUnsettled(now: number, { origin, epoch }: EpochId, seqs: Ranges): void {
     const lost = subtract(seqs, this.settled({ origin, epoch }));
     for (let i = 0; i < lost.length; i += 2) {
       this.#io.emit(now, { type: "gap", gap: gapOf(origin, epoch, lost[i]!, lost[i + 1]!) });
@@ -208,7 +206,7 @@ export class Gaps {
   }
 
   /** Gives up these numbers of an epoch, and emits the events. */
-  giveUp(now: number, { origin, epoch }: Pick<EpochView, "origin" | "epoch">, holes: Ranges): void {
+  giveUp(now: number, { origin, epoch }: EpochId, holes: Ranges): void {
     for (let i = 0; i < holes.length; i += 2) {
       const first = holes[i]!;
       const last = holes[i + 1]!;

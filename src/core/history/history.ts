@@ -34,24 +34,16 @@ export interface Retained {
   readonly arrivedAt: number;
 }
 
-/** What is remembered of one epoch of an origin: one run of its process. */
-export interface EpochView {
-  readonly origin: PeerId;
-  readonly epoch: number;
-  /** When its last message arrived. */
-  readonly heardAt: number;
-  /** Since when it has had holes, if it has any. */
-  readonly holedAt: number;
-  /** Numbers that were seen or given up. The bounds change: copy them to keep them. */
-  readonly seen: SequenceRanges;
-  /** Numbers of the messages that are kept whole. */
-  readonly kept: SequenceRanges;
-}
+/** What other parts read of an epoch. */
+export type EpochView = Readonly<Pick<EpochLog, "origin" | "epoch" | "heardAt" | "holedAt" | "seen" | "kept">>;
 
-class EpochLog implements EpochView {
+/** What is remembered of one epoch of an origin: one run of its process. */
+class EpochLog {
   readonly origin: PeerId;
   readonly epoch: number;
+  /** Numbers that were seen or given up. The bounds change: copy them to keep them. */
   readonly seen = new SequenceRanges();
+  /** Numbers of the messages that are kept whole. */
   readonly kept = new SequenceRanges();
   /** The kept batches, ordered by number. */
   readonly batches: Kept[] = [];
@@ -59,7 +51,9 @@ class EpochLog implements EpochView {
   count = 0;
   /** The last batch, if it has stayed when it was the oldest in a full history. */
   spared: Kept | undefined = undefined;
+  /** When its last message arrived. */
   heardAt = 0;
+  /** Since when it has had holes, if it has any. */
   holedAt = 0;
   /** When a neighbor last got an announcement in place of a batch. */
   announcedAt = Number.NEGATIVE_INFINITY;
@@ -210,11 +204,6 @@ export class History {
     if (log !== undefined) return log.seen.bounds.slice();
     const end = this.#endOf(origin, epoch);
     return end > 0 ? [1, end] : [];
-  }
-
-  /** The numbers of an epoch that are kept whole. A copy. */
-  kept(origin: PeerId, epoch: number): Ranges {
-    return this.#find(origin, epoch)?.kept.bounds.slice() ?? [];
   }
 
   /** The last number before the first hole of an epoch; 0 for an unknown epoch. */

@@ -32,17 +32,12 @@ export class Inventory implements ComparedSet {
     this.#io = io;
   }
 
-  /** Sends a newcomer the whole list, which ends its past. */
-  tellPast(now: number, neighbor: Neighbor): void {
-    this.tell(now, neighbor, [], true, true);
-  }
-
   /** See {@link ComparedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
   versionsFor(): Versions {
     return this.#parts.gaps.isNew ? noVersions : this.#parts.history.versions;
   }
 
-  /** See {@link ComparedSet}. */
+  /** See {@link ComparedSet}. `mayEnd`: the whole list ends the past of a newcomer. */
   tell(
     _now: number,
     neighbor: Neighbor,

@@ -7,12 +7,12 @@
  * In a burst, more messages than the limit can arrive before one repair. So a young hole gets more room. The messages
  * behind it are then released in slices, which fit into the buffers of subscribers.
  */
-import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
+import { type Batch, type EpochId, lastOfBatch } from "../batch.js";
 import type { HistoryConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import type { Timer, Timers } from "../timers.js";
-import type { History } from "./history.js";
+import type { History, Retained } from "./history.js";
 import { reserveMs } from "./reserve.js";
 
 /** Callbacks of a {@link Sequencer}. */
@@ -20,17 +20,12 @@ export interface SequencerOwner {
   /** The batch's turn has come. */
   ordered(batch: Batch, arrivedAt: number): void;
   /** Too many messages wait. The owner must give up this hole, and then call {@link Sequencer.skipped}. */
-  giveUp(now: number, publisher: Pick<MessageId, "origin" | "epoch">, hole: Ranges): void;
+  giveUp(now: number, publisher: EpochId, hole: Ranges): void;
 }
 
-interface Held {
-  readonly batch: Batch;
-  readonly arrivedAt: number;
-}
+type Held = Pick<Retained, "batch" | "arrivedAt">;
 
-interface Waiting {
-  readonly origin: PeerId;
-  readonly epoch: number;
+interface Waiting extends EpochId {
   readonly held: Map<number, Held>;
   lowest: number;
   /** When the wait began, or a message last arrived in its turn. */
@@ -97,7 +92,7 @@ export class Sequencer {
   }
 
   /** Whether a message with this number or a lower one still waits. */
-  holdsUpTo(epoch: Pick<MessageId, "origin" | "epoch">, seq: number): boolean {
+  holdsUpTo(epoch: EpochId, seq: number): boolean {
     return this.size > 0 && (this.#waiting.get(epochKey(epoch))?.lowest ?? Number.POSITIVE_INFINITY) <= seq;
   }
 
@@ -110,11 +105,8 @@ export class Sequencer {
 
   #hold(now: number, known: Waiting | undefined, held: Held): void {
     const { origin, epoch } = held.batch;
-    let waiting = known;
-    if (waiting === undefined) {
-      waiting = { origin, epoch, held: new Map(), lowest: Number.POSITIVE_INFINITY, movedAt: now };
-      this.#waiting.set(epochKey({ origin, epoch }), waiting);
-    }
+    const waiting = known ?? { origin, epoch, held: new Map(), lowest: Number.POSITIVE_INFINITY, movedAt: now };
+    if (known === undefined) this.#waiting.set(epochKey(waiting), waiting);
     this.#put(waiting, held);
     this.#makeRoom(now);
   }

@@ -5,7 +5,6 @@
  * Each step has a deadline. After a stop, a process sees its timers before its sockets. Answers may then wait unread,
  * so a late timer gives all conversations a little more time.
  */
-
 import type { Address } from "../address.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, PeerId } from "../identity.js";
@@ -64,10 +63,6 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
   on(link: LinkId): One | undefined {
     return this.all.find(({ links }) => links.includes(link));
-  }
-
-  owns(link: LinkId): boolean {
-    return this.on(link) !== undefined;
   }
 
   /** Says hello on a link that was dialed. */
@@ -215,13 +210,13 @@ export type HelloFailure = "mismatched" | "self" | "seed";
 
 /** All links between peers that are not neighbors yet, or no longer. */
 export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
-  readonly #onFailed: Handshakes["failed"];
+  protected readonly failed: (now: number, handshake: Handshake, reason: DownReason | HelloFailure) => void;
   /** Limits dials to contacts named by others, who may have invented them. Even many new peers at once need fewer. */
   readonly #searches = new Budget(10, 100);
 
   constructor(self: HelloSelf, io: PartIo<never>, onFailed: Handshakes["failed"] = () => {}) {
     super("expire-handshakes", timeoutMs, self, io);
-    this.#onFailed = onFailed;
+    this.failed = onFailed;
   }
 
   /** Outgoing handshakes that may make a peer a neighbor: the one with this id, or any. */
@@ -285,9 +280,5 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
   /** After its hello, the other side may have sent a window of direct messages, and would send all again. */
   protected override isExtensible({ state }: Handshake): boolean {
     return state !== "parting";
-  }
-
-  protected failed(now: number, handshake: Handshake, reason: DownReason | HelloFailure): void {
-    this.#onFailed(now, handshake, reason);
   }
 }

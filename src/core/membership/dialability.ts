@@ -11,8 +11,8 @@ import { backoffMs } from "../backoff.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Contact, isCapable, type Neighbor } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
-import type { StandingLink, StandingLinks } from "../links/standing-links.js";
-import type { LocalHealth } from "../local-health.js";
+import type { RequestedDialsSources } from "../links/requested-dials.js";
+import type { StandingLink } from "../links/standing-links.js";
 import type { Members } from "../members.js";
 import { type DialOutcome, type DialReport, type Message, relayCapability } from "../message.js";
 import { Budget } from "../pace.js";
@@ -28,10 +28,8 @@ export type DialabilityEvent =
   | { readonly type: "undialable"; readonly address: Address; readonly message: string };
 
 /** What the tests need of the other parts. */
-export interface DialabilitySources {
-  readonly links: StandingLinks;
+export interface DialabilitySources extends Pick<RequestedDialsSources, "links" | "health"> {
   readonly members: Pick<Members, "get" | "isPresent">;
-  readonly health: LocalHealth;
   /** A relay of this peer, to replace a witness that is gone. */
   anyRelay(): Contact | undefined;
 }

@@ -19,6 +19,7 @@ import { type Handshake, Handshakes, type HelloFailure, type HelloSelf } from ".
 import { type Direct, type Hello, type Message, type Receipt, topicsCapability } from "../message.js";
 import { Budget, Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
+import type { PeerEventOf } from "../peer-events.js";
 import { jittered, nearly, sample } from "../random.js";
 import type { Timer } from "../timers.js";
 import { Reconnect, type ReconnectQuestions } from "./reconnect.js";
@@ -98,7 +99,7 @@ export type OverlayEvent =
       readonly message: Direct | Receipt;
     }
   /** A peer that is not a neighbor sent an unexpected message. Its link is closed. */
-  | { readonly type: "turned-away"; readonly address: Address; readonly said: Message["type"] };
+  | PeerEventOf<"turned-away">;
 
 /** Questions of the overlay to other parts. */
 export interface OverlayQuestions extends ReconnectQuestions {
@@ -336,7 +337,8 @@ export class Overlay {
     else if (state === "asked" && this.#takesAnswer(now, handshake, message)) return;
     else if (state !== "greeted" || !this.#takesRequest(now, handshake, message)) {
       this.#handshakes.fail(now, handshake, "garbage");
-      this.#io.emit(now, { type: "turned-away", address: handshake.address, said: message.type });
+      const text = `unexpected message: ${message.type}`;
+      this.#io.emit(now, { type: "turned-away", remote: handshake.address, reason: "misbehaved", message: text });
     }
   }
 

@@ -40,12 +40,7 @@ const leaseMaxMs = 3_600_000;
 /** Events of the registrations. */
 export type RegistrationEvent =
   /** A seed has registered this peer, or renewed its lease. It names other peers. */
-  | {
-      readonly type: "registered";
-      readonly seed: Address;
-      readonly contacts: readonly Contact[];
-      readonly classic: readonly Address[];
-    }
+  | ({ readonly seed: Address } & Pick<Registered, "type" | "contacts" | "classic">)
   /**
    * A seed has not registered this peer, and is asked again after `retryInMs`. `failure` is the end of a sentence about
    * the seed: "does not answer".

@@ -34,6 +34,7 @@ export class Views {
   readonly neighbors: Neighbor[] = [];
   /** In no order. Read-only outside. */
   readonly passive: Contact[] = [];
+  readonly neighborsMax: number;
   readonly #self: Contact;
   readonly #config: OverlayConfig;
   readonly #random: Random;
@@ -52,11 +53,8 @@ export class Views {
     this.#isUndialable = isUndialable;
     this.#self = self;
     this.#config = config;
+    this.neighborsMax = config.activeViewMax;
     this.#random = random;
-  }
-
-  get neighborsMax(): number {
-    return this.#config.activeViewMax;
   }
 
   get isFull(): boolean {

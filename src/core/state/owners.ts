@@ -1,5 +1,6 @@
 /** The processes that own presence entries. An entry is shown while its owner is present, and ends with its owner. */
 
+import type { EpochId } from "../batch.js";
 import type { PeerId } from "../identity.js";
 import type { Members } from "../members.js";
 import type { Entry } from "../message.js";
@@ -8,10 +9,8 @@ import { costs, type Job, type Slices } from "../slices.js";
 import { type Held, isPresent, rosterMap } from "./entry.js";
 import { isStruckOff } from "./roster.js";
 
-type Process = Pick<Entry, "origin" | "epoch">;
-
 /** One process, and its presence entries. */
-export interface Owner extends Process {
+export interface Owner extends EpochId {
   readonly helds: Set<Held>;
   /** By prefix. */
   readonly rosters: Map<string, Entry>;
@@ -56,12 +55,12 @@ export class Owners {
     return this.#reviewed.size === 0 && this.#all().every(({ unknownSince }) => unknownSince === undefined);
   }
 
-  of({ origin, epoch }: Process): Owner | undefined {
+  of({ origin, epoch }: EpochId): Owner | undefined {
     return this.#byId.get(origin)?.find((owner) => owner.epoch === epoch);
   }
 
   /** Whether the directory has the record of this process. */
-  isKnown({ origin, epoch }: Process): boolean {
+  isKnown({ origin, epoch }: EpochId): boolean {
     return this.#sources.members.get(origin)?.epoch === epoch;
   }
 
@@ -116,7 +115,7 @@ export class Owners {
     return [...this.#byId.values()].flat();
   }
 
-  #begin(now: number, { origin, epoch }: Process): Owner {
+  #begin(now: number, { origin, epoch }: EpochId): Owner {
     const owner: Owner = {
       origin,
       epoch,
@@ -140,7 +139,7 @@ export class Owners {
     owner.unknownSince = this.isKnown(owner) ? undefined : (owner.unknownSince ?? now);
   }
 
-  #hasEnded({ origin, epoch }: Process): boolean {
+  #hasEnded({ origin, epoch }: EpochId): boolean {
     const record = this.#sources.members.get(origin);
     return record !== undefined && (record.epoch > epoch || (record.epoch === epoch && record.hasLeft));
   }

@@ -5,7 +5,7 @@
  *   writer knew, whatever the machines' clocks say.
  * - **Presence**: one value per key and peer. It ends with the process of that peer.
  */
-import type { PeerId } from "../identity.js";
+import type { EpochId } from "../batch.js";
 import type { Entry } from "../message.js";
 import { canBeOutdone, type PeerState } from "../record.js";
 import type { Signatures } from "../signatures.js";
@@ -27,9 +27,7 @@ export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "valu
 export type Cause = "write" | "kept" | Arrival;
 
 /** What a replica needs of the rest of the peer. */
-export interface ReplicaSources extends Pick<OwnerSources, "members" | "peer"> {
-  readonly origin: PeerId;
-  readonly epoch: number;
+export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | "peer"> {
   readonly signatures: Signatures;
   readonly slices: Slices;
   /** The time of the machine's clock. Unlike `now`, it goes back when a wrong clock is corrected. */

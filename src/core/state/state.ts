@@ -27,7 +27,7 @@ import type { StoreLimit } from "./store.js";
 export type StateEvent =
   | PeerEventOf<"entry" | "state-known">
   /** A neighbor that should have checked an entry has passed on a forged one. */
-  | { readonly type: "forged-entry"; readonly neighbor: Neighbor };
+  | { readonly type: "misbehaved"; readonly neighbor: Neighbor };
 
 /** What the shared state needs of the rest of the peer. */
 export interface StateSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
@@ -334,7 +334,7 @@ export class SharedState implements ComparedSet {
     const verdict = this.#sources.signatures.judge(arrival.entry);
     if (verdict === "believed") this.replica.take(now, arrival, held, "valid");
     else if (verdict === "forged" && this.#feeds.get(arrival.from)?.isLegacy) {
-      this.#io.emit(now, { type: "forged-entry", neighbor: arrival.from });
+      this.#io.emit(now, { type: "misbehaved", neighbor: arrival.from });
     }
   }
 

@@ -29,7 +29,6 @@ export type DispatchEvent = { readonly type: "reader-confirmed"; readonly batch:
 export class Dispatch {
   readonly #sessions: Sessions;
   readonly #uplink: Uplink;
-  readonly #neighborsMax: number;
   readonly #io: PartIo<DispatchEvent>;
   readonly #holdTimer: Timer;
   readonly #askTimer: Timer;
@@ -42,11 +41,9 @@ export class Dispatch {
   /** The reader that sent the last awaited ack: it is alive and quick. */
   #quickest: BroadcastLane | undefined;
 
-  /** @param neighborsMax - the most copies that a publisher sends on a tree */
-  constructor(sessions: Sessions, uplink: Uplink, neighborsMax: number, io: PartIo<DispatchEvent>) {
+  constructor(sessions: Sessions, uplink: Uplink, io: PartIo<DispatchEvent>) {
     this.#sessions = sessions;
     this.#uplink = uplink;
-    this.#neighborsMax = neighborsMax;
     this.#io = io;
     this.#holdTimer = io.timers.add("write-held", (now) => this.writeHeld(now));
     this.#askTimer = io.timers.add("ask-all-readers", (now) => this.askAll(now));
@@ -191,7 +188,7 @@ export class Dispatch {
     for (const parcel of this.#awaited) parcel.asked = undefined;
     this.#awaited.clear();
     this.writeHeld(now);
-    let left = isUrgent ? Number.POSITIVE_INFINITY : this.#neighborsMax;
+    let left = isUrgent ? Number.POSITIVE_INFINITY : this.#uplink.neighborsMax;
     for (const { broadcast, reach } of others) if (left > 0 && broadcast.askForAck() && reach === "fine") left--;
   }
 

@@ -4,7 +4,6 @@
  * each peer a signature check for each batch.
  */
 import type { Keepalive } from "../links/keepalive.js";
-import type { PartIo } from "../part.js";
 import { jittered } from "../random.js";
 import type { Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timers.js";
@@ -29,21 +28,15 @@ const buildMs = 20_000;
 /** The dials of one publisher that nothing waits for. */
 export class LinkBuilder {
   readonly #sessions: Sessions;
-  readonly #io: Pick<PartIo<never>, "timers" | "random">;
   readonly #timer: Timer;
   readonly #keepalive: Pick<Keepalive, "queueingDelayMs">;
   #until = -never;
   #firstLookAt = never;
 
-  constructor(
-    sessions: Sessions,
-    keepalive: Pick<Keepalive, "queueingDelayMs">,
-    io: Pick<PartIo<never>, "timers" | "random">,
-  ) {
+  constructor(sessions: Sessions, keepalive: Pick<Keepalive, "queueingDelayMs">) {
     this.#keepalive = keepalive;
     this.#sessions = sessions;
-    this.#io = io;
-    this.#timer = io.timers.add("build-links", (now) => this.#dialNext(now));
+    this.#timer = sessions.context.io.timers.add("build-links", (now) => this.#dialNext(now));
   }
 
   /** A batch has taken a tree to some readers, for lack of links. */
@@ -55,21 +48,22 @@ export class LinkBuilder {
   #dialNext(now: number): void {
     if (now > this.#until) return;
     this.#firstLookAt = Math.min(this.#firstLookAt, now);
-    const { table, dialer } = this.#sessions;
+    const { table, dialer, context } = this.#sessions;
     const all = table.present(now);
     const unlinked = all.filter((one) => !dialer.isLinked(now, one));
     if (unlinked.length === 0) return;
     const firstAt = now + (now < this.#firstLookAt + newcomerMs ? 0 : newcomerMs);
-    for (const one of unlinked) one.buildAt ??= firstAt + this.#io.random.below(acceptPauseMs * all.length);
+    for (const one of unlinked) one.buildAt ??= firstAt + context.io.random.below(acceptPauseMs * all.length);
     const next = unlinked.find((one) => now >= one.buildAt! && dialer.mayBuild(now, one));
     // A slow handshake is waited for. More of them would only make it slower.
-    const isQueueing = this.#io.timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs;
+    const isQueueing = context.io.timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs;
     const hasRoom = !dialer.isDialing && !isQueueing;
     if (next !== undefined && hasRoom) dialer.build(now, next);
     this.#pause(now);
   }
 
   #pause(now: number): void {
-    this.#timer.set(now + jittered(this.#io.random, pausePerReaderMs * this.#sessions.table.present(now).length));
+    const { table, context } = this.#sessions;
+    this.#timer.set(now + jittered(context.io.random, pausePerReaderMs * table.present(now).length));
   }
 }

@@ -91,8 +91,8 @@ export class StraightWay {
     this.#table = sessions.table;
     this.#io = io;
     this.uplink = new Uplink(config.overlay.activeViewMax);
-    this.dispatch = new Dispatch(sessions, this.uplink, config.overlay.activeViewMax, io);
-    this.#builder = new LinkBuilder(sessions, sources.keepalive, io);
+    this.dispatch = new Dispatch(sessions, this.uplink, io);
+    this.#builder = new LinkBuilder(sessions, sources.keepalive);
     this.rounds = new InterestRounds(sessions);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
     sessions.context.observer = {

@@ -45,7 +45,8 @@ interface Relief {
 
 /** The uplink of one publisher. */
 export class Uplink {
-  readonly #neighborsMax: number;
+  /** The most copies that a publisher sends on a tree. */
+  readonly neighborsMax: number;
   /** Since when receipts are tardy, and the bytes of all copies that they have confirmed. */
   #tardy: { readonly since: number; bytes: number } | undefined;
   #relief: Relief | undefined;
@@ -61,7 +62,7 @@ export class Uplink {
   #movedAt = Number.NEGATIVE_INFINITY;
 
   constructor(neighborsMax: number) {
-    this.#neighborsMax = neighborsMax;
+    this.neighborsMax = neighborsMax;
   }
 
   /** Whether a copy of this size may go out to each reader. */
@@ -70,7 +71,7 @@ export class Uplink {
     // Receipts never come from readers that have died.
     if (now - this.#sentAt > reliefMs) this.#carriedBytes = this.#sentBytes;
     const trustedBytes = Math.max(trustedMinBytes, trustFactor * this.#provenBytes);
-    if (readers > this.#neighborsMax && this.#sentBytes - this.#carriedBytes > trustedBytes) return false;
+    if (readers > this.neighborsMax && this.#sentBytes - this.#carriedBytes > trustedBytes) return false;
     const relief = this.#relief;
     if (relief === undefined) return true;
     if (now >= Math.min(relief.until, relief.since + reliefMaxMs)) {
@@ -135,7 +136,7 @@ export class Uplink {
       this.#tardy = { since: now, bytes: 0 };
     const forMs = now - this.#tardy.since;
     const isNarrow = forMs >= measureMs && this.#tardy.bytes < forMs * narrowBytesPerMs;
-    if (!isNarrow && readers <= 2 * this.#neighborsMax) return;
+    if (!isNarrow && readers <= 2 * this.neighborsMax) return;
     const bytesPerMs = isNarrow ? this.#tardy.bytes / forMs : (this.#relief?.bytesPerMs ?? Number.POSITIVE_INFINITY);
     this.#relief = {
       since: now,

@@ -43,7 +43,7 @@ export interface PollSources {
   writeChanges(now: number): void;
   /** A peer drains. @returns a function that says whether the direct messages sent to it so far have arrived */
   flushTo(now: number, id: PeerId): () => boolean;
-  isTransferringWith(id: PeerId): boolean;
+  readonly links: { isTransferringWith(id: PeerId): boolean };
   /** The time in which gossip reaches all peers, if none is stopped. */
   spreadMs(): number;
   /** How long a peer may hold a change back, unless a poll asks for it. */
@@ -207,11 +207,11 @@ export class Polls {
    * waits for a suspect whose data still arrives: a full uplink may be why others suspect it.
    */
   #awaitsAny(kind: PollKind, ids: Iterable<PeerId>): boolean {
-    const { members, isTarget, isTransferringWith } = this.#sources;
+    const { members, isTarget, links } = this.#sources;
     const awaitsSuspects = kind === "write" && this.#io.neighbors.length > 0;
     for (const id of ids) {
       if (!isTarget(id)) continue;
-      if (awaitsSuspects || members.statusOf(id) === "alive" || (kind === "drain" && isTransferringWith(id)))
+      if (awaitsSuspects || members.statusOf(id) === "alive" || (kind === "drain" && links.isTransferringWith(id)))
         return true;
     }
     return false;

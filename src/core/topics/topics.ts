@@ -9,6 +9,7 @@ import type { DirectoryConfig } from "../config.js";
 import type { Directory } from "../directory/directory.js";
 import { isObserver } from "../directory/observer.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
+import type { LocalHealth } from "../local-health.js";
 import {
   type PollKind,
   type TopicEntry,
@@ -36,11 +37,11 @@ export type TopicsEvent =
   | { readonly type: "mixed-changed" };
 
 /** What the table needs of the other parts. */
-export interface TopicsSources extends Pick<PollSources, "flushTo" | "isTransferringWith"> {
+export interface TopicsSources extends Pick<PollSources, "flushTo" | "links"> {
   readonly directory: Pick<Directory, "table" | "news">;
   /** Round trips to the neighbors. */
   readonly pace: Pace;
-  patience(): number;
+  readonly health: LocalHealth;
   isDirectoryKnown(): boolean;
 }
 
@@ -103,14 +104,13 @@ export class Topics implements ComparedSet {
     });
     this.#polls = new Polls(
       {
+        ...sources,
         members: this.#members,
         table: this.#table,
         feed: this.#feed,
         ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
         isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
         writeChanges: (now) => this.#write(now),
-        flushTo: sources.flushTo,
-        isTransferringWith: sources.isTransferringWith,
         spreadMs: () => this.#spreadMs,
         pauseMs: () => this.#pauseMs,
       },
@@ -283,9 +283,9 @@ export class Topics implements ComparedSet {
 
   /** Each hop takes half a round trip, and a flood among peers with five neighbors has some log₂(n) / 2 + 1 hops. */
   get #spreadMs(): number {
-    const { pace, patience } = this.#sources;
+    const { pace, health } = this.#sources;
     const hops = Math.ceil(Math.log2(this.#members.present) / 2) + 1;
-    return pace.atLeast(spreadMinMs, hops) * patience();
+    return pace.atLeast(spreadMinMs, hops) * health.patience;
   }
 
   #heard(now: number, neighbor: Neighbor, head: TopicHead): void {

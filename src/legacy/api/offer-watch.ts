@@ -3,9 +3,9 @@
  * caller keeps one question open at every peer. `own-offers.ts` answers it at the next change.
  */
 
+import type { CallContext } from "../../api/calls/context.js";
 import { contentOf, isOfferList, type OfferList, readControl } from "../../api/calls/control.js";
-import type { Asked, Requests } from "../../api/requests.js";
-import type { Schedule } from "../../api/schedule.js";
+import type { Asked } from "../../api/requests.js";
 import type { PeerId } from "../../core/identity.js";
 import type { TopicEntry } from "../../core/message.js";
 import { exact, TopicSet } from "../../core/topics/topic-set.js";
@@ -16,9 +16,7 @@ const againMs = 1_000;
 const checkMaxMs = 250;
 
 /** What a watch needs of its peer. */
-export interface WatchSources {
-  readonly schedule: Schedule;
-  readonly requests: Requests;
+interface WatchSources extends Pick<CallContext, "schedule" | "requests"> {
   /** The offers have changed, or the next question is due. The core may call this. */
   outdate(): void;
 }

@@ -15,7 +15,7 @@ const signed = { signatures: markedSignatures };
 describe("a forged entry", () => {
   test.each([
     ["this release, which may not have checked it, stays", current, []],
-    ["0.2, which checks all, is blamed", legacy, [{ type: "forged-entry", neighbor: legacy }]],
+    ["0.2, which checks all, is blamed", legacy, [{ type: "misbehaved", neighbor: legacy }]],
   ])("is neither kept nor passed on; a neighbor of %s", (_what, from, blamed) => {
     const { hear, pass, keys, events, sentTo } = stateScene([current, legacy], signed);
     hear(from, [entryOf("forged", { proof: badProof }), entryOf("true", { proof: goodProof })]);
@@ -23,7 +23,7 @@ describe("a forged entry", () => {
     pass(100);
     expect(keys()).toEqual(["true"]);
     expect([...sentTo(current), ...sentTo(legacy)]).toMatchObject([{ key: "true" }]);
-    expect(events.filter(({ type }) => type === "forged-entry")).toEqual(blamed);
+    expect(events.filter(({ type }) => type === "misbehaved")).toEqual(blamed);
   });
 
   test("in its sender's own name does not reach 0.2, which would hang up", () => {
