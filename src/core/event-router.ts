@@ -14,6 +14,7 @@ import type { DropReason } from "./membership/overlay.js";
 import { failures } from "./membership/registration.js";
 import { smallNetworkMax } from "./pace.js";
 import type { PartEvent, PeerParts } from "./peer-parts.js";
+import type { PeerRecord } from "./record.js";
 import { relaysOf, relaysTag } from "./undialable.js";
 
 type EventOf<Type extends PartEvent["type"]> = Extract<PartEvent, { type: Type }>;
@@ -249,7 +250,7 @@ export class EventRouter {
         this.#died(now, event);
         break;
       case "returned":
-        parts.flapDamping.returned(now, event.neighbor, event.record, event.wasUnresponsive);
+        parts.flapDamping.returned(now, event.neighbor, event.record, this.#wasUnresponsive(event.record));
         break;
       case "believed":
         parts.directory.accept(now, event.record, event.neighbor);
@@ -261,7 +262,10 @@ export class EventRouter {
       case "renewed":
         parts.watermarks.absence.heardOf(event.record.id, event.record.epoch);
         parts.suspicion.renewed(now, event.record, event.hasRestarted);
-        if (event.hasRestarted) parts.straight.moved(now);
+        if (event.hasRestarted) {
+          parts.straight.moved(now);
+          parts.flapDamping.restarted(event.record.id);
+        }
         parts.state.moved(now, event.record.id);
         this.#findWay(now, event);
         parts.sessions.resume(now, event.record);
@@ -447,7 +451,7 @@ export class EventRouter {
     const parts = this.#parts;
     const { id } = record;
     parts.directory.table.bury(now, record, accusations);
-    parts.flapDamping.died(now, id, accusations.some(saysUnresponsive));
+    parts.flapDamping.died(now, id, this.#wasUnresponsive(record));
     // Only peers that noticed the death themselves report it to the seeds.
     if (accusations.some(({ accuser }) => accuser === parts.self.contact.id)) {
       parts.classic.reportDeath(now, record.address);
@@ -456,6 +460,13 @@ export class EventRouter {
     const neighbor = parts.neighbors.find(({ contact }) => contact.id === id);
     if (neighbor !== undefined && parts.keepalive.isUnresponsive(now, neighbor))
       parts.suspicion.accuse(now, record, "unresponsive");
+  }
+
+  /** Of a dead peer that was allowed to pause, that evidence says only that its machine could not be reached. */
+  #wasUnresponsive(record: PeerRecord): boolean {
+    const { directory, suspicion } = this.#parts;
+    const mayPause = suspicion.maxPauseMsOf(directory.table.sinceOf(record), record) > 0;
+    return !mayPause && directory.table.accusationsOf(record.id).some(saysUnresponsive);
   }
 
   /** The directory has changed, or differs from that of another peer. */

@@ -124,3 +124,15 @@ seededRuns("a newcomer to a large network may pause in its first half minute, an
     network.thaw(newcomer);
   }
 });
+
+seededRuns("a peer that may pause is back soon after each of three partitions", 4, async (randomSeed) => {
+  const { network, busy, statuses } = await started(randomSeed, 4);
+  for (let count = 0; count < 3; count++) {
+    network.partition([busy]);
+    await network.advance(8_000);
+    expect(statuses()).toEqual(["dead"]);
+    network.heal();
+    await network.advance(15_000);
+    expect(statuses()).toEqual(["alive"]);
+  }
+});

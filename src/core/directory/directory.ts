@@ -9,7 +9,7 @@
 
 import type { Address } from "../address.js";
 import type { PeerConfig } from "../config.js";
-import { accusersMax, isAbout, outweighs, type SuspicionEvent, saysUnresponsive } from "../failure/suspicion.js";
+import { accusersMax, isAbout, outweighs, type SuspicionEvent } from "../failure/suspicion.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import type { News } from "../message.js";
 import type { Stillness } from "../pace.js";
@@ -40,13 +40,8 @@ export type DirectoryEvent =
   | { readonly type: "accused-by"; readonly accuser: PeerRecord }
   /** A neighbor has passed on an accusation of one peer by another. */
   | { readonly type: "heard-accusation"; readonly accusation: Accusation; readonly from: Neighbor }
-  /** A neighbor that was declared dead says that it is alive. `wasUnresponsive`: an accuser found it unresponsive. */
-  | {
-      readonly type: "returned";
-      readonly neighbor: Neighbor;
-      readonly record: PeerRecord;
-      readonly wasUnresponsive: boolean;
-    }
+  /** A neighbor that was declared dead says that it is alive. */
+  | { readonly type: "returned"; readonly neighbor: Neighbor; readonly record: PeerRecord }
   /** What this peer knows of others is too old to be trusted. */
   | { readonly type: "distrusted" };
 
@@ -245,8 +240,7 @@ export class Directory implements ComparedSet {
     if (!this.#isSaid(record)) return;
     if (this.#isBack(record)) {
       if (isItself) {
-        const wasUnresponsive = this.table.accusationsOf(id).some(saysUnresponsive);
-        this.#io.emit(now, { type: "returned", neighbor, record, wasUnresponsive });
+        this.#io.emit(now, { type: "returned", neighbor, record });
         return;
       }
       // A neighbor that counts as dead itself can't bring others back.

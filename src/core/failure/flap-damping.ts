@@ -80,6 +80,11 @@ export class FlapDamping {
     setRecent(this.#deaths, id, { count, at: now, wasUnresponsive: isFlapping }, deathsMax);
   }
 
+  /** The deaths of earlier processes say nothing about the path to this one. */
+  restarted(id: PeerId): void {
+    this.#deaths.delete(id);
+  }
+
   /**
    * A neighbor that was declared dead says that it is alive. If this peer only heard of the death, it does not know the
    * number of deaths. It then assumes two for an unresponsive neighbor, one for others.

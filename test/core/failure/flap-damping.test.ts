@@ -128,3 +128,12 @@ describe("a peer that was taken for dead", () => {
     expect(probed).toHaveLength(scoreNeeded);
   });
 });
+
+test("the death of an earlier process does not prolong the probation", () => {
+  const { damping, ...peer } = scene();
+  damping.died(0, id, false);
+  damping.restarted(id);
+  damping.died(0, id, true);
+  damping.returned(0, neighbor, record, true);
+  expect(peer.answerUntilBelieved()).toBeLessThan(flapDampingMs);
+});
