@@ -42,7 +42,13 @@ export class Followers {
   add(key: string, isWanted: Follower["isWanted"], listener: Follower["listener"]): () => void {
     const follower: Follower = { key, isWanted, listener, owner: null };
     this.#all.add(follower);
-    this.#tell(follower, this.#sources.candidates());
+    try {
+      this.#tell(follower, this.#sources.candidates());
+    } catch (error) {
+      // The caller gets no function that would end it.
+      this.#all.delete(follower);
+      throw error;
+    }
     return () => void this.#all.delete(follower);
   }
 

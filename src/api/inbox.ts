@@ -65,7 +65,7 @@ const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
 
 /** @throws HearsayError `bad-option` for an unknown event: its listener would never be called */
 export function checkEvent(type: string): void {
-  if (type in eventNames) return;
+  if (Object.hasOwn(eventNames, type)) return;
   const hint =
     type === "message"
       ? "messages come from subscribe(topic) or listen(topic, handler)"

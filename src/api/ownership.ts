@@ -13,6 +13,7 @@ const nobody = "0".repeat(32) as PeerId;
 
 /** The owner of a key among these peers. Undefined if there are none, or only observers. */
 export function ownerOf<State extends PeerState>(key: string, peers: readonly State[]): State | undefined {
+  // This skips a last unit for each surrogate pair. It stays so, because peers of all releases must name one owner.
   const units = Array.from(key, (_, index) => key.charCodeAt(index));
   const { lower, upper } = hashOf(nobody, key.length, units);
   let owner: State | undefined;

@@ -350,6 +350,7 @@ test("what would be passed over in silence is an error that says what to write",
   expect(wrong(() => peer.on("message" as never, () => {}))).toBe(
     "there is no event message; messages come from subscribe(topic) or listen(topic, handler)",
   );
+  expect(wrong(() => peer.on("toString" as never, () => {}))).toMatch(/^there is no event toString; /);
   expect(wrong(() => peer.on("exit" as never, () => {}))).toMatch(/^there is no event exit; there are join, /);
   return expect(peer.publish("news", "x", { allowalone: true } as never)).rejects.toMatchObject({ code: "bad-option" });
 });

@@ -210,3 +210,16 @@ test.each([
   await network.advance(5_000);
   expect(claimed).toEqual(new Set(keys.filter((key) => !elders.has(network.peers[0]!.owner(key)!.id))));
 });
+
+test("a follower whose first call throws is not called again", async () => {
+  const { network, web } = await scene();
+  let calls = 0;
+  const where = () => {
+    calls++;
+    throw new Error("no filter");
+  };
+  expect(() => web.follow("key", () => {}, { where })).toThrow("no filter");
+  network.addPeer();
+  await network.advance(3_000);
+  expect(calls).toBe(1);
+});

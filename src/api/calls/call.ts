@@ -104,7 +104,7 @@ export abstract class Call<Result> implements Asked {
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
     this.sources.requests.forget(this.token);
-    if (!provider.isMute) this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call });
+    if (!provider.isLegacy) this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call });
   }
 
   /** Starts the time limit. The signal must not have fired yet. */

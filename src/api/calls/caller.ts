@@ -91,12 +91,12 @@ export class Caller {
   begin(topic: string, payload: Payload, options: RequestOptions): Promise<Answer | AnswerStream> {
     const { key, retry = false, where, timeoutMs = defaultTimeoutMs } = options;
     if (key !== undefined && typeof key !== "string") throw new HearsayError("bad-option", "key must be a string");
-    const call = this.#checked(topic, payload, options, timeoutMs);
-    const request = Object.assign(call, {
+    const how = {
       key,
       retry: choice("retry", retry, [true, false]),
       isWanted: where === undefined ? undefined : isWanted(where),
-    });
+    };
+    const request = Object.assign(this.#checked(topic, payload, options, timeoutMs), how);
     return new Request(request, this.#sources).promise;
   }
 
@@ -149,8 +149,9 @@ export class Caller {
     const note = { ...noteOf(options, this.#sources.schedule.clockMs), call: ++this.#lastCall };
     const bytes = this.#copies.copy(payload);
     if (signal?.aborted) throw abortError(signal);
+    const call = { topic, payload: bytes, note, timeoutMs: timeLimit(timeoutMs), signal };
     this.#sources.counts.of(topic).requested++;
-    return { topic, payload: bytes, note, timeoutMs: timeLimit(timeoutMs), signal };
+    return call;
   }
 
   #goOn(): void {

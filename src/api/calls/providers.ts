@@ -33,20 +33,20 @@ export class Provider {
   offers: Offers | undefined;
   /** Only in a mixed network. */
   watch: OfferWatch | undefined;
-  /** Topics that it has refused while it {@link isMute}. */
+  /** Topics that it has refused while it {@link isLegacy}. */
   readonly refused = new Set<string>();
 
   constructor(peer: NativePeerState) {
     this.peer = peer;
   }
 
-  /** See {@link OfferWatch.isMute}. */
-  get isMute(): boolean {
-    return this.watch?.isMute === true;
+  /** See {@link OfferWatch.isLegacy}. */
+  get isLegacy(): boolean {
+    return this.watch?.isLegacy === true;
   }
 
   answers(topic: string): boolean {
-    return this.isMute || (this.offers?.match("answers", topic) ?? 0) > 0;
+    return this.isLegacy || (this.offers?.match("answers", topic) ?? 0) > 0;
   }
 
   /** How many jobs of a topic it does at a time; 0 if it has no worker. */
@@ -132,7 +132,7 @@ export class Providers {
     this.#byId.delete(id);
     this.#outdated = "peers";
     this.#replaced.push(provider);
-    if (provider.wasCalled && !provider.isMute) setRecent(this.#abandoned, id, epoch, topicsMax);
+    if (provider.wasCalled && !provider.isLegacy) setRecent(this.#abandoned, id, epoch, topicsMax);
   }
 
   /** Those that may answer a topic. */
@@ -146,9 +146,9 @@ export class Providers {
   }
 
   /** A provider has no responder for a topic. */
-  refused({ isMute, refused }: Provider, topic: string): void {
+  refused({ isLegacy, refused }: Provider, topic: string): void {
     if (refused.size >= topicsMax) refused.clear();
-    if (isMute) refused.add(topic);
+    if (isLegacy) refused.add(topic);
   }
 
   /** Calls back when the offers have come that were made before this call, or when {@link isAwaiting} covers them. */

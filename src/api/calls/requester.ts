@@ -113,7 +113,7 @@ export class Request extends Call<Answer | AnswerStream> {
     if (note?.detail !== undefined) provider.failures.succeeded(topic);
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
     // What has expired, or could not be delivered, may be the first piece of a stream that now waits for its reader.
-    if (note?.state === "piece" || (reason === "failed" && note === undefined && !provider.isMute)) {
+    if (note?.state === "piece" || (reason === "failed" && note === undefined && !provider.isLegacy)) {
       schedule.soon(() => this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call }));
     }
     const hasNotBegun = reason === "no-handler" || reason === "busy";
@@ -132,7 +132,7 @@ export class Request extends Call<Answer | AnswerStream> {
   /** A request that still waits for its link moves to a responder that has one, like gRPC's transparent retry. */
   #watchHandshake(provider: Provider): void {
     const { schedule, providers } = this.sources;
-    if (providers.responders(this.request.topic).length < 2 || provider.isMute || this.#isLinked(provider)) return;
+    if (providers.responders(this.request.topic).length < 2 || provider.isLegacy || this.#isLinked(provider)) return;
     schedule.after(handshakeMaxMs, () => {
       if (this.provider !== provider) return;
       try {

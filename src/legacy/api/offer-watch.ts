@@ -26,7 +26,7 @@ export class OfferWatch {
   /** Undefined until it has told them. */
   offers: TopicSet | undefined;
   /** Whether it can't tell them, as a peer of release 0.2. It may answer any topic that it has not refused. */
-  isMute = false;
+  isLegacy = false;
   /** Whether callers without a responder should wait for its offers. */
   isAwaited = true;
   readonly #id: PeerId;
@@ -42,12 +42,12 @@ export class OfferWatch {
 
   /** Opens the next question, unless one is open. */
   renew(): void {
-    if (this.#asking === undefined && !this.isMute) this.#ask(this.#version);
+    if (this.#asking === undefined && !this.isLegacy) this.#ask(this.#version);
   }
 
   /** Asks for the offers again, because a change may be on its way. */
   check(): void {
-    if (this.isAwaited || this.isMute) return;
+    if (this.isAwaited || this.isLegacy) return;
     this.isAwaited = true;
     const token = this.#ask(0);
     this.#sources.schedule.after(checkMaxMs, () => {
@@ -73,16 +73,16 @@ export class OfferWatch {
       answered: (payload) => {
         const list = readControl(payload);
         if (isOfferList(list)) this.#told(list);
-        else this.isMute = true;
+        else this.isLegacy = true;
         this.isAwaited = false;
         ended();
       },
       missing: (reason) => {
         // A responder for `*` of release 0.2 may throw. Later failures mean that the answer was not delivered.
-        if (reason === "no-handler" || (reason === "failed" && this.#version === 0)) this.isMute = true;
+        if (reason === "no-handler" || (reason === "failed" && this.#version === 0)) this.isLegacy = true;
         this.isAwaited = false;
         schedule.soon(() => schedule.after(reason === "failed" ? 0 : againMs, ended));
-        if (this.isMute) ended();
+        if (this.isLegacy) ended();
       },
     };
     // It tells a peer that drains that the earlier requests have come.

@@ -369,6 +369,14 @@ describe("drain", () => {
   });
 });
 
+test("a call with a bad option does not count", async () => {
+  const { peers } = await peersOf(2);
+  for (const options of [{ timeoutMs: -1 }, { retry: "yes" }]) {
+    expect(await codeOf(peers[0].request("t", "", options as never))).toBe("bad-option");
+  }
+  expect(peers[0].ownTopics()).toEqual([]);
+});
+
 test("questions count for their topic, also if its name begins with hearsay/", async () => {
   const { world, peers } = await peersOf(2);
   await world.until(Promise.all([peers[0].ask("hearsay/mine"), peers[0].findPeers({ answers: "t" })]));
