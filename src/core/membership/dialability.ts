@@ -49,7 +49,7 @@ const retestMaxMs = 300_000;
 export class Dialability extends Conversations<Test, DialabilityEvent> {
   readonly #sources: DialabilitySources;
   readonly #sites = new Set<string>();
-  readonly #accusers = new Budget(0.1, 2);
+  readonly #extraTests = new Budget(0.1, 2);
   /** Undefined while this peer counts as dialable. */
   #witness: Contact | undefined;
   /** Tests since the first failure, and the failures among them that were not this peer's own fault. */
@@ -84,7 +84,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   /** A peer says that this one does not answer. If this one is slow and was dialed before, that is the cause. */
   accusedBy(now: number, accuser: Contact): void {
     const isExplained = this.#wasDialed && this.#sources.health.patience > 1;
-    if (!this.#needsTest(accuser) || isExplained || !this.#accusers.take(now, 1)) return;
+    if (!this.#needsTest(accuser) || isExplained || !this.#extraTests.take(now, 1)) return;
     this.#ask(now, { id: accuser.id, address: accuser.address });
   }
 
@@ -139,9 +139,11 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
     this.closeAll();
   }
 
-  /** Without a report nothing is known. The next neighbor at that site is asked. */
-  protected failed(_now: number, { tester }: Test, _reason: DownReason): void {
+  /** Without a report nothing is known. Another neighbor at that site is asked, a present one or the next. */
+  protected failed(now: number, { tester }: Test, _reason: DownReason): void {
     this.#sites.delete(siteOf(tester.address));
+    if (!this.#extraTests.take(now, 1)) return;
+    for (const neighbor of this.io.neighbors) if (neighbor.contact.id !== tester.id) this.neighborUp(now, neighbor);
   }
 
   /**

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import type { Neighbor } from "../../src/core/identity.js";
+import { Dialability, type DialabilityEvent } from "../../src/core/membership/dialability.js";
+import { relayCapability } from "../../src/core/message.js";
+import { addressOf, idOf } from "../support/numbered.js";
+import { partIo } from "./part-io.js";
+
+test("a test without a report goes to another neighbor, within a budget", () => {
+  const { io, neighbors, dialed, run } = partIo<DialabilityEvent>();
+  const contactOf = (number: number) => ({ id: idOf(number), address: addressOf(number) });
+  const sources = { links: { standingOf: () => ({ isDialed: true }) }, members: { get: () => undefined } };
+  const self = { contact: contactOf(9), epoch: 1, network: "test" };
+  const dialability = new Dialability(self, true, sources as never, io);
+  for (const number of [1, 2]) {
+    neighbors.push({ link: 100 + number, contact: contactOf(number), capabilities: relayCapability } as Neighbor);
+    dialability.neighborUp(0, neighbors.at(-1)!);
+  }
+  expect(dialed).toEqual([addressOf(1)]);
+  run(3_000);
+  expect(dialed).toEqual([addressOf(1), addressOf(2)]);
+  run(600_000);
+  expect(dialed.length).toBeLessThanOrEqual(5);
+});
