@@ -3,17 +3,21 @@ import { runScenario, ScenarioRun } from "../../src/sim/scenario/run.js";
 import {
   at,
   corrupt,
+  count,
+  crash,
   freeze,
   overload,
   publish,
   type Scenario,
   type ScenarioParts,
   scenario,
+  share,
   these,
 } from "../../src/sim/scenario/scenario.js";
 import { shrinkScenario } from "../../src/sim/scenario/shrink.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
+import { seededRuns } from "../seeded.js";
 
 const small: ScenarioParts = { peers: 4, seeds: 1, forMs: 15_000, processors: { cores: "each" } };
 
@@ -105,4 +109,18 @@ test("shrinking drops the processors and their overloads, unless the failure nee
     shrinkScenario(first, (one: Scenario) => scenario(one).steps.some((step) => step.do === kind), { runsMax: 100 });
   expect((await shrunk("freeze")).processors).toBeUndefined();
   expect(await shrunk("overload")).toMatchObject({ processors: { cores: 1 }, steps: [{ do: "overload" }] });
+});
+
+describe("peers that other programs crowd off their cores stay alive for peers that are not overloaded", () => {
+  const crowded = swarmScenario(30_385);
+
+  test("in the run that has shown the fault", () => {
+    expect(runScenario(crowded).violations).toEqual([]);
+  });
+
+  seededRuns("while deaths hurry the sweep", 36, (randomSeed) => {
+    const steps = [at(3_000, crash(count(3))), at(5_900, overload(128, 6_000, share(0.3)))];
+    const run = scenario({ ...crowded, randomSeed, peers: 20, forMs: 13_000, calmMs: 2_000, steps });
+    expect(runScenario(run, { promises: ["alive means alive"] }).violations).toEqual([]);
+  });
 });

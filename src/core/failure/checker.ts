@@ -97,6 +97,8 @@ const turnsPerDial = 4;
 const checksPerSecond = 4;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
+/** A neighbor's check follows an unanswered probe. Other observers wait as long as both take with the default tunables. */
+const unprobedFactor = 1.5;
 /** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
 const routineFactor = 4;
 /** More starts than this are a wave. A rollout has fewer, and must not hide a frozen peer. */
@@ -197,7 +199,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (record === undefined || !members.isPresent(id) || id === this.self.contact.id) return;
     if (this.io.timers.isOverloaded && !links.isStandingTo(id) && !this.#isSaidGone(id)) return;
     if (!this.all.some((check) => check.record.id === id) && !this.#budget.take(now, 1)) return;
-    const check = this.#begin(now, record);
+    const check = this.#begin(now, record, unprobedFactor);
     if (check !== undefined) check.isUrgent ||= isUrgent;
   }
 
@@ -226,6 +228,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     check.redialAt = never;
     // A channel comes up together with its hello.
     if (!isChannel(link)) check.greetedAt = now;
+    // The end of a handshake is an answer, and a slow peer needs as long again for its hello.
+    if (check.hangUps === 0) check.deadline += now - check.begunAt;
     this.setTimer();
   }
 
@@ -306,7 +310,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     }
     const record = this.#nextInSweep();
     if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
-    const check = this.#begin(now, record, isHurried ? 1 : routineFactor);
+    const check = this.#begin(now, record, isHurried ? unprobedFactor : routineFactor);
     if (check === undefined) return;
     check.isRoutine ||= check.begunAt === now && !check.isUrgent;
     check.isUrgent = check.isComparing = true;
@@ -390,8 +394,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
-    // Under overload, a peer that sends anything is behind with its reading. Keepalive finds one that never catches up.
-    const isBehind = this.io.timers.isOverloaded && (isRoutine || links.wasHeardSince(id, begunAt));
+    // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
+    const wasHeard = links.wasHeardSince(id, begunAt);
+    const isBehind = this.io.timers.isOverloaded && (isRoutine || wasHeard);
     const isExcused = isBehind || links.isTransferringWith(id);
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (!health.isDoubtful(now) && !isExcused) {
@@ -400,7 +405,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       const isUndialed =
         this.#sources.suspicion.maxPauseMsOf(now, current) > 0 ? isUnreachable : hasSpoken && state === "dialing";
       const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
-      this.#accuse(now, current, isUnresponsive ? "unresponsive" : "silent", isUrgent);
+      if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent);
+      else if (!wasHeard) this.#accuse(now, current, "silent", isUrgent);
     }
   }
 

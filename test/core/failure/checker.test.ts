@@ -115,7 +115,7 @@ describe("a check", () => {
 
   test.each([
     ["four times as long", false, 4],
-    ["as long as others once a neighbor asks for it", true, 1],
+    ["as long as a probe and a check once a neighbor asks for it", true, 1.5],
   ])("of the sweep waits %s", (_name, isAsked, factor) => {
     const { checker, io, accused, dialed, run } = scene();
     io.timers.get("check-next-peer").set(1_000);
@@ -201,6 +201,24 @@ describe("a check", () => {
     checker.check(1_000, record.id);
     run(1_000 + peerDefaults.directory.checkTimeoutMs);
     expect(accused).toEqual(expected);
+  });
+
+  test("does not call a peer silent that has sent something, also if only that peer is overloaded", () => {
+    const { checker, links, accused, run } = scene();
+    links.wasHeard = true;
+    checker.check(1_000, record.id);
+    run(10_000);
+    expect(accused).toEqual([]);
+  });
+
+  test("has its full time again after a slow handshake", () => {
+    const { checker, accused, run } = scene();
+    checker.check(1_000, record.id);
+    checker.linkUp(2_000, link);
+    run(2_000 + peerDefaults.directory.checkTimeoutMs - 1);
+    expect(accused).toEqual([]);
+    run(2_000 + peerDefaults.directory.checkTimeoutMs);
+    expect(accused).toEqual(["silent"]);
   });
 
   test("for other peers has a budget", () => {
