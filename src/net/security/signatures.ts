@@ -7,7 +7,7 @@ import type { PeerId } from "../../core/identity.js";
 import { proofBytes } from "../../core/record.js";
 import type { Signatures, Verdict } from "../../core/signatures.js";
 import { signedPartOf, withProof } from "../../wire/native/signed.js";
-import { type Identity, idOfKey } from "./keys.js";
+import { type Identity, idOfKeyBytes } from "./keys.js";
 
 const keyBytes = 32;
 
@@ -51,11 +51,12 @@ function knownKey(bytes: Buffer): { readonly id: PeerId; readonly key: KeyObject
   const x = bytes.toString("base64url");
   const before = keys.get(x);
   if (before !== undefined) return before;
+  const id = idOfKeyBytes(bytes);
   bytes[keyBytes - 1]! &= 0x7f;
   if (weakKeys.has(bytes.toString("hex"))) return undefined;
   try {
     const key = createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
-    const known = { id: idOfKey(key), key };
+    const known = { id, key };
     const [oldest] = keys.keys();
     if (keys.size >= keysMax) keys.delete(oldest!);
     keys.set(x, known);
