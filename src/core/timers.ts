@@ -116,6 +116,13 @@ const lingerMaxMs = 8_000;
 /** A process is busy while its timers are this late on average. On a calm machine they are 1 to 2 ms late. */
 const busyMs = 10;
 
+/**
+ * The grid of {@link Timers.coalesced} doubles as an overload lasts, and always has this many steps in it. So a short
+ * overload delays little. With 64 processes on a core, each can afford some ten wake-ups a second.
+ */
+const gridSteps = 4;
+const gridMaxMs = 1_024;
+
 /** The time of what is not due at all. */
 export const never = Number.POSITIVE_INFINITY;
 
@@ -199,6 +206,19 @@ export class Timers {
     this.#overloadedUntil = now + lingerMs;
     this.isOverloaded = true;
     this.slowdown = overloadFactor;
+  }
+
+  /**
+   * The time for upkeep that is due then, and that no verdict waits for. Under overload it is rounded up to a grid
+   * (timer coalescing), so that all upkeep shares one wake-up, and one write on each link.
+   */
+  coalesced(at: number): number {
+    if (!this.isOverloaded) return at;
+    // Counted from the start of the overload, so that neighbors have different grids.
+    const since = this.#overloadedSince;
+    let gridMs = gridMaxMs;
+    while (gridMs > 1 && gridMs * gridSteps > this.ranAt - since) gridMs /= 2;
+    return since + Math.ceil((at - since) / gridMs) * gridMs;
   }
 
   /** Whether this process competes for a processor. Work that nothing waits for should wait then. */

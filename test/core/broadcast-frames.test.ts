@@ -97,8 +97,9 @@ describe("under overload", () => {
     for (let seq = 2; seq <= 40; seq++) gossip(30_000, 0, 9, 2, batch(8, seq));
     overloadedTo(30_000, 30_000);
     ihave(30_000, 1, entry(7, 1, { tree: idOf(9) }));
-    expect(asked(overloadedTo(30_000, 49_900))).toEqual([]);
-    expect(asked(overloadedTo(49_900, 50_000))).toContainEqual(want(1));
+    // The wait of 20 s ends on the grid of coalesced timers, after 20 steps of 1,024 ms.
+    expect(asked(overloadedTo(30_000, 50_400))).toEqual([]);
+    expect(asked(overloadedTo(50_400, 50_500))).toContainEqual(want(1));
   });
 
   test("the wait ends with the overload, as after a stop of this process", () => {

@@ -72,3 +72,20 @@ test.each([
   }
   expect(timers.slowdown).toBe(slowdown);
 });
+
+test.each([
+  [0, 1],
+  [1_000, 128],
+  [3_000, 512],
+  [60_000, 1_024],
+])("after %i ms of overload, coalesced timers are %i ms apart, until it is over", (overloadMs, gridMs) => {
+  const timers = new Timers();
+  for (const now of [0, overloadMs]) timers.noteOverload(now);
+  timers.run(overloadMs);
+  const first = timers.coalesced(overloadMs);
+  expect(first).toBeGreaterThanOrEqual(overloadMs);
+  expect([timers.coalesced(first), timers.coalesced(first + 1)]).toEqual([first, first + gridMs]);
+  expect(timers.coalesced(Infinity)).toBe(Infinity);
+  timers.run(100_000);
+  expect(timers.coalesced(100_001)).toBe(100_001);
+});

@@ -124,7 +124,7 @@ export class Announcements {
   #flushBy(waiting: Waiting, at: number): void {
     if (at >= waiting.flushAt) return;
     waiting.flushAt = at;
-    this.#timer.setBy(at);
+    this.#timer.setBy(this.#timers.coalesced(at));
   }
 
   /** A message was missing, or a neighbor was lost: announce often for a while, beginning with all that waits now. */
@@ -145,7 +145,7 @@ export class Announcements {
   due(now: number): Neighbor[] {
     let next = never;
     for (const { flushAt } of this.#waiting) if (flushAt > now && flushAt < next) next = flushAt;
-    this.#timer.set(next);
+    this.#timer.set(this.#timers.coalesced(next));
     return this.#waiting.filter(({ flushAt }) => flushAt <= now).map(({ neighbor }) => neighbor);
   }
 

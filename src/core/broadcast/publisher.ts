@@ -14,6 +14,7 @@ import type { TreeDelay } from "../history/tree-delay.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
+import { Budget } from "../pace.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import { Queue } from "../queue.js";
@@ -100,6 +101,9 @@ const lazyReceiptMs = 2_500;
 const targetDelayMs = 350;
 const pausePerDelay = 16;
 const pauseMaxMs = 12_000;
+/** A publisher within this budget of messages is not paused: a usual pause would collect no second message. */
+const unpacedPerSecond = 0.2;
+const unpacedBurst = 8;
 /** The queueing delay of a tree counts as that of this many hops. */
 const hopsMean = 3;
 
@@ -126,6 +130,7 @@ export class Publisher {
   #lastMark = 0;
   /** When the last retained batch went out. */
   #sentAt = -never;
+  readonly #unpaced = new Budget(unpacedPerSecond, unpacedBurst);
   #hasLeft = false;
 
   constructor(config: PublishConfig, parts: PublisherParts, io: PartIo<PublisherEvent>) {
@@ -162,7 +167,7 @@ export class Publisher {
    * handle it. So many publishers can give a network minutes of work in seconds, unless they yield to its queues.
    */
   pauseMs(now: number): number {
-    if (!this.#io.timers.isOverloaded || !this.#parts.isLarge()) return 0;
+    if (!this.#io.timers.isOverloaded || !this.#parts.isLarge() || this.#unpaced.take(now, 0)) return 0;
     const { keepalive, treeDelay } = this.#parts;
     const hopMs = Math.max(keepalive.queueingDelayMs(now), treeDelay.delayMs(now) / hopsMean);
     const leftMs = this.#sentAt + Math.min(pauseMaxMs, pausePerDelay * (hopMs - targetDelayMs)) - now;
@@ -264,7 +269,7 @@ export class Publisher {
     // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
     this.#patientUntil = Math.max(this.#patientUntil, this.#parts.links.progressAt + publishTimeoutMs);
     if (this.#patientUntil <= now) this.#failOverdue(now, now - extraMs);
-    if (extraMs > 0) this.#patientUntil = Math.max(this.#patientUntil, now + lateMs);
+    if (extraMs > 0) this.#patientUntil = Math.max(this.#patientUntil, this.#io.timers.coalesced(now + lateMs));
     this.#setTimer();
     this.roomMade(now);
   }
@@ -349,6 +354,7 @@ export class Publisher {
       return;
     }
     this.#sentAt = now;
+    this.#unpaced.spend(now, batch.count);
     const { windowMax, windowMaxBytes } = this.#config;
     const isHalfFull =
       2 * (this.#sent.size + 1) > windowMax || 2 * (this.#sentBytes + batch.payloadBytes) > windowMaxBytes;

@@ -20,7 +20,7 @@ import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Version, type Versions } from "../sync/versions.js";
 import { withRelays } from "../undialable.js";
 import { Introductions } from "./introductions.js";
-import { NewsSpreader } from "./news.js";
+import { NewsSpreader, type RecordKind } from "./news.js";
 import { OwnRecord } from "./own-record.js";
 import { type PartitionEvent, Partitions } from "./partitions.js";
 import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
@@ -70,7 +70,7 @@ export class Directory implements ComparedSet {
   constructor(self: PartSelf, config: PeerConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
     this.#io = io;
     this.#holdsAll = config.directory.directory === "full";
-    this.#own = new OwnRecord(self, io.timers, (now, record) => this.#say(now, record, true));
+    this.#own = new OwnRecord(self, io.timers, (now, record) => this.#say(now, record, "refutation"));
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.table = new DirectoryTable(config.directory, io.timers, changed, config.history.retainedMaxAgeMs);
@@ -273,9 +273,11 @@ export class Directory implements ComparedSet {
     const before = this.table.get(record.id);
     const hasRestarted = before?.epoch !== record.epoch;
     const isRefutation = this.table.statusOf(record.id) === "suspect";
+    const isJoin = before === undefined && record.incarnation === record.epoch;
     if (!this.table.put(now, record, agoMs)) return;
     this.#io.emit(now, { type: "renewed", record, hasRestarted, before });
-    if (this.#holdsAll) this.news.tellRecord(now, record, from, isRefutation);
+    if (this.#holdsAll)
+      this.news.tellRecord(now, record, from, isRefutation ? "refutation" : isJoin ? "join" : "change");
   }
 
   /** `isOver`: the accused is already dead. Its accuser may have died since. */
@@ -301,9 +303,9 @@ export class Directory implements ComparedSet {
     }
   }
 
-  #say(now: number, record: PeerRecord, isRefutation = false): void {
+  #say(now: number, record: PeerRecord, kind?: RecordKind): void {
     this.table.put(now, record);
-    this.news.tellRecord(now, record, undefined, isRefutation);
+    this.news.tellRecord(now, record, undefined, kind);
   }
 
   /** Forgets the other peers: these entries are too old to be passed on. Neighbors know better. */

@@ -13,6 +13,9 @@ import { type Accusation, type PeerRecord, proofBytes, recordBytes } from "../re
 import type { Timer } from "../timers.js";
 import type { DirectoryTable } from "./table.js";
 
+/** Why a record is news. A verdict waits for a refutation, and none can be pending against an unknown peer. */
+export type RecordKind = "join" | "change" | "refutation";
+
 interface Rumor<Word> {
   readonly word: Word;
   readonly to: readonly Neighbor[];
@@ -61,14 +64,16 @@ export class NewsSpreader {
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */
-  tellRecord(now: number, record: PeerRecord, from?: Neighbor, isRefutation = false): void {
-    this.#spread(now, this.#records, record.id, record, from, isRefutation);
+  tellRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
+    const at = this.#throttle.nextAt(now, kind === "refutation" ? urgentBurst : burst);
+    this.#spread(kind === "join" ? this.#io.timers.coalesced(at) : at, this.#records, record.id, record, from);
   }
 
   /** Passes an accusation on to all neighbors but `from`. */
   tellAccusation(now: number, accusation: Accusation, from?: Neighbor): void {
     const key = `${accusation.subject}${accusation.accuser}`;
-    this.#spread(now, this.#accusations, key, accusation, from, saysGone(accusation));
+    const at = this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);
+    this.#spread(at, this.#accusations, key, accusation, from);
   }
 
   flush(now: number): void {
@@ -106,17 +111,16 @@ export class NewsSpreader {
   }
 
   #spread<Word>(
-    now: number,
+    at: number,
     rumors: Map<string, Rumor<Word>>,
     key: string,
     word: Word,
     from: Neighbor | undefined,
-    isUrgent: boolean,
   ): void {
     const to = this.#io.neighbors.filter((neighbor) => neighbor !== from);
     if (to.length === 0) return;
     rumors.set(key, { word, to });
-    this.#timer.setBy(this.#throttle.nextAt(now, isUrgent ? urgentBurst : burst));
+    this.#timer.setBy(at);
   }
 }
 

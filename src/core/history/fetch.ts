@@ -153,7 +153,7 @@ export class Fetch {
     missing.sources.push({ neighbor, seqs: news, tree, knownSince: now, dueAt, askedAt: undefined });
     missing.dueAt = Math.min(missing.dueAt, dueAt);
     this.#rangesHeld += news.length / 2;
-    this.#timer.setBy(dueAt);
+    this.#timer.setBy(forMs === 0 ? dueAt : this.#timers.coalesced(dueAt));
   }
 
   /** The history has taken a batch from a neighbor. @returns what was known of the batch */
@@ -212,7 +212,7 @@ export class Fetch {
       if (missing.dueAt <= now) this.#look(now, missing, requests);
       next = Math.min(next, missing.dueAt);
     }
-    this.#timer.set(next);
+    this.#timer.set(this.#timers.coalesced(next));
     return requests;
   }
 

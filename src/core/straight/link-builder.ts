@@ -42,28 +42,31 @@ export class LinkBuilder {
   /** A batch has taken a tree to some readers, for lack of links. */
   published(now: number): void {
     this.#until = now + buildMs;
-    if (!this.#timer.isOn) this.#pause(now);
+    if (!this.#timer.isOn) this.#timer.set(this.#nextAt(now));
   }
 
   #dialNext(now: number): void {
     if (now > this.#until) return;
-    this.#firstLookAt = Math.min(this.#firstLookAt, now);
     const { table, dialer, context } = this.#sessions;
+    const { timers } = context.io;
+    // A slow handshake is waited for. More of them would only make it slower.
+    if (dialer.isDialing || (timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs)) {
+      this.#timer.set(timers.coalesced(this.#nextAt(now)));
+      return;
+    }
     const all = table.present(now);
     const unlinked = all.filter((one) => !dialer.isLinked(now, one));
     if (unlinked.length === 0) return;
+    this.#firstLookAt = Math.min(this.#firstLookAt, now);
     const firstAt = now + (now < this.#firstLookAt + newcomerMs ? 0 : newcomerMs);
     for (const one of unlinked) one.buildAt ??= firstAt + context.io.random.below(acceptPauseMs * all.length);
     const next = unlinked.find((one) => now >= one.buildAt! && dialer.mayBuild(now, one));
-    // A slow handshake is waited for. More of them would only make it slower.
-    const isQueueing = context.io.timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs;
-    const hasRoom = !dialer.isDialing && !isQueueing;
-    if (next !== undefined && hasRoom) dialer.build(now, next);
-    this.#pause(now);
+    if (next !== undefined) dialer.build(now, next);
+    this.#timer.set(this.#nextAt(now));
   }
 
-  #pause(now: number): void {
+  #nextAt(now: number): number {
     const { table, context } = this.#sessions;
-    this.#timer.set(now + jittered(context.io.random, pausePerReaderMs * table.present(now).length));
+    return now + jittered(context.io.random, pausePerReaderMs * table.present(now).length);
   }
 }

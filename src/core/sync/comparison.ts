@@ -166,7 +166,7 @@ export class Comparison {
 
   #nextTurn(now: number): number {
     const factor = Math.max(this.#stillness.factor(now), this.#io.timers.slowdown);
-    return now + nearly(this.#io.random, this.#intervalMs * factor);
+    return this.#io.timers.coalesced(now + nearly(this.#io.random, this.#intervalMs * factor));
   }
 
   #tell(now: number, neighbor: Neighbor, side: Side, set: SetName, ids: Iterable<PeerId>, isAll = false): void {

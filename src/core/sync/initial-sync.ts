@@ -86,7 +86,7 @@ export abstract class InitialSync<Request = unknown> {
   }
 
   protected check(now: number): void {
-    if (this.sources.size > 0) this.#timer.set(now + checkMs * this.#timers.slowdown);
+    if (this.sources.size > 0) this.#timer.set(this.#timers.coalesced(now + checkMs * this.#timers.slowdown));
     this.decide(now, true);
   }
 

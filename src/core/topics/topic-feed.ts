@@ -79,12 +79,15 @@ export class TopicFeed {
 
   /** Passes a new page on to all neighbors but `from`. */
   spreadPage(now: number, { id, version }: TopicPage, from?: Neighbor): void {
+    const dueAt = this.#throttle.nextAt(now, pagesBurst);
+    // Calls wait for a first page that is missing. They can't know that a later one is.
+    const at = version === 1 ? this.#io.timers.coalesced(dueAt) : dueAt;
     for (const [neighbor, due] of this.#due) {
       if (neighbor === from) continue;
       const versions = due.wanted.has(id) ? due.wanted : due.pushed;
       // The versions begin again when a process restarts.
       versions.set(id, Math.min(version, versions.get(id) ?? version));
-      this.#timer.setBy(this.#throttle.nextAt(now, pagesBurst));
+      this.#timer.setBy(at);
     }
   }
 

@@ -12,7 +12,7 @@ test.each<[string, number, (news: NewsSpreader) => void]>([
   ["a record", 0, (news) => news.tellRecord(0, record)],
   ["an accusation of silence", 0, (news) => news.tellAccusation(0, accusation("silent"))],
   ["a refused connection", 3, (news) => news.tellAccusation(0, accusation("refused"))],
-  ["a refutation", 3, (news) => news.tellRecord(0, record, undefined, true)],
+  ["a refutation", 3, (news) => news.tellRecord(0, record, undefined, "refutation")],
 ])("after a burst of news, %s is sent at once %i more times", (_name, count, tell) => {
   const { io, neighbors, sent, run } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
@@ -28,4 +28,17 @@ test.each<[string, number, (news: NewsSpreader) => void]>([
   expect(repeat(() => tell(news))).toBe(count);
   run(1_000);
   expect(sent).toHaveLength(1);
+});
+
+test.each<[string, number, (news: NewsSpreader) => void]>([
+  ["a join", 10_240, (news) => news.tellRecord(10_000, record, undefined, "join")],
+  ["another record", 10_000, (news) => news.tellRecord(10_000, record)],
+  ["an accusation", 10_000, (news) => news.tellAccusation(10_000, accusation("silent"))],
+])("after 10 s of overload, %s is sent at %i ms", (_name, at, tell) => {
+  const { io, neighbors } = partIo<never>();
+  neighbors.push({ link: 1 } as Neighbor);
+  for (const now of [0, 10_000]) io.timers.noteOverload(now);
+  io.timers.run(10_000);
+  tell(new NewsSpreader(50, { present: 64 } as DirectoryTable, io));
+  expect(io.timers.next).toBe(at);
 });

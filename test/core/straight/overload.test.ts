@@ -157,3 +157,15 @@ test("an overloaded publisher collects its messages while a neighbor's acks are 
   expect(got).toEqual(upTo(40));
   expect(batches.size).toBeLessThan(20);
 });
+
+test("an overloaded publisher holds back no message if it publishes seldom", async () => {
+  const { world, publisher } = await settled(16);
+  const { got } = world.read(world.strangerTo(publisher));
+  world.network.setLatency([400, 400]);
+  await starve(world, publisher, 6_000);
+  for (const count of upTo(4)) {
+    void world.publish(publisher, "news");
+    await starve(world, publisher, 1_000);
+    expect(got).toEqual(upTo(count));
+  }
+});

@@ -1,5 +1,6 @@
 /** A narrow uplink hands the fan-out to others. A busy processor or a slow reader is no narrow uplink. */
 import { expect, test } from "vitest";
+import { holdMs } from "../../../src/core/straight/dispatch.js";
 import { settled, upTo } from "./streams.js";
 
 /** Eight peers, of which one publishes 3 MB a second, and some get a turn only now and then. */
@@ -46,6 +47,8 @@ test("a narrow uplink sends each batch once, and all go straight again when rece
   const copiesOf = async (count, everyMs) => {
     world.frames = [];
     await world.stream(publisher, count, everyMs, { bytes: 60_000, ack: true });
+    // Nobody subscribes, so the last copies are still held.
+    await world.run(holdMs);
     const own = world.frames.filter(({ from, message }) => from === publisher.address && message.batch !== undefined);
     return [own.filter(({ message }) => message.type === "straight").length, own.length];
   };
