@@ -58,6 +58,20 @@ seededRuns(
   },
 );
 
+seededRuns("a slow start of 128 peers takes few dials and frames of news", 3, async (randomSeed) => {
+  // With these costs the join takes about as long as that of real processes, whose caches are cold at each turn.
+  const costs = { handshakeMs: 8, verifyMs: 0.5, frameMs: 0.15 };
+  const { join, falseDeaths } = await runFleet({
+    peers: 128,
+    processors: { cores: 2, costs },
+    randomSeed,
+    forMs: 1_000,
+  });
+  expect(falseDeaths).toBe(0);
+  expect(join.dials / 128, "dials of a peer").toBeLessThan(8.5);
+  expect((join.frames.news! + join.frames.topics!) / 128, "frames of a peer").toBeLessThan(150);
+});
+
 seededRuns("a caller has links to its neighbors and to responders only", 3, async (randomSeed) => {
   const report = await runFleet({ peers: 64, processors: coreEach, randomSeed, kinds: ["request"], forMs: 10_000 });
   expectNoLoss(report);

@@ -227,6 +227,11 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
     });
   }
 
+  /** Whether a search waits for a slow peer. Further dials would mostly go to the same few peers, and slow them more. */
+  isSearchSlow(now: number): boolean {
+    return this.searches().some(({ purpose, since }) => purpose === "search" && now - since > lateMs);
+  }
+
   /** @returns false if there are too many handshakes, or others have named too many addresses lately */
   dial(now: number, purpose: Purpose, to: Contact | Address): boolean {
     const dialed = this.all.filter((one) => one.purpose !== "accepted" && one.state !== "parting");

@@ -570,7 +570,7 @@ export class Overlay {
     const next = this.#toShuffle.pop();
     const pauseMs = nearly(random, shuffleMs * this.#stillness.factor(now));
     this.#shuffleTimer.set(now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
-    const contact = next ?? this.#views.anyContact();
+    const contact = next ?? (this.#handshakes.isSearchSlow(now) ? undefined : this.#views.anyContact());
     const isExchange = this.#views.isFull && now >= this.#exchangeAt && !this.#io.timers.isBusy;
     if (contact === undefined || !isExchange) this.#shuffle(now, contact);
     else {
@@ -627,6 +627,7 @@ export class Overlay {
       const next = this.#views.tryNext(successor);
       if (next === undefined) break;
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && this.#ask.isLarge?.();
+      if (next !== successor && this.#makesDoWith(count + searches)) break;
       if (isSpare && (this.#io.timers.isBusy || !this.#spareDials.take(now, 1))) break;
       const address = typeof next === "string" ? next : next.address;
       const id = typeof next !== "string" && this.#ask.isUndialable?.(next.id) ? next.id : undefined;
@@ -642,10 +643,16 @@ export class Overlay {
     if (searches > 0) return;
     this.#searchLater(now);
     // Other peers may know more contacts. Without a budget to dial them, each reply would only start the next shuffle.
-    if (count > 0 && this.#failedDials.take(now, 0)) this.#shuffle(now, this.#views.anyContact());
+    const needsContacts = count > 0 && !this.#makesDoWith(count);
+    if (needsContacts && this.#failedDials.take(now, 0)) this.#shuffle(now, this.#views.anyContact());
     if (count > 0 && this.passive.length > 0) return;
     this.checkAlone(now);
     this.#io.emit(now, { type: "lonely" });
+  }
+
+  /** Under overload half of the neighbors suffice. The free places take newcomers without a refusal or an eviction. */
+  #makesDoWith(neighbors: number): boolean {
+    return this.#io.timers.isOverloaded && 2 * neighbors > this.#views.neighborsMax;
   }
 
   #searchLater(now: number): void {

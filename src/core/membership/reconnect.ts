@@ -132,6 +132,8 @@ export class Reconnect {
 
   /** Dials all addresses that are due. */
   timeout(now: number): void {
+    // A newcomer that only waits for its contacts runs its timers in time, and sees no overload.
+    const isJoinSlow = this.#io.timers.isOverloaded || this.#handshakes.isSearchSlow(now);
     for (const [address, place] of this.#places) {
       if (place.callAt > now) continue;
       const { lost, since, isVacated } = place;
@@ -140,7 +142,7 @@ export class Reconnect {
       const isSuccessor = (one: Contact): boolean => one.address === address && one.id !== lost?.contact.id;
       if (now - since > forgetMs || ((lost === undefined || isVacated) && this.isKnown(isSuccessor))) {
         this.#places.delete(address);
-      } else if (lost === undefined && !isVacated && this.#io.timers.isOverloaded) {
+      } else if (lost === undefined && !isVacated && isJoinSlow) {
         // The record of the peer there is most likely on its way.
         place.callAt = now + jittered(this.#io.random, settledMs);
       } else if (this.#handshakes.all.every((one) => one.address !== address)) {
