@@ -594,9 +594,10 @@ export class StandingLinks {
     this.#unwanted = 0;
     for (const connection of this.#connections.values()) {
       if (connection.channels.size > 0) continue;
-      // A busy peer may not have read the answer yet, and a new handshake could take longer than any request.
-      const isDead = connection.isDoubted && !this.#timers.isBusy;
-      if (isDead || !this.#stays(connection)) this.#close(connection);
+      const isUseless = connection.isDoubted || !this.#stays(connection);
+      // At a busy peer, an answer or a new request may wait unread. A new handshake could outlast that request.
+      const isSpared = isUseless && this.#timers.isBusy && !connection.isRetired && ++this.#unwanted <= unwantedMax;
+      if (isUseless && !isSpared) this.#close(connection);
       else this.#closeSpares(connection);
     }
   }

@@ -1,7 +1,7 @@
 /** An overloaded network must not answer its delays with more work. */
 import { expect, test } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
-import { type StraightWorld, settled, upTo } from "./streams.js";
+import { StraightWorld, settled, upTo } from "./streams.js";
 
 /** Lets a peer run for a millisecond in every 200, like one of many processes on a full machine. */
 async function starve(world: StraightWorld, peer: Peer, forMs: number, atEach = () => {}) {
@@ -168,4 +168,24 @@ test("an overloaded publisher holds back no message if it publishes seldom", asy
     await starve(world, publisher, 1_000);
     expect(got).toEqual(upTo(count));
   }
+});
+
+test("starved peers close no idle link, because a request may wait unread on it", async () => {
+  const world = new StraightWorld({});
+  for (let count = 0; count < 20; count++) world.add();
+  await world.run(60_000);
+  const caller = world.peers[0]!;
+  const responder = world.strangerTo(caller);
+  responder.answer("price", () => "");
+  await world.until(caller.request("price"));
+  const processes = [caller, responder].map((peer) => world.of(peer).process);
+  for (let turn = 0; turn < 300; turn++) {
+    for (const process of processes) process.freeze();
+    await world.run(299);
+    for (const process of processes) process.thaw();
+    await world.run(1);
+  }
+  expect(processes[0]!.linked()).toContain(responder.address);
+  await world.run(30_000);
+  expect(processes[0]!.linked()).not.toContain(responder.address);
 });
