@@ -192,12 +192,13 @@ export class Checker extends Conversations<Check, CheckerEvent> {
    * nothing, and one more would make it slower. So only a link that stands is used then.
    *
    * @param isUrgent - whether neighbors are asked too if the check fails
+   * @param mustDial - whether it is worth a handshake also under overload, because the peer would die unchecked
    */
-  secondOpinion(now: number, id: PeerId, isUrgent: boolean): void {
+  secondOpinion(now: number, id: PeerId, isUrgent: boolean, mustDial = false): void {
     const { members, links } = this.#sources;
     const record = members.get(id);
     if (record === undefined || !members.isPresent(id) || id === this.self.contact.id) return;
-    if (this.io.timers.isOverloaded && !links.isStandingTo(id) && !this.#isSaidGone(id)) return;
+    if (this.io.timers.isOverloaded && !mustDial && !links.isStandingTo(id) && !this.#isSaidGone(id)) return;
     if (!this.all.some((check) => check.record.id === id) && !this.#budget.take(now, 1)) return;
     const check = this.#begin(now, record, unprobedFactor);
     if (check !== undefined) check.isUrgent ||= isUrgent;

@@ -22,19 +22,19 @@ import { isUndialable } from "../undialable.js";
 
 /** Events of the suspicion. */
 export type SuspicionEvent =
-  /** A new accusation. `accusations` holds all against this peer, and may grow while the peer is suspect. */
+  /** An accusation to pass on. `accusations` holds all against this peer, and may grow while the peer is suspect. */
   | {
       readonly type: "accused";
       readonly record: PeerRecord;
       readonly accusation: Accusation;
       readonly accusations: readonly Accusation[];
-      /** The neighbor that passed the accusation on. Undefined for this peer's own. */
+      /** The neighbor that passed the accusation on. Undefined for this peer's own, and for a repetition. */
       readonly from: Neighbor | undefined;
     }
   /** A peer is no longer suspect. */
   | { readonly type: "cleared"; readonly record: PeerRecord }
-  /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
-  | { readonly type: "unclear"; readonly record: PeerRecord }
+  /** A suspect has too few accusers, or doubtful ones: this peer must check it. `isStale`: only that can clear it. */
+  | { readonly type: "unclear"; readonly record: PeerRecord; readonly isStale: boolean }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
 /** Parts of the peer that the suspicion reads. */
@@ -58,6 +58,8 @@ interface Case {
   firstAgreedAt: number;
   /** When this peer checks the accused itself. */
   checkAt: number;
+  /** When it passes the accusations on a second time, if they are still too few. */
+  repeatAt: number;
   decideAt: number;
 }
 
@@ -72,6 +74,8 @@ const silentAccusersMin = 3;
 export const suspicionMaxMs = 30_000;
 /** Pause before this peer checks a suspect that has too few accusers, and between such checks. */
 const checkAfterMs = 1_000;
+/** A suspect that has heard its accusation has refuted by then, also under overload. */
+const repeatAfterMs = 4_000;
 /** A random extra pause, which grows by this much per observer: the observers must not all dial the suspect at once. */
 const checkSpacingMs = 5;
 /** Round trips to a neighbor that a refutation takes: the accusation and the answer each cross a few links. */
@@ -197,8 +201,10 @@ export class Suspicion {
       } else {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
-          if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record });
+          const isStale = this.#isStale(now, one);
+          if (isStale || this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record, isStale });
           else if (this.#hasLostAccusers(one)) this.found(now, record);
+          else this.#repeat(now, record, one);
         }
         this.#timer.setBy(Math.min(one.checkAt, one.decideAt));
       }
@@ -225,7 +231,7 @@ export class Suspicion {
       const decideAt = now + Math.max(suspicionMaxMs, maxPauseMs);
       const checkAt = this.#nextCheckAt(now);
       const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never };
-      one = { incarnation, since: now, maxPauseMs, ...unagreed, checkAt, decideAt };
+      one = { incarnation, since: now, maxPauseMs, ...unagreed, checkAt, repeatAt: now + repeatAfterMs, decideAt };
       this.#cases.set(subject, one);
     }
     const { accusations } = one;
@@ -273,13 +279,26 @@ export class Suspicion {
    * A few accusers decide: if all observers dialed a slow peer, it would get slower. But while a liar says that peers
    * are gone, each observer checks for itself. The lie may never reach the accused, which then can't refute.
    */
-  #mustCheck(now: number, { accusations, agreedAt, since }: Case): boolean {
+  #mustCheck(now: number, { accusations }: Case): boolean {
     const { observers } = this.#sources.members;
-    // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
-    const isStale = agreedAt === undefined && now - since >= suspicionMaxMs / 2;
-    if (isStale && this.#sources.health.hearingSince(now) !== never) return true;
     if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
+  }
+
+  /** Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused. */
+  #isStale(now: number, { agreedAt, since }: Case): boolean {
+    const isOld = agreedAt === undefined && now - since >= suspicionMaxMs / 2;
+    return isOld && this.#sources.health.hearingSince(now) !== never;
+  }
+
+  /** While a fleet starts, peers drop accusations by and of those they do not know yet. No comparison finds that. */
+  #repeat(now: number, record: PeerRecord, one: Case): void {
+    if (one.agreedAt !== undefined || now < one.repeatAt) return;
+    one.repeatAt = never;
+    const { accusations } = one;
+    for (const accusation of accusations) {
+      this.#io.emit(now, { type: "accused", record, accusation, accusations, from: undefined });
+    }
   }
 
   /** Nobody passes on the accusation of a peer that has died, so the accused may never get to refute it. */

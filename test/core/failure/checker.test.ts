@@ -221,6 +221,13 @@ describe("a check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
+  test("dials under overload if the suspect would die unchecked", () => {
+    const { checker, io, dialed } = scene();
+    io.timers.noteOverload(1_000);
+    checker.secondOpinion(1_000, record.id, true, true);
+    expect(dialed).toEqual([record.address]);
+  });
+
   test("for other peers has a budget", () => {
     const { checker } = scene();
     for (let asked = 0; asked < 100; asked++) {

@@ -219,9 +219,20 @@ describe("an accused peer", () => {
     const scene = new Scene(100_000);
     scene.accuse(by(accuser, "silent"));
     scene.run(suspicionMaxMs / 2 - 1);
-    expect(scene.told.map(({ type }) => type)).toEqual(["accused"]);
+    const checks = () => scene.told.filter(({ type }) => type === "unclear");
+    expect(checks()).toEqual([]);
     scene.run(suspicionMaxMs);
-    expect(scene.told.map(({ type }) => type).slice(0, 2)).toEqual(["accused", "unclear"]);
+    expect(checks()[0]).toMatchObject({ isStale: true });
+  });
+
+  test("that does not refute its only accuser has the accusation passed on once more", () => {
+    const scene = new Scene();
+    const passedOn = () => scene.told.filter(({ type }) => type === "accused").length;
+    scene.accuse(by(1, "silent"));
+    scene.run(3_999);
+    expect(passedOn()).toBe(1);
+    scene.run(suspicionMaxMs);
+    expect(passedOn()).toBe(2);
   });
 
   test("whose only accuser has died is suspected no longer, and costs no check", () => {
