@@ -61,7 +61,7 @@ export interface DirectoryConfig {
   readonly entriesMax: number;
   /** The first news is passed on at once. Among 32 peers, further news is collected for this time: see `news.ts`. */
   readonly newsHoldMs: number;
-  /** Time limit for a checked peer, from the dial to its hello. */
+  /** Time limit for the dial to a checked peer, and then for its hello. */
   readonly checkTimeoutMs: number;
   /**
    * Time between two checks of a random peer, ±25 %. They find deaths that no neighbor has seen. The time is four times

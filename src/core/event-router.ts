@@ -241,7 +241,7 @@ export class EventRouter {
         parts.directory.accused(now, event);
         break;
       case "unclear":
-        parts.checker.secondOpinion(now, event.record.id, true, event.isStale);
+        parts.checker.secondOpinion(now, event.record.id, true, event.mustDial);
         break;
       case "cleared":
         parts.directory.table.clear(now, event.record);

@@ -33,8 +33,8 @@ export type SuspicionEvent =
     }
   /** A peer is no longer suspect. */
   | { readonly type: "cleared"; readonly record: PeerRecord }
-  /** A suspect has too few accusers, or doubtful ones: this peer must check it. `isStale`: only that can clear it. */
-  | { readonly type: "unclear"; readonly record: PeerRecord; readonly isStale: boolean }
+  /** A suspect has too few accusers, or doubtful ones: this peer must check it. `mustDial`: also under overload. */
+  | { readonly type: "unclear"; readonly record: PeerRecord; readonly mustDial: boolean }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
 /** Parts of the peer that the suspicion reads. */
@@ -42,6 +42,7 @@ export interface SuspicionSources {
   readonly members: Members;
   readonly health: LocalHealth;
   readonly pace: Pace;
+  isDirectoryKnown(): boolean;
 }
 
 /** The open case against one peer. */
@@ -69,7 +70,7 @@ const goneAccusersMin = 2;
 const silentAccusersMin = 3;
 /**
  * A suspect that has not refuted after this time is dead, even with few accusers. Up to four times as long while this
- * peer receives nothing from anybody.
+ * peer receives nothing from anybody, or is overloaded.
  */
 export const suspicionMaxMs = 30_000;
 /** Pause before this peer checks a suspect that has too few accusers, and between such checks. */
@@ -82,9 +83,9 @@ const checkSpacingMs = 5;
 const refutationTrips = 4;
 /** The longest time to refute after other accusations turned out to be wrong. */
 const doubtMaxMs = 6_000;
-/** A peer that receives nothing from anybody waits up to this many times {@link suspicionMaxMs}. */
+/** A peer that receives nothing from anybody, or is overloaded, waits up to this many times {@link suspicionMaxMs}. */
 const unheardFactor = 4;
-/** How often a peer that receives nothing from anybody looks whether that has changed. */
+/** How often such a peer looks whether that has changed. */
 const recheckMs = 5_000;
 /**
  * A process that joins a large, running network compiles its code, checks every signature of the past, and shakes hands
@@ -120,6 +121,8 @@ export class Suspicion {
   readonly #credibility = new Credibility();
   readonly #cases = new Map<PeerId, Case>();
   #hasSeenUndialable = false;
+  /** When this peer last heard of a new process that has started together with it. */
+  #cohortGrewAt = -never;
 
   constructor(self: PartSelf, config: DirectoryConfig, sources: SuspicionSources, io: PartIo<SuspicionEvent>) {
     this.#self = self;
@@ -167,6 +170,7 @@ export class Suspicion {
   /** A peer has renewed its record. Earlier accusations no longer count. */
   renewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
     this.#hasSeenUndialable ||= isUndialable(record);
+    if (hasRestarted && this.#isOfCohort(record)) this.#cohortGrewAt = now;
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
@@ -193,7 +197,7 @@ export class Suspicion {
   timeout(now: number): void {
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
-      if (one.decideAt <= now) one.decideAt = this.#decisionAt(now, one);
+      if (one.decideAt <= now) one.decideAt = Math.max(this.#decisionAt(now, one), this.#startEndsAt(one, record));
       if (record === undefined || one.decideAt <= now) {
         this.#cases.delete(id);
         if (!this.#sources.members.isPresent(id)) continue;
@@ -201,8 +205,8 @@ export class Suspicion {
       } else {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
-          const isStale = this.#isStale(now, one);
-          if (isStale || this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record, isStale });
+          const mustDial = now - one.since >= (unheardFactor * suspicionMaxMs) / 2;
+          if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record, mustDial });
           else if (this.#hasLostAccusers(one)) this.found(now, record);
           else this.#repeat(now, record, one);
         }
@@ -271,7 +275,9 @@ export class Suspicion {
       return Math.max(decideAt, lateAt, agreedAt + Math.min(doubtMaxMs, this.#refutesInMs(isGone) * factor));
     }
     const hearingSince = this.#sources.health.hearingSince(now);
-    const heardAt = hearingSince === Number.POSITIVE_INFINITY ? now + recheckMs : hearingSince + suspicionMaxMs;
+    // Under overload it has made no check without a link, so the time for those must follow.
+    const isUnsure = hearingSince === never || this.#io.timers.wasOverloadedSince(now - suspicionMaxMs / 2);
+    const heardAt = isUnsure ? now + recheckMs : hearingSince + suspicionMaxMs;
     return Math.max(decideAt, Math.min(heardAt, since + unheardFactor * suspicionMaxMs));
   }
 
@@ -279,16 +285,27 @@ export class Suspicion {
    * A few accusers decide: if all observers dialed a slow peer, it would get slower. But while a liar says that peers
    * are gone, each observer checks for itself. The lie may never reach the accused, which then can't refute.
    */
-  #mustCheck(now: number, { accusations }: Case): boolean {
+  #mustCheck(now: number, { accusations, agreedAt, since }: Case): boolean {
     const { observers } = this.#sources.members;
+    // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
+    const isStale = agreedAt === undefined && now - since >= suspicionMaxMs / 2;
+    if (isStale && this.#sources.health.hearingSince(now) !== never) return true;
     if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
   }
 
-  /** Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused. */
-  #isStale(now: number, { agreedAt, since }: Case): boolean {
-    const isOld = agreedAt === undefined && now - since >= suspicionMaxMs / 2;
-    return isOld && this.#sources.health.hearingSince(now) !== never;
+  /**
+   * While an overloaded fleet is still joining, silence decides nothing: its first contacts have many times the work of
+   * the others, on the same share of a core. A rollout's old processes get no such time.
+   */
+  #startEndsAt({ since, accusations }: Case, record: PeerRecord | undefined): number {
+    const isCrowded = this.#sources.members.present > smallNetworkMax && this.#io.timers.wasOverloadedSince(since);
+    if (!isCrowded || record === undefined || !this.#isOfCohort(record) || this.#isGone(accusations)) return -never;
+    return Math.min(this.#cohortGrewAt + newcomerPauseMs, since + unheardFactor * suspicionMaxMs);
+  }
+
+  #isOfCohort({ epoch }: PeerRecord): boolean {
+    return Math.abs(epoch - this.#self.epoch) <= newcomerPauseMs;
   }
 
   /** While a fleet starts, peers drop accusations by and of those they do not know yet. No comparison finds that. */
@@ -315,7 +332,9 @@ export class Suspicion {
   #graceMs(accusations: readonly Accusation[]): number | undefined {
     const { silentGraceMs } = this.#config;
     if (this.#isGone(accusations)) return this.#refutesInMs(true);
-    if (accusations.length < accusersNeeded(silentAccusersMin, this.#sources.members.observers)) return undefined;
+    // A newcomer that knows only its slow first contact is not in a network of two.
+    const observers = this.#sources.isDirectoryKnown() ? this.#sources.members.observers : silentAccusersMin;
+    if (accusations.length < accusersNeeded(silentAccusersMin, observers)) return undefined;
     // If this peer is slow, a refutation may have arrived and wait unread.
     const { patience } = this.#sources.health;
     const factor = Math.max(patience, this.isSettling(accusations[0]!.subject) ? settlingFactor : 1);

@@ -36,6 +36,7 @@ class Scene {
   });
   readonly timers = this.#io.io.timers;
   readonly health = new LocalHealth(this.timers);
+  isDirectoryKnown = true;
   #now = 0;
 
   constructor(observers = 100, pace = new Pace(), hears = true) {
@@ -57,7 +58,8 @@ class Scene {
       network: "test",
       signatures: noSignatures,
     };
-    this.suspicion = new Suspicion(self, peerDefaults.directory, { members, health: this.health, pace }, this.#io.io);
+    const sources = { members, health: this.health, pace, isDirectoryKnown: () => this.isDirectoryKnown };
+    this.suspicion = new Suspicion(self, peerDefaults.directory, sources, this.#io.io);
   }
 
   /** @returns whether it is news */
@@ -222,7 +224,40 @@ describe("an accused peer", () => {
     const checks = () => scene.told.filter(({ type }) => type === "unclear");
     expect(checks()).toEqual([]);
     scene.run(suspicionMaxMs);
-    expect(checks()[0]).toMatchObject({ isStale: true });
+    expect(checks()[0]).toMatchObject({ mustDial: false });
+  });
+
+  test("does not die by the word of a newcomer that waits for the directory", () => {
+    const scene = new Scene(1);
+    scene.isDirectoryKnown = false;
+    scene.accuse(by(99, "silent"));
+    scene.run(suspicionMaxMs);
+    expect(scene.died).toEqual([[subject, suspicionMaxMs]]);
+  });
+
+  test("with one accuser has two minutes under overload, and is dialed in the second one", () => {
+    const scene = new Scene();
+    scene.accuse(by(1, "silent"));
+    const mustDial = () => scene.told.some((event) => event.type === "unclear" && event.mustDial);
+    for (let now = 0; now <= 120_000; now += 1_000) {
+      scene.timers.noteOverload(now);
+      scene.run(now);
+      if (now === 59_000) expect(mustDial()).toBe(false);
+    }
+    expect([mustDial(), scene.died]).toEqual([true, [[subject, 120_000]]]);
+  });
+
+  test.each<[string, Evidence, number, number]>([
+    ["is silent while an overloaded fleet joins", "silent", 5, 10_000],
+    ["is killed then", "refused", 5, refusedGraceMs],
+    ["is silent in an overloaded rollout", "silent", 60_000, 4 * silentGraceMs],
+  ])("that %s is dead in its time", (_name, evidence, epoch, at) => {
+    const scene = new Scene();
+    scene.timers.noteOverload(0);
+    scene.suspicion.renewed(0, { id: idOf(50), epoch, tags: {} } as PeerRecord, true);
+    for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
+    scene.run(20_000);
+    expect(scene.died).toEqual([[subject, at]]);
   });
 
   test("that does not refute its only accuser has the accusation passed on once more", () => {
