@@ -663,13 +663,19 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Waits until this peer has all messages that the network remembered when it joined. If you subscribe then,
    * `buffered` is the number of these messages, and all later ones are new. Without other peers, there is nothing to
-   * wait for.
+   * wait for. Listeners that want these messages have been called with them.
    *
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
   async caughtUp({ signal }: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     this.#mustBeOpen();
     await this.#until(() => this.#runner.call((core) => core.isCaughtUp), ["caught-up"], signal);
+    const { handlerQueue, schedule } = this.#inbox;
+    if (!handlerQueue.isBehind) return;
+    await schedule.wait(signal, ({ resolve }) => {
+      handlerQueue.push({ bytes: 0, run: () => void resolve() });
+      return [];
+    });
   }
 
   /** Waits until a condition is true. It is checked now, and at each of these events. */
