@@ -117,8 +117,8 @@ const lingerMaxMs = 8_000;
 const busyMs = 10;
 
 /**
- * The grid of {@link Timers.coalesced} doubles as an overload lasts, and always has this many steps in it. So a short
- * overload delays little. With 64 processes on a core, each can afford some ten wake-ups a second.
+ * The grid of {@link Timers.coalesced} doubles as an overload lasts, up to a quarter of its duration. So a short
+ * overload delays little. The limit bounds the wait of a join at each hop.
  */
 const gridSteps = 4;
 const gridMaxMs = 1_024;

@@ -97,7 +97,7 @@ const turnsPerDial = 4;
 const checksPerSecond = 4;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
-/** A neighbor's check follows an unanswered probe. Other observers wait as long as both take with the default tunables. */
+/** A check that follows no probe lasts as long as a probe and a check together: 1.8 s by default. */
 const unprobedFactor = 1.5;
 /** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
 const routineFactor = 4;

@@ -75,7 +75,7 @@ const silentAccusersMin = 3;
 export const suspicionMaxMs = 30_000;
 /** Pause before this peer checks a suspect that has too few accusers, and between such checks. */
 const checkAfterMs = 1_000;
-/** A suspect that has heard its accusation has refuted by then, also under overload. */
+/** A suspect that has heard its accusation has usually refuted by then. */
 const repeatAfterMs = 4_000;
 /** A random extra pause, which grows by this much per observer: the observers must not all dial the suspect at once. */
 const checkSpacingMs = 5;
@@ -275,7 +275,7 @@ export class Suspicion {
       return Math.max(decideAt, lateAt, agreedAt + Math.min(doubtMaxMs, this.#refutesInMs(isGone) * factor));
     }
     const hearingSince = this.#sources.health.hearingSince(now);
-    // Under overload it has made no check without a link, so the time for those must follow.
+    // An overloaded peer puts off checks that need a dial. They get their time after the overload.
     const isUnsure = hearingSince === never || this.#io.timers.wasOverloadedSince(now - suspicionMaxMs / 2);
     const heardAt = isUnsure ? now + recheckMs : hearingSince + suspicionMaxMs;
     return Math.max(decideAt, Math.min(heardAt, since + unheardFactor * suspicionMaxMs));
