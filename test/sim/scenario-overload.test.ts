@@ -124,3 +124,7 @@ describe("peers that other programs crowd off their cores stay alive for peers t
     expect(runScenario(run, { promises: ["alive means alive"] }).violations).toEqual([]);
   });
 });
+
+test("undialable peers that all call each other at once on one core leave no suspect behind", () => {
+  expect(runScenario(swarmScenario(64_000_141)).violations).toEqual([]);
+});

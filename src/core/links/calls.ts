@@ -60,12 +60,16 @@ const dialTrips = 4;
 const roundsMax = 2;
 /** The time for a hello from a near peer's own address, or from a relay, before the next way is tried too. */
 const headStartMs = 100;
+/** The budget for asking a further relay while the first is only late. */
+const hedgesPerSecond = 0.5;
+const hedgesBurst = 4;
 const addressesMax = 1_024;
 
 /** One peer's calls to peers that can't be dialed. */
 export class Calls extends Conversations<Ask> {
   readonly #sources: CallsSources;
   readonly #searches = new Map<PeerId, Search>();
+  readonly #hedges = new Budget(hedgesPerSecond, hedgesBurst);
   /** Failures that each address has left. Invented peers may all name the address of a victim. */
   readonly #failures = new Map<Address, Budget>();
   /** The addresses of peers that are suspect or gone. Records may still name them as relays. */
@@ -194,6 +198,10 @@ export class Calls extends Conversations<Ask> {
       links.dialCalled(id);
       return;
     }
+    if (this.#mustWait(now, search)) {
+      search.nextAt = now + this.#stepMs(search);
+      return;
+    }
     const isNear = siteOf(members.get(id)?.address ?? this.self.contact.address) === siteOf(this.self.contact.address);
     const goesFirst = isNear || links.isUndialable || search.untried.every((relay) => this.#ailing.has(relay));
     if (search.asks > 0) this.#tryOwnAddress(now, search);
@@ -216,6 +224,12 @@ export class Calls extends Conversations<Ask> {
     if (!this.#dial(now, search, relay, true)) this.#goOn(now, search);
     // A check has no time to wait for a relay that is frozen or has moved. Such a relay may be why it runs.
     else if (search.untried.length > 0) search.nextAt = now + pace.atLeast(headStartMs, 2) * this.io.timers.slowdown;
+  }
+
+  /** If many calls are late, the cause is load. Each further one would cost a relay two connections. */
+  #mustWait(now: number, search: Search): boolean {
+    const isOpen = (ask: Ask): boolean => ask.search === search && ask.isRelay && !this.#ailing.has(ask.address);
+    return this.all.some(isOpen) && !this.#hedges.take(now, 1);
   }
 
   /** How long a call gets before the next one follows. */
