@@ -23,6 +23,8 @@ export interface PartIo<Event> {
   dial(address: Address, id?: PeerId, isFresh?: boolean): LinkId;
   send(link: LinkId, message: Message): void;
   close(link: LinkId): void;
+  /** Whether a dial still waits for an answer of the other machine. */
+  isConnecting?(link: LinkId): boolean;
   /** Puts an event into the outbox. It is handled after this part has returned, within the same input. */
   emit(now: number, event: Event): void;
 }

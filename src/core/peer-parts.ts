@@ -177,6 +177,7 @@ export class PeerParts {
       dial: (address, id, isFresh) => links.dial(address, id, isFresh),
       send: (link, message) => links.send(link, message),
       close: (link) => links.close(link),
+      isConnecting: (link) => links.isConnecting(link),
       emit,
     };
     this.keepalive = new Keepalive(config.links, health, io);
@@ -218,7 +219,7 @@ export class PeerParts {
     this.topics = new Topics(self, config.directory, { ...shared, directory: this.directory, flushTo }, io);
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
-    this.suspicion = new Suspicion(self, config.directory, shared, io);
+    this.suspicion = new Suspicion(self, config.directory, { ...shared, queuedPace: pace }, io);
     this.checker = new Checker(config.directory, self, { ...shared, suspicion: this.suspicion }, io);
     const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
     this.calls = new Calls(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);

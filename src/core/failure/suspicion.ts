@@ -42,6 +42,8 @@ export interface SuspicionSources {
   readonly members: Members;
   readonly health: LocalHealth;
   readonly pace: Pace;
+  /** Like `pace`, with the acks that came late. */
+  readonly queuedPace?: Pace;
   isDirectoryKnown(): boolean;
 }
 
@@ -121,8 +123,8 @@ export class Suspicion {
   readonly #credibility = new Credibility();
   readonly #cases = new Map<PeerId, Case>();
   #hasSeenUndialable = false;
-  /** When this peer last heard of a new process that has started together with it. */
-  #cohortGrewAt = -never;
+  /** Until then, the processes that have started together with this one may still be slow: see {@link #startEndsAt}. */
+  #slowStartUntil = -never;
 
   constructor(self: PartSelf, config: DirectoryConfig, sources: SuspicionSources, io: PartIo<SuspicionEvent>) {
     this.#self = self;
@@ -170,7 +172,10 @@ export class Suspicion {
   /** A peer has renewed its record. Earlier accusations no longer count. */
   renewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
     this.#hasSeenUndialable ||= isUndialable(record);
-    if (hasRestarted && this.#isOfCohort(record)) this.#cohortGrewAt = now;
+    if (hasRestarted && this.#isOfCohort(record) && this.#io.timers.wasOverloadedSince(now - newcomerMs)) {
+      const joinedInMs = now - Math.max(record.epoch, this.#self.epoch);
+      this.#slowStartUntil = Math.max(this.#slowStartUntil, now + Math.min(newcomerMs, joinedInMs));
+    }
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
@@ -296,12 +301,12 @@ export class Suspicion {
 
   /**
    * While an overloaded fleet is still joining, silence decides nothing: its first contacts have many times the work of
-   * the others, on the same share of a core. A rollout's old processes get no such time.
+   * the others, on the same share of a core. They get as long again as the last join has taken. A rollout's old
+   * processes get no such time.
    */
   #startEndsAt({ since, accusations }: Case, record: PeerRecord | undefined): number {
-    const isCrowded = this.#sources.members.present > smallNetworkMax && this.#io.timers.wasOverloadedSince(since);
-    if (!isCrowded || record === undefined || !this.#isOfCohort(record) || this.#isGone(accusations)) return -never;
-    return Math.min(this.#cohortGrewAt + newcomerPauseMs, since + unheardFactor * suspicionMaxMs);
+    if (record === undefined || !this.#isOfCohort(record) || this.#isGone(accusations)) return -never;
+    return Math.min(this.#slowStartUntil, since + unheardFactor * suspicionMaxMs);
   }
 
   #isOfCohort({ epoch }: PeerRecord): boolean {
@@ -338,7 +343,9 @@ export class Suspicion {
     // If this peer is slow, a refutation may have arrived and wait unread.
     const { patience } = this.#sources.health;
     const factor = Math.max(patience, this.isSettling(accusations[0]!.subject) ? settlingFactor : 1);
-    return Math.max(this.#refutesInMs(false), silentGraceMs * factor);
+    // A refutation waits in the same queues as acks do.
+    const queuedMs = this.#io.timers.isOverloaded ? (this.#sources.queuedPace?.atMost(suspicionMaxMs / 2) ?? 0) : 0;
+    return Math.max(this.#refutesInMs(false), silentGraceMs * factor, queuedMs);
   }
 
   /**

@@ -36,6 +36,7 @@ class Scene {
   });
   readonly timers = this.#io.io.timers;
   readonly health = new LocalHealth(this.timers);
+  readonly queuedPace = new Pace();
   isDirectoryKnown = true;
   #now = 0;
 
@@ -58,7 +59,9 @@ class Scene {
       network: "test",
       signatures: noSignatures,
     };
-    const sources = { members, health: this.health, pace, isDirectoryKnown: () => this.isDirectoryKnown };
+    const { health, queuedPace } = this;
+    queuedPace.measured(1);
+    const sources = { members, health, pace, queuedPace, isDirectoryKnown: () => this.isDirectoryKnown };
     this.suspicion = new Suspicion(self, peerDefaults.directory, sources, this.#io.io);
   }
 
@@ -253,11 +256,37 @@ describe("an accused peer", () => {
     ["is silent in an overloaded rollout", "silent", 60_000, 4 * silentGraceMs],
   ])("that %s is dead in its time", (_name, evidence, epoch, at) => {
     const scene = new Scene();
-    scene.timers.noteOverload(0);
-    scene.suspicion.renewed(0, { id: idOf(50), epoch, tags: {} } as PeerRecord, true);
+    const joinedAt = epoch + 10_000;
+    scene.run(joinedAt);
+    scene.timers.noteOverload(joinedAt);
+    scene.suspicion.renewed(joinedAt, { id: idOf(50), epoch, tags: {} } as PeerRecord, true);
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
+    scene.run(joinedAt + 20_000);
+    expect(scene.died).toEqual([[subject, joinedAt + at]]);
+  });
+
+  test.each([1, 100])("in a slow start has time also from a peer that runs in time again, and knows %i", (others) => {
+    const scene = new Scene(others);
+    scene.timers.noteOverload(0);
+    scene.run(20_005);
+    scene.timers.run(20_005);
+    scene.suspicion.renewed(20_005, { id: idOf(50), epoch: 5, tags: {} } as PeerRecord, true);
+    for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
+    scene.run(60_000);
+    expect(scene.died).toEqual([[subject, 40_005]]);
+  });
+
+  test.each([
+    [100, 4 * silentGraceMs],
+    [2_000, 12_000],
+    [9_000, 15_000],
+  ])("under overload, with acks that take %i ms, has %i ms to refute", (rttMs, graceMs) => {
+    const scene = new Scene();
+    scene.timers.noteOverload(0);
+    scene.queuedPace.measured(rttMs);
+    for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
     scene.run(20_000);
-    expect(scene.died).toEqual([[subject, at]]);
+    expect(scene.died).toEqual([[subject, graceMs]]);
   });
 
   test("that does not refute its only accuser has the accusation passed on once more", () => {
