@@ -312,8 +312,12 @@ export class Publisher {
   #failOverdue(now: number, dueBy: number): void {
     const code = this.#io.neighbors.length === 0 ? "alone" : "timeout";
     while (this.#waiting.first !== undefined && this.#waiting.first.deadline <= dueBy) this.#endWait(now, code);
+    const sentBy = dueBy - this.#config.publishTimeoutMs;
     for (const sent of this.#unconfirmed()) {
       if (sent.deadline > dueBy) continue;
+      // Under overload a handshake alone may take longer than the wait for an ack, so that wait begins with the link.
+      const mayWait = dueBy < now && this.#unretained.has(sent.batch.seq);
+      if (mayWait && this.#parts.straight.dispatch.wasBehindHandshake(sent.batch, sentBy)) continue;
       this.#settle(sent);
       const { token, allowAlone, batch } = sent;
       if (!allowAlone) this.#fail(now, token, "timeout");

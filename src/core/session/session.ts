@@ -45,6 +45,8 @@ export class Session extends RemoteProcess {
   /** The start of the last dial, and the earliest time for one that nothing waits for. */
   dialedAt = -never;
   buildAt: number | undefined = undefined;
+  /** When it got its first link. */
+  linkedAt = never;
   readonly #context: SessionContext;
   /** Frames of other peers that wait for the dial. Their batches are held. */
   readonly #transit: (Direct | Receipt)[] = [];
@@ -77,6 +79,7 @@ export class Session extends RemoteProcess {
     const { self, epoch } = link.hello;
     if (self.id !== this.process.id || epoch !== this.process.epoch) broken("a link leads to its session's process");
     this.link = link;
+    this.linkedAt = Math.min(this.linkedAt, now);
     this.isCapable = true;
     this.broadcast.linkChanged(now);
     this.routeChanged(now);

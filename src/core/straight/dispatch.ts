@@ -165,6 +165,15 @@ export class Dispatch {
     if (--parcel.readers === 0) this.#settle(now, parcel);
   };
 
+  /** Whether the first handshake with a reader of this batch is under way, or has ended after `since`. */
+  wasBehindHandshake({ topics }: Batch, since: number): boolean {
+    for (const { linkedAt, isDialing, dials, broadcast } of this.#sessions.table.all) {
+      const isNew = linkedAt === never ? isDialing && dials === 1 : linkedAt > since;
+      if (isNew && broadcast.reads(topics)) return true;
+    }
+    return false;
+  }
+
   writeHeld(now: number): void {
     this.#holdTimer.clear();
     for (const session of this.#sessions.table.all) {
