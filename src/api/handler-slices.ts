@@ -18,6 +18,12 @@ const untimedMs = 2;
  */
 const perCallMs = 0.02;
 const sliceMaxMs = 50;
+/**
+ * A process that competes for a core spends most of a slice preempted, and its next turn may be seconds away. So after
+ * a turn that took this long outside of handlers, a slice lasts for {@link sliceMaxMs} of processor time. Handlers can
+ * also block without computing, so they get half of that turn's time at most.
+ */
+const slowTurnMs = 200;
 
 /** The slices of one peer. Without a clock, as in virtual time, a slice never ends. */
 export class HandlerSlices {
@@ -26,7 +32,12 @@ export class HandlerSlices {
   /** `stepping`: the next step is a pending microtask. `paused`: it follows the next turn of the event loop. */
   #state: "idle" | "stepping" | "paused" = "idle";
   #checkedAt = 0;
-  #untimedSumMs = 0;
+  /** The time in handlers since a slice began or ended. */
+  #handlersMs = 0;
+  /** The rest of the last slice's turn. */
+  #othersMs = 0;
+  /** The processor time at the start of the slice. Only after a slow turn. */
+  #processorMs: number | undefined;
   /** Undefined if the event loop has turned since the last slice began. */
   #sliceBegunAt: number | undefined;
   #sliceMs = sliceMs;
@@ -94,27 +105,35 @@ export class HandlerSlices {
   #check(wasBusy: boolean): boolean {
     const now = this.#host.runner?.monotonicMs?.();
     if (now === undefined) return false;
-    const passedMs = now - this.#checkedAt;
+    if (wasBusy) this.#handlersMs += now - this.#checkedAt;
     this.#checkedAt = now;
     if (this.#sliceBegunAt !== undefined) {
-      if (now - this.#sliceBegunAt >= this.#sliceMs) return true;
+      if (now - this.#sliceBegunAt >= this.#sliceMs) return !this.#wasPreempted();
       this.#sliceMs = Math.min(sliceMaxMs, this.#sliceMs + perCallMs);
       return false;
     }
-    if (wasBusy) this.#untimedSumMs += passedMs;
-    if (this.#untimedSumMs >= untimedMs) this.#beginSlice(now);
+    if (this.#handlersMs >= untimedMs) this.#beginSlice(now);
     return false;
+  }
+
+  #wasPreempted(): boolean {
+    if (this.#processorMs === undefined || 2 * this.#handlersMs >= this.#othersMs) return false;
+    return this.#host.runner!.processorMs!() - this.#processorMs < sliceMaxMs;
   }
 
   #beginSlice(now: number): void {
     const runner = this.#host.runner!;
-    this.#untimedSumMs = 0;
+    this.#handlersMs = 0;
+    this.#processorMs = this.#othersMs >= slowTurnMs ? runner.processorMs?.() : undefined;
     this.#sliceBegunAt = now;
     this.#sliceMs = sliceMs;
     void runner.nextTurn().then(() => {
+      const turnedAt = runner.monotonicMs!();
+      this.#othersMs = turnedAt - now - this.#handlersMs;
+      this.#handlersMs = 0;
       this.#sliceBegunAt = undefined;
       if (this.#state !== "paused") return;
-      this.#beginSlice(runner.monotonicMs!());
+      this.#beginSlice(turnedAt);
       this.#state = "stepping";
       this.#step(false);
     });

@@ -58,6 +58,8 @@ export interface PeerRunner {
   nextTurn(): Promise<void>;
   /** A monotonic clock that also moves while code computes. Virtual time has none. */
   readonly monotonicMs?: () => number;
+  /** The processor time of the process. Reading it takes a system call. */
+  readonly processorMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;
   /** Lets the process end while the core runs. */

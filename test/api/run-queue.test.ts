@@ -94,3 +94,36 @@ test("the waiting calls have at most 256 MiB", () => {
   for (let i = 0; i < 260; i++) add(0, 30_000, { bytes: 1_048_576 });
   expect(seen.refused).toBe(4);
 });
+
+test.each([
+  ["are preempted now and then", (call) => (call % 8 === 0 ? 250 : 0.5), 0.5, 40],
+  ["compute", () => 25, 25, 2],
+  ["block without computing", () => 500, 0, 3],
+])("after a turn of 3 s, handlers that %s get their share of the next", async (_name, wallMsOf, usesMs, calls) => {
+  const seen = { now: 0, usedMs: 0, calls: 0 };
+  const turns = [];
+  const { slices } = Object.assign(new Schedule(), {
+    runner: {
+      monotonicMs: () => seen.now,
+      processorMs: () => seen.usedMs,
+      nextTurn: () => new Promise((resolve) => turns.push(resolve)),
+    },
+  });
+  slices.run(() => {
+    seen.now += 2;
+  });
+  await turn();
+  seen.now += 3_000;
+  for (let call = 0; call < 40; call++) {
+    slices.run(() => {
+      seen.now += wallMsOf(call);
+      seen.usedMs += usesMs;
+      seen.calls++;
+    });
+  }
+  await turn();
+  expect(seen.calls).toBe(0);
+  turns.shift()();
+  await turn();
+  expect(seen.calls).toBe(calls);
+});
