@@ -49,6 +49,8 @@ export const noCounts: Counts = {
 
 /** All peers name the same first ones. */
 const contactCount = 3;
+/** A virtual peer is set up in no time. With more peers on a core, a real one takes so long that it notes an overload. */
+const slowSetupPeersPerCore = 20;
 /** Rounds of the microtask queue without a call of a peer, after which the applications count as waiting. */
 const quietTurns = 32;
 
@@ -81,7 +83,11 @@ export class FleetWorld {
         self: { contact: { id: parsePeerId(words.join(""))!, address }, epoch: this.network.now, network: "fleet" },
         config: whole,
         makeClassic: virtualClassicSide,
-        beginning: { seeds: [], peers: addresses.slice(0, contactCount).filter((other) => other !== address) },
+        beginning: {
+          seeds: [],
+          peers: addresses.slice(0, contactCount).filter((other) => other !== address),
+          isOverloaded: processors.cores !== "each" && peers / processors.cores > slowSetupPeersPerCore,
+        },
         onActivity: () => {
           this.#isActive = true;
         },

@@ -104,6 +104,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Joins the network. Without seeds and peers, this is the first peer, and others will join it. */
   start(now: number, beginning: Beginning): void {
+    if (beginning.isOverloaded) this.#parts.timers.noteOverload(now);
     this.#parts.directory.start(now);
     this.#router.drain(now);
     this.#parts.checker.start(now);
@@ -165,7 +166,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** See {@link Sessions.prepareLink}. */
   prepareLink(now: number, id: PeerId): void {
     this.#linksAt(now);
-    this.#parts.sessions.prepareLink(now, id);
+    if (!this.#parts.keepalive.hasLongQueues(now)) this.#parts.sessions.prepareLink(now, id);
   }
 
   /** Sends messages to one peer. The outcome is a `sent` or `send-failed` event with the request's token. */
@@ -247,9 +248,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return id === this.#parts.self.contact.id || this.#parts.links.isStandingTo(id);
   }
 
-  /** Whether bulk data moves to or from a peer, so that a message may have to wait behind it. */
+  /** Whether a message to or from a peer may have to wait behind bulk data, or behind the backlog of the trees. */
   isTransferringWith(id: PeerId): boolean {
-    return this.#parts.links.isTransferringWith(id);
+    const { links, keepalive, neighbors } = this.#parts;
+    if (links.isTransferringWith(id)) return true;
+    return neighbors.some(({ contact }) => contact.id === id) && keepalive.hasLongQueues(links.now);
   }
 
   /** Whether any peer still reads bulk data of this one. */

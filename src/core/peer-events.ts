@@ -163,6 +163,8 @@ export interface Beginning {
   readonly seeds: readonly Address[];
   /** Peers to dial. With these, a peer can join without a seed. */
   readonly peers: readonly Address[];
+  /** Whether the process has had to wait long for a processor while it was set up. Default: false. */
+  readonly isOverloaded?: boolean;
 }
 
 /** Counters of a peer since its start. */

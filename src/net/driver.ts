@@ -114,7 +114,9 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#owner = owner;
     this.#server = server;
     this.#lives = new Deadlines(options.connectionLifeMs ?? 10_000);
-    this.#securing = new HandshakeDeadlines(options.connectionLifeMs ?? 10_000, this.#overload);
+    // The core gives up a dial within seconds, unless it has seen overload.
+    const isAwaited = ({ isKnown }: Connection): boolean => isKnown && options.connectionLifeMs === undefined;
+    this.#securing = new HandshakeDeadlines(options.connectionLifeMs ?? 10_000, this.#overload, isAwaited);
     this.#settling = new Deadlines(options.settleMs ?? 150);
     this.#lingering = new Deadlines(options.lingerMs ?? 1_000);
     if (options.security !== undefined) {

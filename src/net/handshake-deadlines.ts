@@ -8,7 +8,7 @@ import { Deadlines } from "./deadlines.js";
 
 /** A timer that is this late shows overload. Garbage collection and ordinary handlers stay below it. */
 const overloadedMs = 100;
-/** No deadline is extended beyond this age. It outlasts a burst of load, and still frees the socket of a dead remote. */
+/** Extensions end at about this age. It outlasts a burst of load, and still frees the socket of a dead remote. */
 const ageMaxMs = 30_000;
 
 /** When this process was last overloaded. */
@@ -29,11 +29,14 @@ export class Overload {
 export class HandshakeDeadlines<Thing> extends Deadlines<Thing> {
   readonly #spanMs: number;
   readonly #overload: Overload;
+  readonly #isAwaited: (thing: Thing) => boolean;
   /** Oldest first. An extension changes `spanAt`, and keeps the order. */
   readonly #starts = new Map<Thing, { readonly at: number; spanAt: number }>();
 
-  constructor(spanMs: number, overload: Overload) {
+  /** @param isAwaited - whether a thing gets more time without overload too, because it has another deadline */
+  constructor(spanMs: number, overload: Overload, isAwaited: (thing: Thing) => boolean = () => false) {
     super(spanMs);
+    this.#isAwaited = isAwaited;
     this.#spanMs = spanMs;
     this.#overload = overload;
   }
@@ -58,8 +61,9 @@ export class HandshakeDeadlines<Thing> extends Deadlines<Thing> {
     const due: Thing[] = [];
     for (const thing of super.takeDue(now)) {
       const start = this.#starts.get(thing)!;
-      const hasRoom = now + this.#spanMs <= start.at + ageMaxMs;
-      if (hasRoom && this.#overload.wasSeenSince(start.spanAt)) {
+      // Rounded, because each span has ended a little late.
+      const hasRoom = now + this.#spanMs / 2 < start.at + ageMaxMs;
+      if (hasRoom && (this.#overload.wasSeenSince(start.spanAt) || this.#isAwaited(thing))) {
         start.spanAt = now;
         super.start(thing, now);
       } else {

@@ -63,6 +63,9 @@ export async function createPeer<Topics extends Record<string, AnyTopics> = AnyT
   return peer;
 }
 
+/** Making the parts of a peer takes some 20 ms of processor time. A process that needs longer than this lacks a core. */
+const setupMaxMs = 400;
+
 /** A peer that listens, but has not contacted any other. */
 export interface StartedPeer {
   /** Available before the join, for listeners and subscriptions that must not miss anything. */
@@ -101,6 +104,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const warnOfPause = pauseWarning(config, maxPauseMs, (message) => inbox.warn(message));
   const joining = new Joining(others, security !== undefined);
   const guessedIp = options.advertise === undefined && isEverywhere(host) ? likelyIp() : undefined;
+  let setupBegunAt = 0;
   const driver = await Driver.start<PeerCore, PeerEvent>(
     {
       port: listenPort,
@@ -133,6 +137,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       },
     },
     (effects, port) => {
+      setupBegunAt = now();
       joining.listensAt(port);
       const address = advertised(options, port) ?? ownAddress(guessedIp ?? host, port);
       const secrets = security?.secrets ?? [];
@@ -182,6 +187,10 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     isolated,
     nextTurn,
     monotonicMs: () => performance.now(),
+    processorMs() {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1_000;
+    },
     snapshot: (path, map) => new SnapshotFile(path, map),
     unref: () => driver.unref(),
     async close() {
@@ -196,10 +205,11 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     runner,
     inbox,
   );
+  const isOverloaded = now() - setupBegunAt > setupMaxMs;
   const join = async () => {
     try {
       const outcome = joining.wait(joinTimeoutMs, signal);
-      driver.call((core, at) => core.start(at, { seeds, peers }));
+      driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded }));
       await outcome;
     } catch (error) {
       await peer.close();

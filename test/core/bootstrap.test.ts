@@ -119,3 +119,18 @@ test("the addresses that a name stands for are asked like any others; those of a
   world.run(4_000);
   expect(peer.core.neighbors()).toHaveLength(1);
 });
+
+test.each([
+  ["an overloaded start, in the queue of its contact", true, false, 30_000],
+  ["an overloaded start, to a machine that does not answer", true, true, 3_000],
+  ["a calm start, to a frozen contact", false, false, 3_000],
+])("the first dial after %s ends in its time", (_name, isOverloaded, isConnecting, endsAt) => {
+  const { io, run } = partIo<never>();
+  const failures: number[] = [];
+  const self = { contact: contactOf(1, 0), epoch: 1, network: "test" };
+  const handshakes = new Handshakes(self, { ...io, isConnecting: () => isConnecting }, (now) => failures.push(now));
+  if (isOverloaded) io.timers.noteOverload(0);
+  handshakes.dial(0, "search", addressOf(2));
+  run(minuteMs);
+  expect(failures).toEqual([endsAt]);
+});

@@ -28,3 +28,10 @@ test("an extended deadline still belongs to the oldest", () => {
   overload.timerFired(3_000, 200);
   expect([deadlines.takeDue(3_000), deadlines.first, deadlines.next]).toEqual([[], "old", 5_000]);
 });
+
+test("an awaited handshake gets all of its 30 s without overload, also if each timer is a little late", () => {
+  const deadlines = new HandshakeDeadlines<string>(10_000, new Overload(), (thing) => thing === "awaited");
+  deadlines.start("awaited", 0);
+  deadlines.start("abandoned", 0);
+  expect([10_002, 20_004, 30_006].map((now) => deadlines.takeDue(now))).toEqual([["abandoned"], [], ["awaited"]]);
+});

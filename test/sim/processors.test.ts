@@ -208,31 +208,36 @@ describe("a handshake", () => {
     expect(other.work!.busyMs).toBe(4);
   });
 
-  test("with a frozen process fails after ten seconds, and a waiting dial then has its turn", () => {
+  test("with a frozen process fails after 30 s, and a waiting dial then has its turn", () => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     other.freeze();
     dial();
     network.run(5_000);
     dial();
-    network.run(7_000);
+    network.run(27_000);
     other.thaw();
     network.run(1_000);
-    expect(one.core.seen).toEqual(["timeout 10020", expect.stringMatching(/^up 120/)]);
+    expect(one.core.seen).toEqual(["timeout 30020", expect.stringMatching(/^up 320/)]);
   });
 
-  test("gets more time while the dialer is late", () => {
+  test.each([
+    [0, 10_020],
+    [1_000, 20_020],
+  ])("that was given up holds the next dial back, after a stop of %i ms until %i ms", (stopMs, endsAt) => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     other.freeze();
-    dial();
+    const first = dial();
     one.call((core) => {
       core.nextWake = 1_000;
     });
     network.run(500);
+    one.call(({ effects }) => effects.close(first));
+    dial();
     one.freeze();
-    network.run(1_000);
+    network.run(stopMs);
     one.thaw();
-    network.run(30_000);
-    expect(one.core.seen).toEqual(["wake 1500", "timeout 20020"]);
+    network.run(60_000);
+    expect(one.core.seen.at(-1)).toBe(`timeout ${endsAt + 30_020}`);
   });
 
   test("ends with a reset if the other side dies", () => {

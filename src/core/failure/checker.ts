@@ -158,7 +158,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   appeared(now: number, { id, epoch }: PeerRecord): void {
     // A process that starts needs much processor time, and so do its first neighbors. Where many do, all are slow.
     const isWave = now - epoch < startingMs && !this.#starts.take(now, 1);
-    if (isWave && this.io.timers.isBusy) this.io.timers.noteOverload(now);
+    const { timers } = this.io;
+    if (isWave && (timers.isBusy || timers.wasOverloadedSince(epoch))) timers.noteOverload(now);
     setRecent(this.#untested, id, now + untestedFactor * this.#config.checkTimeoutMs, sightingsMax);
   }
 

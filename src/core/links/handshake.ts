@@ -99,7 +99,7 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
   /** Under overload a new attempt would be no quicker, and would waste the work of this one. So this one goes on. */
   #isExtended(now: number, one: One): boolean {
-    if (!this.io.timers.isOverloaded || !this.isExtensible(one)) return false;
+    if (!this.isOverloaded(now, one) || !this.isExtensible(one)) return false;
     const since = this.#overdueSince.get(one) ?? now;
     this.#overdueSince.set(one, since);
     one.deadline = Math.min(now + this.#timeoutMs, since + this.#timeoutMs * extensionsMax);
@@ -151,6 +151,11 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
   protected setTimer(): void {
     this.timer.set(this.nextAt);
+  }
+
+  /** Whether overload explains a late answer. */
+  protected isOverloaded(_now: number, _one: One): boolean {
+    return this.io.timers.isOverloaded;
   }
 
   /** Whether its deadline grows under overload. That of a link which is only idle does not. */
@@ -280,6 +285,16 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
 
   #begin(now: number, one: Pick<Handshake, "link" | "purpose" | "address" | "contact" | "state">): void {
     this.begin(now, one.link, { ...one, since: now, saidAt: now, rttMs: 0, epoch: 0, capabilities: 0 });
+  }
+
+  /**
+   * A peer that waits for its first neighbor sleeps, and so gets its turns in time while the overload goes on. If it
+   * dialed again, it would lose its place in the queue of its contact, which would still work on the first dial.
+   */
+  protected override isOverloaded(now: number, { link }: Handshake): boolean {
+    const { neighbors, timers } = this.io;
+    const isQueued = neighbors.length === 0 && this.io.isConnecting?.(link) === false;
+    return isQueued ? timers.wasOverloadedSince(now - extensionsMax * timeoutMs) : timers.isOverloaded;
   }
 
   /** After its hello, the other side may have sent a window of direct messages, and would send all again. */

@@ -42,6 +42,8 @@ const slowFactor = 4;
  * Without a limit, a neighbor that streams and never reads would stay.
  */
 const transferFactor = 20;
+/** If an ack takes longer than this, a message needs seconds to cross a tree. */
+const longQueueMs = 500;
 /** Probes are numbered from 1 to this, and then from 1 again. */
 const noncesMax = 0x3fff_ffff;
 
@@ -181,6 +183,11 @@ export class Keepalive {
       slowestMs = Math.max(slowestMs, lastMs, nonce === 0 ? 0 : now - askedAt - jitterMaxMs);
     }
     return slowestMs;
+  }
+
+  /** Whether the overload is so heavy that no handshake should begin unless a message waits for it. */
+  hasLongQueues(now: number): boolean {
+    return this.#io.timers.isOverloaded && this.queueingDelayMs(now) > longQueueMs;
   }
 
   /** Whether a neighbor has been sending messages for long without answering a probe. */

@@ -629,6 +629,7 @@ export class Overlay {
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && this.#ask.isLarge?.();
       if (next !== successor && this.#makesDoWith(count + searches)) break;
       if (isSpare && (this.#io.timers.isBusy || !this.#spareDials.take(now, 1))) break;
+      if (typeof next === "string" && count > 0 && this.#handshakes.isSearchSlow(now)) break;
       const address = typeof next === "string" ? next : next.address;
       const id = typeof next !== "string" && this.#ask.isUndialable?.(next.id) ? next.id : undefined;
       if (this.#handshakes.searches(id).some((one) => one.address === address)) continue;

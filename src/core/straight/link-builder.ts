@@ -20,8 +20,6 @@ const pausePerReaderMs = 6;
 const acceptPauseMs = 150;
 /** A peer that joins later gets this time to catch up. One that publishes builds its links meanwhile, at its own pace. */
 const newcomerMs = 15_000;
-/** No link is built while a neighbor's ack takes longer than this. A message then needs seconds to cross a tree. */
-const queueingMaxMs = 500;
 /** A publisher builds links for this long after a batch that some reader did not get straight. */
 const buildMs = 20_000;
 
@@ -29,11 +27,11 @@ const buildMs = 20_000;
 export class LinkBuilder {
   readonly #sessions: Sessions;
   readonly #timer: Timer;
-  readonly #keepalive: Pick<Keepalive, "queueingDelayMs">;
+  readonly #keepalive: Pick<Keepalive, "hasLongQueues">;
   #until = -never;
   #firstLookAt = never;
 
-  constructor(sessions: Sessions, keepalive: Pick<Keepalive, "queueingDelayMs">) {
+  constructor(sessions: Sessions, keepalive: Pick<Keepalive, "hasLongQueues">) {
     this.#keepalive = keepalive;
     this.#sessions = sessions;
     this.#timer = sessions.context.io.timers.add("build-links", (now) => this.#dialNext(now));
@@ -50,7 +48,7 @@ export class LinkBuilder {
     const { table, dialer, context } = this.#sessions;
     const { timers } = context.io;
     // A slow handshake is waited for. More of them would only make it slower.
-    if (dialer.isDialing || (timers.isOverloaded && this.#keepalive.queueingDelayMs(now) > queueingMaxMs)) {
+    if (dialer.isDialing || this.#keepalive.hasLongQueues(now)) {
       this.#timer.set(timers.coalesced(this.#nextAt(now)));
       return;
     }

@@ -48,7 +48,7 @@ export type StraightEvent =
 /** What the straight way needs of the other parts. */
 export interface StraightSources {
   readonly sessions: Sessions;
-  readonly keepalive: Pick<Keepalive, "queueingDelayMs">;
+  readonly keepalive: Pick<Keepalive, "hasLongQueues">;
   /** The tree for a batch of this peer. */
   chooseTree(now: number): PeerId;
   isDirectoryKnown(): boolean;

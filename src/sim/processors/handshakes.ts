@@ -25,7 +25,10 @@ interface Turn {
 
 /** The driver's `connectionLifeMs`: a handshake that takes longer has failed. */
 const dialLimitMs = 10_000;
-/** As in `net/handshake-deadlines.ts`: after a timer that was this late, a handshake gets more time, up to this age. */
+/**
+ * As in `net/handshake-deadlines.ts`: while the core waits, or after a timer that was this late, a handshake gets more
+ * time, up to this age.
+ */
 const overloadedMs = 100;
 const ageMaxMs = 30_000;
 
@@ -47,6 +50,7 @@ export class Handshakes<Message> {
   readonly #byAddress = new Map<Address, Handshake<Message>>();
   /** Handshakes whose dial the core has given up. */
   readonly #abandoned = new Set<LinkEnd<Message>>();
+  readonly #begunAt = new WeakMap<LinkEnd<Message>, number>();
   #overloadedAt = Number.NEGATIVE_INFINITY;
 
   constructor(owner: HandshakeOwner<Message>, loop: Turn, tcp: Tcp<Message>, handshakeMs: number) {
@@ -100,9 +104,10 @@ export class Handshakes<Message> {
     else this.#fail(end, "timeout");
   }
 
-  #isPatient({ since }: LinkEnd<Message>): boolean {
+  #isPatient(end: LinkEnd<Message>): boolean {
     const { now } = this.#tcp.queue;
-    return this.#overloadedAt > now - dialLimitMs && now + dialLimitMs <= since + ageMaxMs;
+    const hasCause = this.#overloadedAt > now - dialLimitMs || !this.#abandoned.has(end);
+    return hasCause && now + dialLimitMs / 2 < this.#begunAt.get(end)! + ageMaxMs;
   }
 
   #asAcceptor({ kind }: SimEvent<Message>, end: LinkEnd<Message>): void {
@@ -117,6 +122,7 @@ export class Handshakes<Message> {
 
   #begin(end: LinkEnd<Message>): void {
     this.begun++;
+    this.#begunAt.set(end, this.#tcp.queue.now);
     const handshake = this.#byAddress.get(end.remote);
     if (!handshake?.isConnected) {
       this.#byAddress.set(end.remote, { end, waiting: handshake?.waiting ?? new Set(), isConnected: true });
