@@ -629,6 +629,7 @@ export class Overlay {
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && this.#ask.isLarge?.();
       if (next !== successor && this.#makesDoWith(count + searches)) break;
       if (isSpare && (this.#io.timers.isBusy || !this.#spareDials.take(now, 1))) break;
+      // The start addresses are the bottleneck of a slow start. The first neighbor will bring other contacts.
       if (typeof next === "string" && count > 0 && this.#handshakes.isSearchSlow(now)) break;
       const address = typeof next === "string" ? next : next.address;
       const id = typeof next !== "string" && this.#ask.isUndialable?.(next.id) ? next.id : undefined;

@@ -7,8 +7,10 @@ import type { DownReason, LinkId } from "../effects.js";
 import type { Contact } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
 import { type Hello, type Message, sessionCapability, straightCapability } from "../message.js";
+import { smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { never } from "../timers.js";
+import { isUndialable } from "../undialable.js";
 import type { Session, SessionContext } from "./session.js";
 
 /** A peer that should be present could not be dialed. */
@@ -22,6 +24,8 @@ interface Dial extends Conversation {
 const dialTimeoutMs = 3_000;
 /** A handshake around the world takes less. One that takes longer most likely leads nowhere. */
 const quickDialMs = 1_000;
+/** On busy cores, a process may need this long to check the past of a large network, and is slow to accept meanwhile. */
+const catchUpMs = 60_000;
 /** By who waits: how many dials may be under way, and the pauses between those to one process, which double. */
 const policies = {
   reliable: { dialsMax: 64, pauseMinMs: 100, pauseMaxMs: 1_000 },
@@ -138,6 +142,9 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   }
 
   override timeout(now: number): void {
+    // Only the reader is short of processor time. Its messages need the patience of an overload all the same.
+    const isLate = (dial: Dial): boolean => dial.deadline <= now && dial.session.broadcast.isAwaited;
+    if (this.all.some((dial) => isLate(dial) && this.#isQueuedAtNewcomer(now, dial))) this.io.timers.noteOverload(now);
     super.timeout(now);
     for (const session of [...this.#waiting]) if (this.#dialAtOf(session) <= now) this.connect(now, session);
     this.setTimer();
@@ -153,6 +160,19 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     let next = super.nextAt;
     for (const session of this.#waiting) next = Math.min(next, this.#dialAtOf(session));
     return Math.max(next, this.#context.links.now);
+  }
+
+  protected override isOverloaded(now: number, dial: Dial): boolean {
+    return this.io.timers.isOverloaded || this.#isQueuedAtNewcomer(now, dial);
+  }
+
+  /** Whether TCP has connected to a process that may still catch up. Another dial would only lengthen its queue. */
+  #isQueuedAtNewcomer(now: number, { session, links }: Dial): boolean {
+    const { members } = this.#context;
+    const { id, epoch } = session.process;
+    const isNewcomer = members.present > smallNetworkMax && Math.abs(now - epoch) < catchUpMs;
+    const isFirstDial = session.linkedAt === never && !isUndialable(members.get(id));
+    return isNewcomer && isFirstDial && this.io.isConnecting?.(links[0]!) === false;
   }
 
   protected failed(now: number, { session, state }: Dial, reason: DownReason): void {

@@ -3,15 +3,20 @@ import { expect, test } from "vitest";
 import { OwnEpoch, Publisher } from "../../../src/core/broadcast/publisher.js";
 import { peerDefaults } from "../../../src/core/config.js";
 import { helloOf } from "../../../src/core/links/handshake.js";
+import { straightCapability } from "../../../src/core/message.js";
 import { processOf, sessionsWith } from "./scene.js";
 
-/** When a message fails that is never acknowledged. */
-function failureAt(isOverloaded: boolean, linkedAt: number) {
-  const topics = { isFresh: true, refreshOnce() {}, isLegacy: () => false, of: () => ({ match: () => 1 }) };
-  const { io, run, events, neighbors, sessions, straight } = sessionsWith([2], topics);
+const reader = processOf(2);
+
+/** When a message fails that is never acknowledged: in seconds, rounded up. */
+function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConnecting = false } = {}) {
+  const of = (id) => ({ match: () => Number(id === reader.id) });
+  const topics = { isFresh: true, refreshOnce() {}, isLegacy: () => false, of };
+  const numbers = Array.from({ length: others }, (_, index) => 2 + index);
+  const { io, run, events, neighbors, sessions, straight } = sessionsWith(numbers, topics);
+  io.isConnecting = () => isConnecting;
   const { self, links } = sessions.context;
-  const reader = processOf(2);
-  neighbors.push({ contact: reader, epoch: 1, link: 100 });
+  neighbors.push({ contact: reader, epoch: 1, link: 100, capabilities: straightCapability });
   const publisher = new Publisher(peerDefaults.publish, { own: new OwnEpoch(self), straight, links }, io);
   if (isOverloaded) io.timers.noteOverload(0);
   publisher.publish(0, { token: 1, contents: [{ topic: "t", payload: new Uint8Array(1) }], retain: false });
@@ -35,4 +40,10 @@ test("under overload, the wait for an ack begins with the link, and ends if the 
 
 test("without overload, it begins with the call", () => {
   expect(failureAt(false, 2_000)).toBe(5);
+});
+
+test("a newcomer to a large network that is slow to accept gets the same time from a calm publisher", () => {
+  expect(failureAt(false, 8_000, { others: 20 })).toBe(29);
+  expect(failureAt(false, 8_000, { others: 20, isConnecting: true })).toBe(5);
+  expect(failureAt(false, 8_000, { others: 5 })).toBe(5);
 });
