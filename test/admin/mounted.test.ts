@@ -133,12 +133,16 @@ test("an open dashboard does not keep Fastify from closing", async () => {
 test("nothing is queued for a reader of the Fetch standard that does not read, and it continues later", async () => {
   const [peer, other] = await linkedPeers(2);
   const admin = createAdmin(peer!, { auth: "application" });
-  const stream = await admin.fetch(new Request("http://shop.example/api/v1/events?types=message"));
+  const open = () => admin.fetch(new Request("http://shop.example/api/v1/events?types=message"));
+  const [stream, second] = [await open(), await open()];
   const count = 9_000;
+  const untilLast = (response: Response) => eventsUntil(response, (all) => all.at(-1)?.body.preview === `${count - 1}`);
   for (let from = 0; from < count; from += 500) {
     await Promise.all(Array.from({ length: 500 }, (_, at) => other!.publish("news", `${from + at}`)));
   }
-  const events = await eventsUntil(stream, (all) => all.at(-1)?.body.preview === `${count - 1}`);
+  // A peer acknowledges a message before its subscribers get it. The second reader shows when the endpoint has all.
+  await untilLast(second);
+  const events = await untilLast(stream);
   const lost = events.filter(({ type }) => type === "dropped").reduce((sum, { body }) => sum + body.count, 0);
   expect(lost).toBeGreaterThan(0);
   expect(events.filter(({ type }) => type === "message")).toHaveLength(count - lost);
