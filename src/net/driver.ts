@@ -532,7 +532,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
       this.#held.push(() => this.#accept(socket));
       return;
     }
-    this.reads.accepted();
     const remote = remoteAddress(socket);
     if (remote === undefined || this.#isClosed) socket.destroy();
     else if (this.#detection === undefined) this.#welcome(socket, remote, "classic");

@@ -12,8 +12,6 @@
 const sliceMs = 10;
 /** Bulk reads may take this long in total before a slice begins. */
 const untimedMs = 2;
-/** Turns in a row that bulk reads leave to new connections. Without a limit, steady dials would stop them. */
-const yieldsMax = 16;
 
 /** A connection whose reading can wait. */
 export interface Pausable {
@@ -26,15 +24,8 @@ export class ReadSlices {
   /** By `performance.now()`. Undefined if the event loop has turned since the last slice began. */
   #sliceEndsAt: number | undefined;
   #untimedSumMs = 0;
-  #hasAccepted = false;
-  #yields = 0;
   /** In the order of their turns. */
   readonly #paused = new Set<Pausable>();
-
-  /** A connection was accepted. More may wait in the kernel's queue, and each needs a turn, so the next one is kept short. */
-  accepted(): void {
-    this.#hasAccepted = this.#sliceEndsAt !== undefined;
-  }
 
   /** A connection has handled a bulk read since `begunAt`, by `performance.now()`. If the slice is used up, its next one waits. */
   handled(connection: Pausable, begunAt: number): void {
@@ -58,13 +49,10 @@ export class ReadSlices {
   /** One connection in each turn: each handles at least one read before it can be paused again. */
   #nextTurn(): void {
     this.#sliceEndsAt = undefined;
-    this.#yields = this.#hasAccepted && this.#yields < yieldsMax ? this.#yields + 1 : 0;
-    this.#hasAccepted = false;
     const [next] = this.#paused;
     if (next === undefined) return;
-    this.#beginSlice(performance.now());
-    if (this.#yields > 0) return;
     this.#paused.delete(next);
+    this.#beginSlice(performance.now());
     next.resumeReading();
   }
 }

@@ -5,9 +5,10 @@ import { ReadSlices } from "../../src/net/read-slices.js";
 afterEach(() => vi.restoreAllMocks());
 
 /** Sockets with reads waiting, of which each takes so many milliseconds. */
-function flooded(names, reads, readMs, slices = new ReadSlices()) {
+function flooded(names, reads, readMs) {
   let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  const slices = new ReadSlices();
   const handled = [];
   for (const name of names) {
     let [left, isPaused] = [reads, false];
@@ -44,17 +45,4 @@ test("a single bulk read costs no turn of the event loop", () => {
 
 test("quick reads are never paused", () => {
   expect(flooded("ab", 4, 1).join("")).toBe("aaaabbbb");
-});
-
-test("bulk reads leave the turns to connections that wait, but 16 in a row at most", async () => {
-  const slices = new ReadSlices();
-  const handled = flooded("a", 5, 20, slices);
-  const turnsWithReads = [];
-  for (let count = 1; count <= 23; count++) {
-    handled.length = 0;
-    if (count <= 20) slices.accepted();
-    await turn();
-    if (handled.length > 0) turnsWithReads.push(count);
-  }
-  expect(turnsWithReads).toEqual([17, 21, 22, 23]);
 });
