@@ -30,7 +30,6 @@ export async function runTurn(turn: Turn): Promise<Measured> {
     const sample = fleet.sample();
     notes.joinTo ??= sample;
     notes.loadTo = sample;
-    notes.resources = fleet.resources();
     timeline?.stop(sample);
   };
   try {
@@ -44,9 +43,13 @@ export async function runTurn(turn: Turn): Promise<Measured> {
     await scenarios[turn.scenario](fleet, turn.script, notes);
     endMeasurement();
     await endLoad(fleet);
+    // Reading every socket from /proc beside a saturated fleet takes so long that it would prolong the load.
+    notes.resources = fleet.resources();
+    await awaitArrivals(fleet);
   } catch (error) {
     if (notes.loadTo === undefined) endMeasurement();
     if (!(error instanceof FleetFailure)) throw error;
+    notes.resources ??= fleet.resources();
     notes.gaveUp = error.message;
     await Promise.race([fleet.collect(), pause(lastReportMaxMs, undefined, { ref: false })]);
   } finally {
@@ -57,10 +60,14 @@ export async function runTurn(turn: Turn): Promise<Measured> {
   return measuredOf(turn.peers, fleet.histories, notes);
 }
 
-/** Waits for the open calls, and for the messages on their way. */
+/** Waits for the open calls. */
 async function endLoad(fleet: Fleet): Promise<void> {
   const until = now();
   await fleet.wait("the end of the load", Promise.all(fleet.running.map((member) => member.order("endLoad", until))));
+}
+
+/** Waits for the messages on their way. */
+async function awaitArrivals(fleet: Fleet): Promise<void> {
   for (const limitAt = now() + arrivalMaxMs; ; await fleet.pause(500)) {
     await fleet.wait("the last report", fleet.collect());
     if (now() >= limitAt || outcomesOf(fleet.histories).every(({ missing }) => missing === 0)) return;
