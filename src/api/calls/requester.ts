@@ -26,6 +26,11 @@ export interface RequestArguments extends CallRequest {
 /** A handshake around the world takes less. After 1 s a relay would carry the request, which then could not move. */
 const handshakeMaxMs = 500;
 /**
+ * Without a link to any responder, a request tries a second one after this time, and takes the link that stands first.
+ * Under overload no relay carries it, and the few processes that forward most need up to 10 s for a handshake.
+ */
+const secondDialAfterMs = 2_000;
+/**
  * After this many refusals, a request skips the responders that have refused earlier ones. If all are overloaded, a
  * tour of all would multiply their load, and end in a timeout.
  */
@@ -41,8 +46,8 @@ export class Request extends Call<Answer | AnswerStream> {
   #error: HearsayError | undefined;
   /** Before `no-responder`, it waits for the offers that are on their way. */
   #check: "due" | "running" | "done" = "due";
-  /** Whether it has waited for a handshake in vain. */
-  #needsLink = false;
+  /** The responder whose handshake it has waited for in vain. */
+  #stalledAt: Provider | undefined;
   readonly #deadline: number;
 
   constructor(request: RequestArguments, sources: CallSources) {
@@ -130,14 +135,15 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   /** A request that still waits for its link moves to a responder that has one, like gRPC's transparent retry. */
-  #watchHandshake(provider: Provider): void {
+  #watchHandshake(provider: Provider, waitedMs: number = handshakeMaxMs): void {
     const { schedule, providers } = this.sources;
     if (providers.responders(this.request.topic).length < 2 || provider.isLegacy || this.#isLinked(provider)) return;
     schedule.after(handshakeMaxMs, () => {
       if (this.provider !== provider) return;
       try {
-        if (!this.#candidates().some((one) => one !== provider && this.#isLinked(one))) {
-          this.#watchHandshake(provider);
+        const mayDial = this.#stalledAt === undefined && waitedMs >= secondDialAfterMs;
+        if (!this.#candidates().some((one) => one !== provider && (mayDial || this.#isLinked(one)))) {
+          this.#watchHandshake(provider, waitedMs + handshakeMaxMs);
           return;
         }
       } catch (error) {
@@ -147,7 +153,7 @@ export class Request extends Call<Answer | AnswerStream> {
       if (this.isSettled || !this.sources.requests.withdraw(this.token)) return;
       provider.busy--;
       this.provider = undefined;
-      this.#needsLink = true;
+      this.#stalledAt = provider;
       this.place();
     });
   }
@@ -178,8 +184,9 @@ export class Request extends Call<Answer | AnswerStream> {
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
     if (this.#refusals > 0) choices = preferred(choices, ({ isOverloaded }) => !isOverloaded);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
+    if (this.#stalledAt !== undefined) choices = preferred(choices, (one) => one !== this.#stalledAt);
     choices = this.sources.schedule.runner.call((core, at) =>
-      core.isBusy || this.#needsLink ? linked(core, at, choices, random) : choices,
+      core.isBusy || this.#stalledAt !== undefined ? linked(core, at, choices, random) : choices,
     );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);

@@ -143,6 +143,31 @@ test("a starved caller sends its requests on the links that stand, and opens one
   expect(caller.counters().dials - dials).toBe(2);
 });
 
+/** A starved caller, and responders to which it has no link. */
+async function unlinkedCaller(count: number) {
+  const { world, publisher: caller } = await settled(30);
+  await world.run(20_000);
+  const { process } = world.of(caller);
+  const responders = world.peers.filter(({ id }) => !process.core.isLinkedTo(id)).slice(0, count);
+  expect(responders).toHaveLength(count);
+  const runs = responders.map(() => 0);
+  for (const [index, peer] of responders.entries()) peer.answer("price", () => void runs[index]++);
+  await starve(world, caller, 2_000);
+  return { world, caller, responders, runs };
+}
+
+test.each([0, 1])("a starved caller's first request does not wait for stalled responder %i of two", async (stalled) => {
+  const { world, caller, responders, runs } = await unlinkedCaller(2);
+  const { process } = world.of(responders[stalled]);
+  process.freeze();
+  const outcome = caller.request("price", "", { timeoutMs: 4_000 }).catch((error) => error.code);
+  await starve(world, caller, 4_000);
+  process.thaw();
+  await world.run(5_000);
+  expect(await outcome).toMatchObject({ peer: { id: responders[1 - stalled].id } });
+  expect([runs[stalled], runs[1 - stalled]]).toEqual([0, 1]);
+});
+
 test("an overloaded publisher collects its messages while a neighbor's acks are late", async () => {
   const { world, publisher } = await settled(16);
   const { got } = world.read(world.strangerTo(publisher));
