@@ -163,10 +163,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.publisher.pauseMs(now);
   }
 
-  /** See {@link Sessions.prepareLink}. */
-  prepareLink(now: number, id: PeerId): void {
+  /** See {@link Sessions.prepareLink}. Unless `isUrgent`, it does nothing while queues are long or a dial is under way. */
+  prepareLink(now: number, id: PeerId, isUrgent = false): void {
     this.#linksAt(now);
-    if (!this.#parts.keepalive.hasLongQueues(now)) this.#parts.sessions.prepareLink(now, id);
+    const { keepalive, sessions } = this.#parts;
+    if (isUrgent || (sessions.dialer.all.length === 0 && !keepalive.hasLongQueues(now))) sessions.prepareLink(now, id);
   }
 
   /** Sends messages to one peer. The outcome is a `sent` or `send-failed` event with the request's token. */

@@ -26,10 +26,10 @@ export interface RequestArguments extends CallRequest {
 /** A handshake around the world takes less. After 1 s a relay would carry the request, which then could not move. */
 const handshakeMaxMs = 500;
 /**
- * Without a link to any responder, a request tries a second one after this time, and takes the link that stands first.
- * Under overload no relay carries it, and the few processes that forward most need up to 10 s for a handshake.
+ * Without a link to any responder, a second one is dialed after so many of these waits, and the request takes the link
+ * that stands first. Under overload no relay carries it, and the busiest processes need up to 10 s for a handshake.
  */
-const secondDialAfterMs = 2_000;
+const waitsBeforeSecondDial = 3;
 /**
  * After this many refusals, a request skips the responders that have refused earlier ones. If all are overloaded, a
  * tour of all would multiply their load, and end in a timeout.
@@ -46,8 +46,8 @@ export class Request extends Call<Answer | AnswerStream> {
   #error: HearsayError | undefined;
   /** Before `no-responder`, it waits for the offers that are on their way. */
   #check: "due" | "running" | "done" = "due";
-  /** The responder whose handshake it has waited for in vain. */
-  #stalledAt: Provider | undefined;
+  /** Whether it has waited for a handshake in vain. */
+  #needsLink = false;
   readonly #deadline: number;
 
   constructor(request: RequestArguments, sources: CallSources) {
@@ -135,15 +135,16 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   /** A request that still waits for its link moves to a responder that has one, like gRPC's transparent retry. */
-  #watchHandshake(provider: Provider, waitedMs: number = handshakeMaxMs): void {
+  #watchHandshake(provider: Provider, waits = 1): void {
     const { schedule, providers } = this.sources;
     if (providers.responders(this.request.topic).length < 2 || provider.isLegacy || this.#isLinked(provider)) return;
     schedule.after(handshakeMaxMs, () => {
       if (this.provider !== provider) return;
       try {
-        const mayDial = this.#stalledAt === undefined && waitedMs >= secondDialAfterMs;
-        if (!this.#candidates().some((one) => one !== provider && (mayDial || this.#isLinked(one)))) {
-          this.#watchHandshake(provider, waitedMs + handshakeMaxMs);
+        const all = this.#candidates();
+        if (!all.some((one) => one !== provider && this.#isLinked(one))) {
+          if (waits === waitsBeforeSecondDial) this.#dialNext(all, provider);
+          this.#watchHandshake(provider, waits + 1);
           return;
         }
       } catch (error) {
@@ -153,9 +154,16 @@ export class Request extends Call<Answer | AnswerStream> {
       if (this.isSettled || !this.sources.requests.withdraw(this.token)) return;
       provider.busy--;
       this.provider = undefined;
-      this.#stalledAt = provider;
+      this.#needsLink = true;
       this.place();
     });
+  }
+
+  /** All requests that wait for one responder pick the same second one. */
+  #dialNext(all: readonly Provider[], stalled: Provider): void {
+    const next = all[(all.indexOf(stalled) + 1) % all.length];
+    if (next === undefined || this.#isLinked(stalled)) return;
+    this.sources.schedule.runner.call((core, now) => core.isBusy && core.prepareLink(now, next.peer.id, true));
   }
 
   #isLinked({ peer }: Provider): boolean {
@@ -184,9 +192,8 @@ export class Request extends Call<Answer | AnswerStream> {
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
     if (this.#refusals > 0) choices = preferred(choices, ({ isOverloaded }) => !isOverloaded);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
-    if (this.#stalledAt !== undefined) choices = preferred(choices, (one) => one !== this.#stalledAt);
     choices = this.sources.schedule.runner.call((core, at) =>
-      core.isBusy || this.#stalledAt !== undefined ? linked(core, at, choices, random) : choices,
+      core.isBusy || this.#needsLink ? linked(core, at, choices, random) : choices,
     );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);
@@ -204,13 +211,13 @@ export class Request extends Call<Answer | AnswerStream> {
 function linked(core: PeerRequests, now: number, all: readonly Provider[], random: Random): readonly Provider[] {
   const ready = all.filter(({ peer }) => core.isLinkedTo(peer.id));
   if (ready.length === 0) return preferred(all, ({ busy }) => busy > 0);
+  // A neighbor's link also carries the trees, whose backlog can take seconds to read.
+  const free = ready.filter(({ peer }) => !core.isTransferringWith(peer.id));
   if (ready.length < all.length && ready.every(({ busy }) => busy > 0)) {
     const others = all.filter((provider) => !ready.includes(provider));
-    core.prepareLink(now, others[random.below(others.length)]!.peer.id);
+    core.prepareLink(now, others[random.below(others.length)]!.peer.id, free.length === 0);
   }
-  // A neighbor's link also carries the trees, whose backlog can take seconds to read.
-  const free = preferred(ready, ({ peer }) => !core.isTransferringWith(peer.id));
-  return preferred(free, ({ busy }) => busy === 0);
+  return preferred(free.length > 0 ? free : ready, ({ busy }) => busy === 0);
 }
 
 /** The good ones, if there are any. */

@@ -111,8 +111,8 @@ export class Sessions {
   prepareLink(now: number, id: PeerId): void {
     const { members } = this.context;
     const record = members.isPresent(id) ? members.get(id) : undefined;
-    if (record === undefined || this.dialer.all.length > 0 || !this.#preparations.take(now, 1)) return;
-    this.dialer.build(now, this.table.open(record));
+    if (record === undefined || this.dialer.all.some(({ session }) => session.process.id === id)) return;
+    if (this.#preparations.take(now, 1)) this.dialer.build(now, this.table.open(record));
   }
 
   /** A peer drains. @returns a function that says whether the messages and questions that it has coming are settled */

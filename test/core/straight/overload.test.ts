@@ -168,6 +168,35 @@ test.each([0, 1])("a starved caller's first request does not wait for stalled re
   expect([runs[stalled], runs[1 - stalled]]).toEqual([0, 1]);
 });
 
+test("all requests that wait for a handshake share one second dial", async () => {
+  const { world, caller } = await unlinkedCaller(6);
+  const { dials } = caller.counters();
+  world.network.setLatency([900, 900]);
+  const answers = upTo(20).map(() => caller.request("price", "", { timeoutMs: 20_000 }));
+  await starve(world, caller, 1_200);
+  expect(caller.counters().dials - dials).toBe(1);
+  await starve(world, caller, 1_400);
+  expect(caller.counters().dials - dials).toBe(2);
+  world.network.setLatency([1, 1]);
+  expect(await world.until(Promise.all(answers))).toHaveLength(20);
+});
+
+test.each([true, false])(
+  "behind long queues, a caller dials only if all its responders are neighbors: %s",
+  async (isSo) => {
+    const { world, caller } = await unlinkedCaller(6);
+    if (!isSo) await world.until(caller.request("price"));
+    world.peers.find(({ id }) => id === caller.neighbors()[0].id).answer("price", () => "");
+    world.network.setLatency([450, 450]);
+    await starve(world, caller, 4_000);
+    const { dials } = caller.counters();
+    const answers = upTo(2).map(() => caller.request("price"));
+    await starve(world, caller, 200);
+    expect(caller.counters().dials - dials).toBe(Number(isSo));
+    await world.until(Promise.all(answers));
+  },
+);
+
 test("an overloaded publisher collects its messages while a neighbor's acks are late", async () => {
   const { world, publisher } = await settled(16);
   const { got } = world.read(world.strangerTo(publisher));
