@@ -110,10 +110,13 @@ function nameOf(text: string): Buffer {
 
 /** A field in DER: tag, length, content. The content must have fewer than 65,536 bytes. */
 function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
-  const content = Buffer.concat(parts);
-  const { length } = content;
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
   const head = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
-  return Buffer.concat([Buffer.from([tag, ...head]), content]);
+  const field = Buffer.allocUnsafe(1 + head.length + length);
+  field[0] = tag;
+  field.set(head, 1);
+  for (let i = 0, at = 1 + head.length; i < parts.length; at += parts[i++]!.length) field.set(parts[i]!, at);
+  return field;
 }
 
 function bytes(hex: string): Buffer {

@@ -42,7 +42,7 @@ const weakKeys = new Set([
 
 /** Whether `proof` is the {@link proofOf} the peer with this id. */
 export function isProven(id: PeerId, bytes: Uint8Array, proof: Uint8Array): boolean {
-  const known = knownKey(Buffer.from(proof.subarray(0, keyBytes)));
+  const known = knownKey(Buffer.from(proof.buffer, proof.byteOffset, Math.min(keyBytes, proof.length)));
   return known?.id === id && verify(null, bytes, known.key, proof.subarray(keyBytes));
 }
 
@@ -52,8 +52,9 @@ function knownKey(bytes: Buffer): { readonly id: PeerId; readonly key: KeyObject
   const before = keys.get(x);
   if (before !== undefined) return before;
   const id = idOfKeyBytes(bytes);
-  bytes[keyBytes - 1]! &= 0x7f;
-  if (weakKeys.has(bytes.toString("hex"))) return undefined;
+  const unsigned = Buffer.from(bytes);
+  unsigned[keyBytes - 1]! &= 0x7f;
+  if (weakKeys.has(unsigned.toString("hex"))) return undefined;
   try {
     const key = createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
     const known = { id, key };
