@@ -173,7 +173,8 @@ export class Announcements {
     const waiting = this.#waitingOf(neighbor);
     if (waiting.count === 0) return;
     if (entries.length * this.#runs.length <= strikeStepsMax) {
-      for (const entry of entries) this.#strikeOff(neighbor, entry);
+      const origins = this.#runs.map(({ origin }) => origin);
+      for (const entry of entries) this.#strikeOff(neighbor, entry, origins);
     }
     let count = 0;
     let oldest = now;
@@ -205,16 +206,23 @@ export class Announcements {
     return this.#waiting.find((waiting) => waiting.neighbor === neighbor)!;
   }
 
-  #strikeOff(neighbor: Neighbor, { origin, epoch, seq, count, tree }: Announcement): void {
+  /** @param origins - of all runs, and kept so. `indexOf` searches them faster than a loop that is not compiled yet */
+  #strikeOff(neighbor: Neighbor, { origin, epoch, seq, count, tree }: Announcement, origins: PeerId[]): void {
     const end = seq + count;
-    for (let i = 0; i < this.#runs.length && this.#runs.length < announcementsMax; i++) {
+    for (
+      let i = origins.indexOf(origin);
+      i >= 0 && origins.length < announcementsMax;
+      i = origins.indexOf(origin, i + 1)
+    ) {
       const run = this.#runs[i]!;
-      if (run.origin !== origin || run.epoch !== epoch || run.tree !== tree || !run.untold.includes(neighbor)) continue;
+      if (run.epoch !== epoch || run.tree !== tree || !run.untold.includes(neighbor)) continue;
       const runEnd = run.seq + run.count;
       if (end <= run.seq || seq >= runEnd) continue;
+      const at = i;
       // The messages before and after the removed ones must still be announced.
       if (run.seq < seq) this.#runs.splice(i++, 0, { ...run, count: seq - run.seq });
       if (end < runEnd) this.#runs.splice(i + 1, 0, { ...run, seq: end, count: runEnd - end });
+      while (origins.length < this.#runs.length) origins.splice(at, 0, origin);
       run.seq = Math.max(run.seq, seq);
       run.count = Math.min(runEnd, end) - run.seq;
       run.untold = without(run.untold, neighbor);
