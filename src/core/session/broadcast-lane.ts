@@ -12,6 +12,7 @@ import type { Direct, Dropped, Straight, StraightMessage, StraightReceipt } from
 import { smallNetworkMax } from "../pace.js";
 import type { Gap } from "../peer-events.js";
 import { never } from "../timers.js";
+import type { TopicSet } from "../topics/topic-set.js";
 import { Lane, broadcastLimits as limits } from "./lane.js";
 import type { ReliableLane } from "./reliable-lane.js";
 import type { LaneContext, RemoteProcess } from "./remote-process.js";
@@ -84,8 +85,8 @@ export class BroadcastLane {
   readonly interest: InterestExchange;
   readonly #reliable: ReliableLane;
   readonly #context: Context;
-  /** Whether the table had the process at the last {@link reads}. */
-  #isInTable = false;
+  /** What the table had of the process at the last {@link reads}. */
+  #known: TopicSet | undefined;
   /** The last topic that the table has listed for the process, until its topics change. Most traffic repeats it. */
   #readTopic: string | undefined;
   /** Whether only retained parcels are awaited. */
@@ -145,7 +146,7 @@ export class BroadcastLane {
     if (topics[0] === this.#readTopic) return true;
     const { process } = this.remote;
     const known = this.#context.topics.of(process.id, process.epoch);
-    this.#isInTable = known !== undefined;
+    this.#known = known;
     this.#readTopic = undefined;
     for (let i = 0; known !== undefined && i < topics.length; i++) {
       if (!known.match("subscribes", topics[i]!)) continue;
@@ -153,6 +154,11 @@ export class BroadcastLane {
       return true;
     }
     return this.interest.reads(topics) || !((trustsTable && known !== undefined) || this.isInterestKnown);
+  }
+
+  /** A cheap test before {@link reads}, with the `bitsOf` the topics. It holds only while the table is current. */
+  mayRead(topics: readonly string[], bits: number): boolean {
+    return this.#known === undefined || (this.#known.subscribedBits & bits) !== 0 || this.interest.reads(topics);
   }
 
   /** More is known of the subscriptions. Parcels that have waited for that are written or dropped. */
@@ -189,7 +195,7 @@ export class BroadcastLane {
     const { queue } = this;
     const { number, isRetained, batch } = parcel.frame;
     if (number <= this.#lastNumber) broken("parcels come in the order of their numbers");
-    if (!parcel.trustsTable || !this.#isInTable) {
+    if (!parcel.trustsTable || this.#known === undefined) {
       if (this.interest.theirs === undefined && this.#context.topics.isLegacy(this.remote.process.id))
         this.interest.ask(now);
       if (!isRetained && !this.isInterestKnown) this.#unsureUpTo = number;

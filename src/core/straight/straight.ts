@@ -21,6 +21,7 @@ import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import { gridMs, type Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timers.js";
+import { bitsOf } from "../topics/topic-set.js";
 import { Dispatch, type DispatchEvent, holdMs } from "./dispatch.js";
 import { InterestRounds } from "./interest-rounds.js";
 import { LinkBuilder } from "./link-builder.js";
@@ -190,8 +191,12 @@ export class StraightWay {
         for (const session of this.#table.all) this.#interestChanged(then, session);
       });
     }
-    const readers: Session[] = [];
-    for (const session of this.#table.present(now)) if (session.broadcast.reads(batch.topics)) readers.push(session);
+    const all = this.#table.present(now);
+    // In a small network the filter saves less than it costs.
+    const bits = all.length > smallNetworkMax && this.#context.topics.isCurrent ? bitsOf(batch.topics) : 0;
+    const readers = all.filter(
+      ({ broadcast }) => (bits === 0 || broadcast.mayRead(batch.topics, bits)) && broadcast.reads(batch.topics),
+    );
     this.dispatch.send(now, batch, false, isAwaited, readers);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
     return readers.length;

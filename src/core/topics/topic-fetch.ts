@@ -55,6 +55,11 @@ export class TopicFetch {
     return first !== undefined && this.#table.lacks(first);
   }
 
+  /** Whether no log is known to be behind. */
+  get isIdle(): boolean {
+    return this.#fetches.size === 0;
+  }
+
   /** A neighbor has a log up to this page. */
   heard(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
     const head = { id, epoch, version };

@@ -9,6 +9,21 @@ export const exact = 2;
 /** Up to this many entries are scanned. Most processes have fewer, and every peer would hold an index for each. */
 export const scannedMax = 16;
 
+/** V8 keeps so many bits in a small integer. */
+const filterBits = 30;
+const allBits = 2 ** filterBits - 1;
+
+/** The bits of these topics in a filter: one for each, by FNV-1a. */
+export function bitsOf(topics: readonly string[]): number {
+  let bits = 0;
+  for (const topic of topics) {
+    let hash = 0x811c9dc5;
+    for (let i = 0; i < topic.length; i++) hash = Math.imul(hash ^ topic.charCodeAt(i), 0x01000193);
+    bits |= 1 << ((hash >>> 0) % filterBits);
+  }
+  return bits;
+}
+
 /** The topics of one role. */
 class RoleIndex {
   readonly values = new Map<string, number>();
@@ -18,17 +33,33 @@ class RoleIndex {
 
 /** The entries of one process. */
 export class TopicSet {
+  /** A Bloom filter: a topic that the process subscribes to has its bit here. See {@link bitsOf}. */
+  subscribedBits = 0;
   /** Changes that are not in the index yet. A peer that never looks a topic up never builds the index. */
   #unindexed: (readonly TopicEntry[])[];
   #index: Record<TopicRole, RoleIndex> | undefined;
 
   constructor(entries: readonly TopicEntry[]) {
     this.#unindexed = [entries];
+    this.#addBits(entries);
   }
 
   /** Applies changes. The value 0 removes an entry. */
   change(entries: readonly TopicEntry[]): void {
     this.#unindexed.push(entries);
+    this.#addBits(entries);
+  }
+
+  /** The table has dropped or replaced this set, so its filter rules nothing out. */
+  outdate(): void {
+    this.subscribedBits = allBits;
+  }
+
+  #addBits(entries: readonly TopicEntry[]): void {
+    for (let i = 0; i < entries.length && this.subscribedBits !== allBits; i++) {
+      const { role, topic } = entries[i]!;
+      if (role === "subscribes") this.subscribedBits |= isPattern(role, topic) ? allBits : bitsOf([topic]);
+    }
   }
 
   sizeOf(role: TopicRole): number {

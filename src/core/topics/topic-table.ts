@@ -143,6 +143,7 @@ export class TopicTable {
     this.#compare(id, log, false);
     this.#bytes -= log.bytes;
     this.#logs.delete(id);
+    log.topics?.outdate();
   }
 
   #compare(id: PeerId, log: Log, isCompared: boolean): void {
@@ -167,8 +168,10 @@ export function* pagesFrom({ pages }: Readonly<Log>, version: number): Generator
 
 function apply(log: Log): void {
   for (const { isSnapshot, entries, version } of pagesFrom(log, log.version + 1)) {
-    if (isSnapshot) log.topics = new TopicSet(entries);
-    else log.topics!.change(entries);
+    if (isSnapshot) {
+      log.topics?.outdate();
+      log.topics = new TopicSet(entries);
+    } else log.topics!.change(entries);
     log.version = version;
   }
 }

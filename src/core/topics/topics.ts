@@ -125,6 +125,11 @@ export class Topics implements ComparedSet {
     return this.#fetch.isCopying(id) ? undefined : this.#table.topicsOf({ id, epoch });
   }
 
+  /** Whether every set in the table says all that is known of its process. */
+  get isCurrent(): boolean {
+    return this.isFresh && !this.isMixed && this.#fetch.isIdle;
+  }
+
   /** Whether a change of a process is known to be on its way. */
   isBehind(id: PeerId): boolean {
     return this.#fetch.isFetching(id) || this.#table.get(id)?.pages.at(-1)?.isLast === false;
