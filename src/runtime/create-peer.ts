@@ -209,8 +209,10 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const join = async () => {
     try {
       const outcome = joining.wait(joinTimeoutMs, signal);
+      driver.core.topics.hold();
       driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded }));
       await outcome;
+      driver.callLater((core, at) => core.topics.release(at));
     } catch (error) {
       await peer.close();
       throw error;

@@ -85,6 +85,8 @@ export class Topics implements ComparedSet {
   #snapshotSize = 0;
   #wasMixed: boolean;
   #endsSincePrune = 0;
+  #isHeld = false;
+  #isWriteDue = false;
 
   constructor(self: PartSelf, config: DirectoryConfig, sources: TopicsSources, io: PartIo<TopicsEvent>) {
     this.#self = self;
@@ -96,7 +98,10 @@ export class Topics implements ComparedSet {
     this.#feed = new TopicFeed(this.#table, io);
     this.#fetch = new TopicFetch(this.#table, this.#feed, (now, id) => this.#logChanged(now, id), io);
     this.#wasMixed = this.isMixed;
-    this.#writeTimer = io.timers.add("write-topics", (now) => this.#write(now));
+    this.#writeTimer = io.timers.add("write-topics", (now) => {
+      this.#isWriteDue = this.#isHeld;
+      if (!this.#isHeld) this.#write(now);
+    });
     io.timers.add("send-topics", (now) => {
       // A page counts only behind the record of its process.
       sources.directory.news.flush(now);
@@ -110,7 +115,9 @@ export class Topics implements ComparedSet {
         feed: this.#feed,
         ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
         isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
-        writeChanges: (now) => this.#write(now),
+        writeChanges: (now) => {
+          if (!this.#isHeld || this.own.hasChanged) this.#write(now);
+        },
         spreadMs: () => this.#spreadMs,
         pauseMs: () => this.#pauseMs,
       },
@@ -185,6 +192,20 @@ export class Topics implements ComparedSet {
   announce(now: number): void {
     if (this.#config.directory !== "full") this.own.takeChanges();
     else if (this.own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
+  }
+
+  /**
+   * Keeps the first page back until {@link release}. A preempted process can pass `firstPageMs` before its application
+   * has run. Others would trust its empty page, and skip it as a reader.
+   */
+  hold(): void {
+    this.#isHeld = true;
+  }
+
+  /** The application has had its turn. */
+  release(now: number): void {
+    this.#isHeld = false;
+    if (this.#isWriteDue) this.#writeTimer.setBy(now);
   }
 
   // Inputs
