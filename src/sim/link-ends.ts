@@ -1,7 +1,7 @@
 /** The kernel's state of each side of a link, and the events in its queue. */
 import type { Address } from "../core/address.js";
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
-import type { Pipe } from "./pipe.js";
+import type { Parcel, Pipe } from "./pipe.js";
 import type { Queued } from "./queue.js";
 
 /** Kinds of events. Those up to `eased` are inputs of a core. The others stay inside the kernel. */
@@ -124,8 +124,9 @@ export class LinkEnd<Message> {
   readonly remote: Address;
   /** Data that waits for bandwidth. Undefined if none has waited yet. */
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
-  /** Data that waits until a slice before it has left the uplink. Undefined if none is there. */
-  behindSlice: SimEvent<Message>[] | undefined = undefined;
+  /** Its bytes in the queue of the peer's uplink, and the data that waits for room in that window. */
+  uplinkBytes = 0;
+  backlog: Parcel<LinkEnd<Message>, SimEvent<Message>>[] | undefined = undefined;
   /** Whether it has ever sent fragments. Until then, no urgent event looks for any. */
   hasFragments = false;
   /** Bytes that have arrived since the core was last told of its progress. Counted only if bandwidth is limited. */

@@ -50,6 +50,11 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
     if (this.size === 1) this.#begin(now);
   }
 
+  /** Adds an item that was ready when the last one left, so that no part of a millisecond stays unused. */
+  follow(parcel: Parcel<End, Event>): void {
+    this.push(parcel, this.#throughAt);
+  }
+
   /** Adds an item before the first waiting one that matches. @returns false if there is none */
   insertBefore(parcel: Parcel<End, Event>, matches: (event: Event) => boolean): boolean {
     // The first item is on its way.

@@ -85,17 +85,18 @@ export class Tcp<Message> {
     event.frameBytes = frameBytes;
     this.sentAt?.set(event, this.queue.now);
     if (this.uplinks.isOn) this.#count(end, event);
-    if (event.bytes > fragmentedAboveBytes) this.#sendSlices(end, event);
+    if (event.bytes > progressBytes) this.#sendSlices(end, event);
     this.#transmit(end, event);
   }
 
   /** Sends most of the bytes of a large message ahead of it, so that the other side sees them arrive. */
   #sendSlices(end: LinkEnd<Message>, event: SimEvent<Message>): void {
+    const isFragmented = event.bytes > fragmentedAboveBytes && event.rank !== "urgent";
+    end.hasFragments ||= isFragmented;
     for (; event.bytes > progressBytes; event.bytes -= progressBytes) {
       const slice = new SimEvent<Message>("slice", end.there!, end.other);
       slice.bytes = progressBytes;
-      slice.rank = event.rank === "urgent" ? "urgent" : "fragment";
-      end.hasFragments = true;
+      slice.rank = isFragmented ? "fragment" : event.rank;
       this.#transmit(end, slice);
     }
   }

@@ -2,8 +2,7 @@
  * Limits bandwidth: data waits until the data before it is through.
  *
  * There are two limits. A **link** has a limit in each direction, and a buffer of its own. A **peer** has one uplink,
- * which all its links share: first come, first served, so a burst on one link delays a probe on another. Real uplinks
- * are kinder to the probe: TCP gives each connection its share. Here only large messages take turns, slice by slice.
+ * which all its links share. Each has a window in its queue, as with TCP, so a burst on one link can't silence another.
  * Downloads are not limited. Only the bytes of messages count, without the headers of TCP and IP, and without SYN, FIN
  * and RST.
  *
@@ -14,6 +13,7 @@
  * left. Far above that, it breaks.
  */
 import type { Address } from "../core/address.js";
+import { progressBytes } from "../core/effects.js";
 import { type LinkEnd, SimEvent } from "./link-ends.js";
 import { type Parcel, Pipe } from "./pipe.js";
 import type { EventQueue } from "./queue.js";
@@ -30,6 +30,8 @@ export interface Bandwidth {
 export const queueMaxBytes = 1_048_576;
 /** Waiting bytes above which a link breaks, as in the real driver. */
 export const queueHardMaxBytes = 16 * queueMaxBytes + 1_048_576;
+/** A link adds to the queue of the uplink while it has less than this there. */
+const windowBytes = progressBytes;
 /** If packets wait longer than this, the network does not count as calm. */
 const lateMs = 500;
 
@@ -116,8 +118,14 @@ export class Uplinks<Message> {
     const pipe = this.#ofPeers.get(end.owner.address);
     if (pipe?.timer !== timer) return;
     for (let one = this.#shift(pipe, now); one !== undefined; one = this.#shift(pipe, now)) {
-      this.#launch(one.end, one.event);
-      if (one.event.kind === "slice") for (const event of this.#takeBehindSlice(one.end)) this.#sendOn(one.end, event);
+      const sender = one.end;
+      sender.uplinkBytes -= one.event.bytes;
+      this.#launch(sender, one.event);
+      while (sender.uplinkBytes < windowBytes && sender.backlog?.length) {
+        const next = sender.backlog.shift()!;
+        sender.uplinkBytes += next.event.bytes;
+        pipe.follow(next);
+      }
     }
     this.#await(pipe, end);
   }
@@ -127,18 +135,14 @@ export class Uplinks<Message> {
     const { now } = this.#queue;
     const back: SimEvent<Message>[] = [];
     for (const pipe of [this.#ofPeers.get(end.owner.address), end.pipe]) {
-      if (pipe === end.pipe) back.push(...this.#takeBehindSlice(end));
+      if (pipe === end.pipe) for (const { event } of end.backlog ?? []) back.push(event);
       if (pipe === undefined || pipe.size === 0) continue;
       for (const { event } of pipe.remove(end, now)) back.push(event);
       this.#await(pipe, end);
     }
+    end.backlog = undefined;
+    end.uplinkBytes = 0;
     return back;
-  }
-
-  #takeBehindSlice(end: LinkEnd<Message>): SimEvent<Message>[] {
-    const waiting = end.behindSlice ?? [];
-    end.behindSlice = undefined;
-    return waiting;
   }
 
   #linkPace({ owner }: LinkEnd<Message>): number {
@@ -153,10 +157,11 @@ export class Uplinks<Message> {
 
   /** Moves an event from the link's own buffer to the uplink of its peer. */
   #sendOn(end: LinkEnd<Message>, event: SimEvent<Message>): void {
-    if (end.behindSlice !== undefined) {
-      const index = mayPass(end, event) ? end.behindSlice.findIndex(isFragment) : -1;
-      if (index < 0) end.behindSlice.push(event);
-      else end.behindSlice.splice(index, 0, event);
+    if (end.uplinkBytes >= windowBytes) {
+      end.backlog ??= [];
+      const { backlog } = end;
+      const index = mayPass(end, event) ? backlog.findIndex((one) => isFragment(one.event)) : -1;
+      backlog.splice(index < 0 ? backlog.length : index, 0, { event, end, since: this.#queue.now });
       return;
     }
     const { address } = end.owner;
@@ -170,7 +175,7 @@ export class Uplinks<Message> {
       pipe = new Pipe();
       this.#ofPeers.set(address, pipe);
     }
-    if (event.kind === "slice") end.behindSlice = [];
+    end.uplinkBytes += event.bytes;
     this.#push(pipe, pace, end, event);
   }
 

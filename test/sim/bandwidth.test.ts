@@ -22,6 +22,19 @@ describe("bandwidth", () => {
     expect(b.core.log).toEqual(["40 a:10", "50 b:10", "51 c:1"]);
   });
 
+  test("a burst on one link delays another by a window only, and the uplink stays full", () => {
+    const stage = narrow({ peerBytesPerS: 1_000_000 });
+    const { a, b, toB } = stage.pair();
+    const c = stage.start(3);
+    const toC = a.call((core) => core.effects.dial(c.address));
+    stage.network.run(20);
+    say(a, toB, ...Array.from({ length: 100 }, () => "burst:10000"));
+    say(a, toC, "one:500", "two:500");
+    stage.network.run(2_000);
+    expect(c.core.log.slice(1)).toEqual(["71 one:500", "71 two:500"]);
+    expect(b.core.log.at(-1)).toBe("1051 burst:10000");
+  });
+
   test("a peer's links share its uplink, and have a limit of their own each", () => {
     const logs = [{ peerBytesPerS: 1_000 }, { linkBytesPerS: 1_000 }].map((bandwidth) => {
       const stage = narrow(bandwidth);

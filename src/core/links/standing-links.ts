@@ -486,7 +486,7 @@ export class StandingLinks {
   #tend(now: number): void {
     for (const [link, target] of this.#opening) {
       if (target.deadline > now) this.#tendTimer.setBy(target.deadline);
-      else if (!this.takeRedial(now)) this.#tendTimer.setBy(now + acceptMs);
+      else if (this.isTransferringOn(link) || !this.takeRedial(now)) this.#tendTimer.setBy(now + acceptMs);
       else {
         this.close(link);
         this.#connect(target, link);
