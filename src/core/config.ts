@@ -46,7 +46,7 @@ export interface ReconcileConfig {
    * after 30 s without differences. A comparison without differences costs some 30 bytes.
    */
   readonly reconcileIntervalMs: number;
-  /** A missing message that no neighbor has is given up after this time. */
+  /** A missing message that no neighbor has is given up after this time. Four times that while its publisher runs. */
   readonly holeAfterMs: number;
 }
 
@@ -97,7 +97,7 @@ export interface LinkConfig {
   /** How long a neighbor may send messages but answer no probe. Busy links get a probe every 3 × `probeIntervalMs`. */
   readonly unresponsiveMaxMs: number;
   /**
-   * How long a neighbor may read more slowly than this peer sends, before another one replaces it. Does not apply if
+   * How long the link to a neighbor may be congested without progress, before another one replaces it. Does not apply if
    * all neighbors are slow: then this peer's own network is the cause.
    */
   readonly slowMaxMs: number;

@@ -17,7 +17,7 @@ import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent } from "./failure/suspicion.js";
 import { CatchUp, type CatchUpEvent } from "./history/catch-up.js";
 import { Fetch, type IsComing } from "./history/fetch.js";
-import { Gaps, type GapsEvent } from "./history/gaps.js";
+import { Gaps, type GapsEvent, type IsRunning } from "./history/gaps.js";
 import { History } from "./history/history.js";
 import { Inventory } from "./history/inventory.js";
 import { Sequencer } from "./history/sequencer.js";
@@ -186,7 +186,9 @@ export class PeerParts {
     const fetch = new Fetch(history, pace, timers, isComing, ({ link }) => links.isTransferringOn(link));
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, pace, io);
     this.serve = new Serve(history, io, signatures);
-    this.gaps = new Gaps(config.reconcile, history, fetch, io);
+    const isRunning: IsRunning = ({ origin, epoch }) =>
+      this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;
+    this.gaps = new Gaps(config.reconcile, history, fetch, isRunning, io);
     const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
     const past = { history, fetch, gaps: this.gaps, sequencer, isSearching, isCaughtUp: () => this.catchUp.isDone };
     this.inventory = new Inventory(past, io);

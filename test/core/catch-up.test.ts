@@ -17,11 +17,12 @@ test.each([
   const { io, run } = partIo((now) => ends.push(now));
   const gaps = {
     settled: () => [],
+    expected: () => [],
     report: (now, { origin, epoch }, seqs) => history.skip(now, origin, epoch, seqs),
     askAbout() {},
     forgive() {},
   };
-  const parts = { history, gaps, fetch: { known: () => [] }, sequencer: { holdsUpTo: () => false } };
+  const parts = { history, gaps, sequencer: { holdsUpTo: () => false } };
   const catchUp = new CatchUp(reconcile, { ...parts, isSearching: () => false }, io);
   const neighbor = neighborOf(0, 1);
   catchUp.neighborUp(0, neighbor);

@@ -304,6 +304,18 @@ describe("a watch over links", () => {
   });
 });
 
+test("the ten seconds of a congested neighbor begin with its last progress", () => {
+  const world = scene();
+  world.watch.neighborUp(0, neighbors[0]!);
+  world.watch.congested(0, neighbors[0]!, true);
+  for (let now = 500; now <= 45_000; now += 500) {
+    world.run(now);
+    world.watch.heard(now, neighbors[0]!);
+    if (now <= 30_000) world.watch.progressed(now, neighbors[0]!);
+  }
+  expect(world.lost).toEqual([[0, "slow", 40_000]]);
+});
+
 test("a way that is full is nobody's fault when all ways are: then it is this peer's own that is narrow", () => {
   for (const isAll of [true, false]) {
     const world = scene();

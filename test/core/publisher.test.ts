@@ -50,7 +50,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
       },
       straight: {
         uplink: new Uplink(5),
-        dispatch: { hasRoom: () => true },
+        dispatch: { hasRoom: () => true, inTransfer: () => new Set() },
         publish: () => undefined,
         publishUnretained: () => 0,
       },

@@ -84,7 +84,7 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
     own,
     broadcast,
     straight: {
-      dispatch: { hasRoom: () => true },
+      dispatch: { hasRoom: () => true, inTransfer: () => new Set() },
       publish: () => undefined,
       publishUnretained: () => 0,
       uplink: new Uplink(5),

@@ -428,7 +428,10 @@ export class Publisher {
   #resendOrphans(now: number): void {
     if (this.#io.neighbors.length === 0) return;
     const orphans = [...this.#sent.values()].filter(({ holders, resendAt }) => holders.length === 0 && now >= resendAt);
-    for (const sent of orphans) this.#resend(now, sent);
+    if (orphans.length === 0) return;
+    // These wait for a full uplink, and second copies would keep it full.
+    const inTransfer = this.#parts.straight.dispatch.inTransfer(now);
+    for (const sent of orphans) if (!inTransfer.has(sent.batch)) this.#resend(now, sent);
   }
 
   /** Sends a batch to any neighbor: the tree has no link to send on, or it broke. */

@@ -112,12 +112,12 @@ export class CatchUp extends InitialSync {
   }
 
   protected override check(now: number): void {
-    const { fetch, gaps } = this.#parts;
+    const { gaps } = this.#parts;
     for (const [key, past] of this.#past) if (this.#isHere(past)) this.#past.delete(key);
     this.#stalledMs += checkMs;
     if (this.#stalledMs % askMs === 0) {
       const past = [...this.#past.values()];
-      const isOffered = past.some(({ origin, epoch }) => fetch.known(origin, epoch).length > 0);
+      const isOffered = past.some((one) => gaps.expected(one).length > 0);
       if (this.#stalledMs >= this.#config.holeAfterMs * (isOffered ? patience : 1)) this.#reportMissing(now);
       else gaps.askAbout(past);
       for (const neighbor of this.sources.keys()) if (!isCapable(neighbor, historyCapability)) this.tell(neighbor);

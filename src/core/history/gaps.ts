@@ -5,7 +5,7 @@
  * messages can't make this peer skip them. When a hole is a second old, all neighbors are asked what they have.
  * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once.
  * - **Lost**: no neighbor knows the message. It is given up after `holeAfterMs` (30 s), or after four times as long if
- *   a neighbor claims to keep it but never sends it.
+ *   its publisher runs, or a neighbor claims to keep it. That time begins anew whenever a part of the hole arrives.
  * - **No room**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
  *   history must forget an epoch, all its holes are given up.
  *
@@ -44,6 +44,9 @@ export interface HistoryParts {
   isCaughtUp(): boolean;
 }
 
+/** Whether the process of an epoch is alive or suspect. */
+export type IsRunning = (epoch: EpochId) => boolean;
+
 interface Hole {
   /** When `holes` was recorded. */
   since: number;
@@ -58,7 +61,7 @@ interface Hole {
 
 /** Answers of neighbors are valid for this long. Then the neighbors are asked again. */
 const toldMs = 5_000;
-/** A hole may last this many times longer if a neighbor claims to have the messages. */
+/** A hole may last this many times longer if some peer should have the messages. */
 export const patience = 4;
 /** Limit for epochs with settled numbers. Beyond it, a loss may be reported twice. */
 const settledMax = 20_000;
@@ -70,16 +73,18 @@ export class Gaps {
   readonly #config: ReconcileConfig;
   readonly #history: History;
   readonly #fetch: Fetch;
+  readonly #isRunning: IsRunning;
   readonly #io: PartIo<GapsEvent>;
   readonly #timer: Timer;
   readonly #holes = new Map<EpochView, Hole>();
   /** By epoch: numbers that were not given up, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
 
-  constructor(config: ReconcileConfig, history: History, fetch: Fetch, io: PartIo<GapsEvent>) {
+  constructor(config: ReconcileConfig, history: History, fetch: Fetch, isRunning: IsRunning, io: PartIo<GapsEvent>) {
     this.#config = config;
     this.#history = history;
     this.#fetch = fetch;
+    this.#isRunning = isRunning;
     this.#io = io;
     this.isNew = config.history === "none";
     this.#timer = io.timers.add("give-up-holes", (now) => this.timeout(now));
@@ -109,6 +114,11 @@ export class Gaps {
     for (let i = 0; i < ids.length; i += listMax) {
       this.#io.send(link, { type: "ask", set: "messages", ids: ids.slice(i, i + listMax) });
     }
+  }
+
+  /** Numbers of an epoch that may still come. Over a narrow uplink, even the publisher's offer can be a minute late. */
+  expected(id: EpochId): Ranges {
+    return this.#isRunning(id) ? [1, 2 ** 52] : this.#fetch.known(id.origin, id.epoch);
   }
 
   /** Numbers of an epoch that were reported or excused. */
@@ -187,15 +197,19 @@ export class Gaps {
       gone: noRanges,
     };
     this.#holes.set(log, hole);
-    if (now >= hole.since + holeAfterMs) {
-      const lasting = intersect(hole.holes, holes);
+    const lasting = intersect(hole.holes, holes);
+    if (subtract(hole.holes, lasting).length > 0) {
+      hole.since = now;
+      hole.holes = lasting.length > 0 ? lasting : holes;
+    } else if (now >= hole.since + holeAfterMs) {
       const isPatient = now < hole.since + patience * holeAfterMs;
-      const fetchable = isPatient ? this.#fetch.known(log.origin, log.epoch) : noRanges;
-      if (intersect(lasting, fetchable).length === 0) {
-        hole.since = now;
-        hole.holes = holes;
-      }
+      const fetchable = isPatient ? this.expected(log) : noRanges;
       this.giveUp(now, log, subtract(lasting, fetchable));
+      hole.holes = intersect(lasting, fetchable);
+      if (hole.holes.length === 0) {
+        hole.since = now;
+        hole.holes = holesOf(log.seen.bounds);
+      }
     }
     if (now >= hole.askedAt + toldMs) {
       hole.askedAt = now;

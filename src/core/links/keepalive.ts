@@ -167,6 +167,8 @@ export class Keepalive {
     watched.unansweredSince = now;
     watched.spokeSince = never;
     watched.silences = 0;
+    // The backlog of a dropped neighbor would still take the uplink, beside that of the next one.
+    if (isCongested(watched)) watched.congestedSince = now;
   }
 
   /** When the neighbor last sent something; −Infinity if it is not a neighbor. */

@@ -5,6 +5,7 @@
  */
 import type { Batch } from "../batch.js";
 import { isObserver } from "../directory/observer.js";
+import { transferPauseMs } from "../links/standing-links.js";
 import type { Forward } from "../message.js";
 import type { PartIo } from "../part.js";
 import { type BroadcastLane, type Parcel, parcelBytesOf } from "../session/broadcast-lane.js";
@@ -172,6 +173,16 @@ export class Dispatch {
       if (isNew && broadcast.reads(topics)) return true;
     }
     return false;
+  }
+
+  /** The batches that are queued for readers whose links move bulk data. */
+  inTransfer(now: number): Set<Batch> {
+    const batches = new Set<Batch>();
+    for (const { link, broadcast } of this.#sessions.table.all) {
+      if (link === undefined || now - link.progressAt >= transferPauseMs) continue;
+      for (const { frame } of broadcast.queue.toArray()) batches.add(frame.batch);
+    }
+    return batches;
   }
 
   writeHeld(now: number): void {
