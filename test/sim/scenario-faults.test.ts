@@ -255,6 +255,10 @@ describe("a swarm", () => {
     expect(runScenario(swarmScenario(seed)).violations).toEqual([]);
   });
 
+  test("lets the only survivor find the undialable peers that have died while it was suspended", () => {
+    expect(runScenario(swarmScenario(67_002_321)).violations).toEqual([]);
+  });
+
   test("lets newcomers catch up whose search for more neighbors never pauses", () => {
     expect(runScenario(swarmScenario(52_000_749)).violations).toEqual([]);
   });

@@ -396,6 +396,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
+    // Without a neighbor no news comes, and silence does not count yet. So the sweep must be quick when the doubt ends.
+    const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
+    if (isGone && this.io.neighbors.length === 0 && health.isDoubtful(now)) this.hurry(now);
     // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
     const wasHeard = links.wasHeardSince(id, begunAt);
     const isBehind = this.io.timers.isOverloaded && (isRoutine || wasHeard);
