@@ -118,7 +118,9 @@ export class Gaps {
 
   /** Numbers of an epoch that may still come. Over a narrow uplink, even the publisher's offer can be a minute late. */
   expected(id: EpochId): Ranges {
-    return this.#isRunning(id) ? [1, 2 ** 52] : this.#fetch.known(id.origin, id.epoch);
+    const offered = this.#fetch.known(id.origin, id.epoch);
+    // Only for a hole does the wait end when its messages have expired.
+    return this.#isRunning(id) ? union(offered, holesOf(this.#history.seen(id.origin, id.epoch))) : offered;
   }
 
   /** Numbers of an epoch that were reported or excused. */
