@@ -21,3 +21,13 @@ test("a test without a report goes to another neighbor, within a budget", () => 
   run(600_000);
   expect(dialed.length).toBeLessThanOrEqual(5);
 });
+
+test("a neighbor makes the test for an accuser that can't be dialed itself", () => {
+  const { io, neighbors, dialed } = partIo<DialabilityEvent>();
+  const contactOf = (number) => ({ id: idOf(number), address: addressOf(number) });
+  const members = { get: (id) => ({ tags: id === idOf(2) ? {} : { "hearsay.relays": addressOf(2) } }) };
+  const dialability = new Dialability({ contact: contactOf(9), epoch: 1, network: "test" }, true, { members }, io);
+  for (const number of [1, 2]) neighbors.push({ contact: contactOf(number), capabilities: relayCapability });
+  dialability.accusedBy(0, contactOf(3));
+  expect(dialed).toEqual([addressOf(2)]);
+});

@@ -84,8 +84,11 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
   /** A peer says that this one does not answer. If this one is slow and was dialed before, that is the cause. */
   accusedBy(now: number, accuser: Contact): void {
     const isExplained = this.#wasDialed && this.#sources.health.patience > 1;
-    if (!this.#needsTest(accuser) || isExplained || !this.#extraTests.take(now, 1)) return;
-    this.#ask(now, { id: accuser.id, address: accuser.address });
+    // The first tests may have timed out, and an accuser that can't be dialed itself makes none.
+    const others = this.#wasDialed ? [] : this.#capableNeighbors();
+    const tester = [accuser, ...others].find((one) => this.#needsTest(one));
+    if (tester === undefined || isExplained || !this.#extraTests.take(now, 1)) return;
+    this.#ask(now, { id: tester.id, address: tester.address });
   }
 
   /** This peer has a new address. */
@@ -155,9 +158,13 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
     const record = members.isPresent(witness.id) ? members.get(witness.id) : undefined;
     const present = record === undefined ? undefined : { id: record.id, address: record.address };
     if (present !== undefined && !isUndialable(record)) return present;
-    const capable = this.io.neighbors.flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
+    const capable = this.#capableNeighbors();
     const ownSite = siteOf(this.self.contact.address);
     return anyRelay() ?? present ?? capable.find(({ address }) => siteOf(address) !== ownSite) ?? capable[0] ?? witness;
+  }
+
+  #capableNeighbors(): Contact[] {
+    return this.io.neighbors.flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
   }
 
   /** A peer on this machine can tell nothing. */
