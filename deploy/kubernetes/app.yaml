@@ -26,7 +26,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: app
-          image: hearsay:0.4.0
+          image: hearsay:0.5.0
           args:
             - peer
             - --port=7946

@@ -9,7 +9,7 @@ import { tempFolder } from "../support/cleanup.js";
 import { startTestPeer } from "../support/loopback.js";
 import { secret, values, writtenAt } from "./contents.js";
 
-describe.each(["0.2", "0.3"])("files of release %s", (version) => {
+describe.each(["0.2", "0.3", "0.4"])("files of release %s", (version) => {
   const stored = `test/released/${version}`;
   let folder: string;
 
