@@ -20,6 +20,11 @@ export class Alarms {
     this.#timer = timers.add("ring-alarms", (now) => this.#ringDue(now));
   }
 
+  /** Number of alarms that are set. */
+  get size(): number {
+    return this.#heap.items.length;
+  }
+
   /** @param ring - is called within an input, so it must not give the core another one */
   set(at: number, ring: () => void): Alarm {
     const alarm = { at, ring, place: 0 };

@@ -101,6 +101,12 @@ export class Inspection {
     return this.#parts.state.size;
   }
 
+  /** Number of sessions that still send, dial or wait for an acknowledgement. An idle peer has none. */
+  get activeSessions(): number {
+    const sessions = [...this.#parts.sessions.table.all];
+    return sessions.filter((one) => one.hasReliableWork || one.isDialing || one.broadcast.queue.size > 0).length;
+  }
+
   accusationsOf(id: PeerId): readonly Accusation[] {
     return this.#parts.directory.table.accusationsOf(id);
   }

@@ -34,6 +34,7 @@ import { type Random, seededRandom } from "../core/random.js";
 import type { Tags } from "../core/record.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { SimulationError } from "./errors.js";
+import { Goal } from "./goal.js";
 import { messageBytes } from "./message-bytes.js";
 import { VirtualNetwork } from "./network.js";
 import type { LatencyRange } from "./paths.js";
@@ -218,41 +219,37 @@ export class TestNetwork implements AsyncDisposable {
   /**
    * Lets virtual time pass until a promise is settled, or a condition is true.
    *
-   * @param what - a promise, or a condition that is checked after each event
+   * @param what - a promise, or a condition that is checked after each event. Time passes while an async one runs
    * @returns the value of the promise. Rejects with its reason
    * @throws SimulationError `out-of-time` at the limit. The message names the random seed
    */
   until<T>(what: PromiseLike<T>, options?: UntilOptions): Promise<T>;
-  until(what: () => boolean, options?: UntilOptions): Promise<void>;
-  async until<T>(what: PromiseLike<T> | (() => boolean), options: UntilOptions = {}): Promise<T | undefined> {
+  until(what: () => boolean | PromiseLike<boolean>, options?: UntilOptions): Promise<void>;
+  async until<T>(
+    what: PromiseLike<T> | (() => boolean | PromiseLike<boolean>),
+    options: UntilOptions = {},
+  ): Promise<T | undefined> {
     const { limitMs = untilLimitMs } = options;
     const end = this.#endOf(limitMs);
-    let outcome: PromiseSettledResult<T> | undefined;
-    const settle = (how: PromiseSettledResult<T>) => {
-      outcome = how;
-    };
-    if (typeof what !== "function") {
-      what.then(
-        (value) => settle({ status: "fulfilled", value }),
-        (reason) => settle({ status: "rejected", reason }),
-      );
-    }
-    const isDone = typeof what === "function" ? what : () => outcome !== undefined;
+    const goal = new Goal<T>(what);
     this.#activity++;
     this.#runs++;
     try {
       await this.#letRun();
-      while (!isDone()) {
-        const isLate = !this.#step(end);
+      for (let isLate = false; ; ) {
+        if (goal.poll()) {
+          // An async condition may need no time to settle.
+          this.#activity++;
+          await this.#letRun();
+        }
+        if (goal.isReached) return goal.result();
+        if (isLate) throw this.#outOfTime(goal.failure, limitMs);
+        isLate = !this.#step(end);
         await this.#letRun();
-        if (isLate && !isDone())
-          throw this.#outOfTime(typeof what === "function" ? "a condition" : "a promise", limitMs);
       }
     } finally {
       this.#runs--;
     }
-    if (outcome?.status === "rejected") throw outcome.reason;
-    return outcome?.value;
   }
 
   /**
@@ -382,7 +379,7 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   #outOfTime(what: string, limitMs: number): SimulationError {
-    const text = `nothing came of ${what} within ${limitMs} virtual ms; it is repeated by randomSeed ${this.#randomSeed}`;
+    const text = `${what} within ${limitMs} virtual ms; reproduce this with randomSeed ${this.#randomSeed}`;
     return new SimulationError("out-of-time", text);
   }
 

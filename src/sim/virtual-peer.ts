@@ -35,6 +35,8 @@ export interface VirtualPeerOptions {
   readonly settle: PeerRunner["settle"];
   /** Reads the clock of its machine. Default: the time of the network. */
   readonly clockMs?: () => number;
+  /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
+  readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
 
 /** A virtual peer, and functions that disturb it. */
@@ -68,7 +70,7 @@ export class VirtualPeer {
       isObserver: isObserver({ tags: self.tags ?? {} }),
       maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
     };
-    this.peer = new Peer(traits, runnerOf(this.process, network.files, options), this.#inbox);
+    this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#inbox);
     this.process.call((core, now) => core.start(now, beginning));
   }
 
@@ -117,13 +119,15 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
 
 function runnerOf(
   process: VirtualProcess<PeerCore>,
-  files: VirtualNetwork<AnyMessage>["files"],
+  network: VirtualNetwork<AnyMessage>,
   { onActivity, settle }: VirtualPeerOptions,
 ): PeerRunner {
   return {
     address: process.address,
     call(input) {
       onActivity();
+      // As with the real driver, the core of a closed peer can still be read. Its effects are ignored.
+      if (!process.alive) return input(process.core, network.now, network.now);
       return process.call((core, now) => input(core, now, now));
     },
     soon(callback) {
@@ -136,7 +140,7 @@ function runnerOf(
       code();
     },
     nextTurn: async () => onActivity(),
-    snapshot: (path, map) => virtualFile(files, path, map),
+    snapshot: (path, map) => virtualFile(network.files, path, map),
     unref() {
       // A virtual peer never keeps the program running.
     },

@@ -337,3 +337,35 @@ describe("a test network", () => {
     }
   });
 });
+
+describe("an async condition of until", () => {
+  test("fails if it never holds, and passes on its error", async () => {
+    await using network = await createTestNetwork({ peers: 2 });
+    await expect(network.until(async () => false, { limitMs: 500 })).rejects.toMatchObject({ code: "out-of-time" });
+    await expect(network.until(() => Promise.reject(new Error("mine")))).rejects.toThrow("mine");
+  });
+
+  test("takes no time if it holds, and may use the network", async () => {
+    await using network = await createTestNetwork({ peers: 2 });
+    const [caller, counter] = network.peers as [Peer, Peer];
+    const start = network.now;
+    await network.until(async () => true);
+    expect(network.now).toBe(start);
+    let count = 0;
+    counter.answer("next", () => `${++count}`);
+    await network.until(async () => (await caller.request("next")).text() === "3");
+    expect(count).toBe(3);
+  });
+});
+
+test.each(["crash", "close"])("after a %s, a peer can be read and cleaned up like a real closed one", async (how) => {
+  await using network = await createTestNetwork({ peers: 2 });
+  const peer = network.peers[1]!;
+  const stops = [peer.listen("a", () => {}), peer.answer("b", () => {}), peer.work("c", () => {})];
+  if (how === "crash") network.crash(peer);
+  else await network.until(peer.close());
+  await network.advance(100);
+  for (const stop of stops) stop();
+  expect([peer.now(), peer.peers(), peer.isAlone]).toEqual([network.now, [], false]);
+  await expect(peer.publish("a", "")).rejects.toMatchObject({ code: "closed" });
+});
