@@ -195,7 +195,9 @@ export class WorkerSlots implements Handler {
       place.credited -= count;
       // The dispatcher speaks of its present demand, which may be a later one.
       const present = this.#line.get(key);
-      if (jobs === undefined) present?.demand.end();
+      // In release 0.4, a later demand can overtake this answer. A dispatcher that still waits must then ask again.
+      const mayBeStale = jobs === 0 && present?.demand !== demand;
+      if (jobs === undefined || mayBeStale) present?.demand.end();
       if (!jobs) this.#line.delete(key);
       else if (present !== undefined) present.jobs = jobs;
       this.#handOutSoon();
