@@ -194,7 +194,7 @@ export class EventRouter {
         break;
       case "lonely":
         parts.registration.askAll(now);
-        parts.overlay.meet(now, parts.directory.some(contactsInNeed));
+        parts.overlay.fallBackOn(now, parts.directory.some(contactsInNeed));
         break;
       case "alone":
         parts.effects.notify({ ...event, message: `there is no other peer${this.#whyAlone}` });

@@ -81,7 +81,7 @@ export type OverlayEvent =
   | { readonly type: "dial-failed"; readonly contact: Contact; readonly reason: DownReason }
   /** Nobody was found at an address that was given without an id. */
   | { readonly type: "address-failed"; readonly address: Address; readonly reason: DownReason }
-  /** This peer has no contacts left to ask, and needs new ones by {@link Overlay.meet}. Repeated, with pauses. */
+  /** This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses. */
   | { readonly type: "lonely" }
   /** There is no other peer, and all seeds have answered or failed. */
   | { readonly type: "alone" }
@@ -205,6 +205,18 @@ export class Overlay {
     for (const contact of contacts) this.#views.remember(contact);
     if (this.#views.isShort && this.passive.some(({ id }) => !before.has(id))) this.#searchAnew(now);
     else this.search(now);
+  }
+
+  /**
+   * Takes the directory's answer to `lonely`. It is not news, so it extends the current search and never starts a new
+   * one: that would end in `lonely` again, without a pause.
+   */
+  fallBackOn(now: number, contacts: readonly Contact[]): void {
+    const hasUntried = this.#views.rememberUntried(contacts);
+    if (!hasUntried || !this.#views.isShort || !this.#failedDials.take(now, 0)) return;
+    this.#searchTimer.clear();
+    this.#refusals = 0;
+    this.search(now);
   }
 
   /** Reports that this peer is alone, once all contacts and seeds were asked. */

@@ -43,6 +43,8 @@ export class Views {
   readonly addresses: Address[] = [];
   /** Contacts and addresses asked in the current search for neighbors. */
   readonly #tried = new Set<PeerId | Address>();
+  /** What {@link rememberUntried} has taken in the current search. */
+  readonly #offered = new Set<PeerId | Address>();
   /** Contacts sent in the last shuffle. */
   #told: readonly Contact[] = [];
   /** The last contacts that had to make room for others. */
@@ -134,6 +136,24 @@ export class Views {
     passive[index] = contact;
   }
 
+  /**
+   * Remembers the contacts that may lead somewhere new in this search. Each address counts once, because a crash loop
+   * leaves many ids at one address.
+   *
+   * @returns whether there was such a contact
+   */
+  rememberUntried(contacts: readonly Contact[]): boolean {
+    const before = this.#offered.size;
+    for (const contact of contacts) {
+      const place = this.#isUndialable(contact.id) ? contact.id : contact.address;
+      const isLinked = this.neighbors.some(({ contact: { id, address } }) => id === contact.id || address === place);
+      if (isLinked || this.#offered.has(place) || this.#tried.has(contact.id)) continue;
+      this.#offered.add(place);
+      this.remember(contact);
+    }
+    return this.#offered.size > before;
+  }
+
   /** Offers the n-th of a stream of contacts. Each has the same chance to be in the passive view (reservoir sampling). */
   sample(contact: Contact, n: number): void {
     const max = this.#config.passiveViewMax;
@@ -185,6 +205,7 @@ export class Views {
   /** Starts a new search for neighbors, in which no contact has been tried. */
   newSearch(): void {
     this.#tried.clear();
+    this.#offered.clear();
   }
 
   /**
