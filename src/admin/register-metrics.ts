@@ -1,6 +1,7 @@
 /** The metrics of a peer in the registry of its application. */
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
+import { warnOfUnknown } from "../api/unknown-options.js";
 import { Metrics } from "../http/metrics.js";
 import type { MetricsRegistry } from "../http/metrics-registry.js";
 import { peerSubject } from "../http/peer-subject.js";
@@ -17,8 +18,10 @@ import { watchOf } from "./checks.js";
  * @returns a function that removes them earlier
  * @throws HearsayError `bad-option`, also if the registry has the metrics of a peer already; `closed`
  */
-export function registerMetrics(peer: Peer, registry: MetricsRegistry): () => void {
+export function registerMetrics(peer: Peer, registry: MetricsRegistry): () => void;
+export function registerMetrics(peer: Peer, registry: MetricsRegistry, options?: unknown): () => void {
   const watch = watchOf(peer);
+  warnOfUnknown("registerMetrics", options, {}, watch.warn);
   if (typeof registry?.registerMetric !== "function") {
     throw new HearsayError("bad-option", "registry must be a Registry of prom-client, such as its export `register`");
   }

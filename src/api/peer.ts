@@ -65,6 +65,7 @@ import type {
   TopicOrPattern,
   ValueOf,
 } from "./topic-types.js";
+import { warnOfUnknown } from "./unknown-options.js";
 import { abortable, deferred } from "./waiting.js";
 
 export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./call-options.js";
@@ -391,6 +392,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @returns a function that ends it
    */
   intercept(interceptor: Interceptor): () => void {
+    // An interceptor may keep its state in fields. Only a function can be a misspelled hook.
+    const hooks = Object.entries(interceptor ?? {}).filter(([, value]) => typeof value === "function");
+    warnOfUnknown("intercept", Object.fromEntries(hooks), { sending: true, handling: true }, this.#runner.warn);
     return this.#inbox.interceptors.add(interceptor);
   }
 
@@ -409,9 +413,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   // Twice: the compiler ignores the type parameters of overloads when it compares them, so a test double of release 0.2
   // may return a `PeerState`.
   owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
-  owner(key: string, { where }: OwnerOptions = {}): NativePeerState | undefined {
+  owner(key: string, options: OwnerOptions = {}): NativePeerState | undefined {
+    warnOfUnknown("owner", options, { where: true }, this.#runner.warn);
     this.#mustKnowAll("owner");
-    return ownerOf(key, this.#candidates().filter(isWanted(where)));
+    return ownerOf(key, this.#candidates().filter(isWanted(options.where)));
   }
 
   /**
@@ -423,10 +428,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   follow(
     key: string,
     listener: ((owner: NativePeerState | undefined) => void) & Bivariant,
-    { where }: { readonly where?: PeersWhere | undefined } = {},
+    options: { readonly where?: PeersWhere | undefined } = {},
   ): () => void {
+    warnOfUnknown("follow", options, { where: true }, this.#runner.warn);
     this.#mustKnowAll("follow");
-    return this.#followers.add(key, isWanted(where), listener);
+    return this.#followers.add(key, isWanted(options.where), listener);
   }
 
   /**
@@ -442,7 +448,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     topic: Name,
     responder: QuestionHandler<ReadValue<Topics, Name>, PayloadOf<AnsweredValue<Topics, Name>>> & Bivariant,
   ): () => void;
-  answer(topic: string, responder: QuestionHandler): () => void {
+  answer(topic: string, responder: QuestionHandler, options?: unknown): () => void {
+    warnOfUnknown("answer", options, {}, this.#runner.warn);
     checkTopic(topic);
     this.#mustBeOpen();
     return this.#inbox.server.answer(topic, responder);
@@ -456,6 +463,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-topic`; `bad-option` if this peer keeps the map in another file; `closed`
    */
   latest(name: string, options: LatestOptions = {}): Latest {
+    warnOfUnknown("latest", options, { file: true }, this.#runner.warn);
     this.#mustBeOpen();
     return this.#inbox.maps.latest(name, options);
   }
@@ -467,7 +475,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @param name - 1 to 255 bytes of UTF-8, the same at all peers. `room:*` shows all lists that begin with `room:`
    * @throws HearsayError `bad-topic`; `bad-option` if peers know only their neighbors; `closed`
    */
-  presence(name: string): Presence {
+  presence(name: string): Presence;
+  presence(name: string, options?: unknown): Presence {
+    warnOfUnknown("presence", options, {}, this.#runner.warn);
     this.#mustKnowAll("presence");
     return this.#inbox.maps.presence(name);
   }
@@ -553,7 +563,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
           isExact = false;
           for (const topic of interests) straight.subscribed(now, topic, isExact);
         },
-        ready: () => {
+        ready: (options) => {
+          warnOfUnknown(`${reader}.ready`, options, {}, this.#runner.warn);
           if (ready !== undefined) return ready.promise;
           ready = deferred();
           if (isEnded) failReady();
@@ -580,6 +591,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options?: ListenOptions,
   ): () => void {
     checkEvent(type);
+    warnOfUnknown("on", options, { signal: true }, this.#runner.warn);
     return this.#inbox.events.on(type, listener, options);
   }
 
@@ -595,6 +607,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   once<Type extends keyof PeerEventMap>(type: Type, options?: ListenOptions): Promise<PeerEventMap[Type]> {
     checkEvent(type);
+    warnOfUnknown("once", options, { signal: true }, this.#runner.warn);
     return this.#inbox.events.once(type, options);
   }
 
@@ -648,7 +661,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @returns the living peers
    * @throws HearsayError as a rejection: `bad-option`; `aborted`; `closed` if the peer is closed first
    */
-  async ready({ atLeast = 2, signal }: ReadyOptions = {}): Promise<PeerState[]> {
+  async ready(options: ReadyOptions = {}): Promise<PeerState[]> {
+    warnOfUnknown("ready", options, { atLeast: true, signal: true }, this.#runner.warn);
+    const { atLeast = 2, signal } = options;
     checkedCount("atLeast", atLeast);
     this.#mustBeOpen();
     // The count comes first: a list for each join would cost the square of the network's size.
@@ -667,7 +682,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
-  async caughtUp({ signal }: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
+  async caughtUp(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
+    warnOfUnknown("caughtUp", options, { signal: true }, this.#runner.warn);
+    const { signal } = options;
     this.#mustBeOpen();
     await this.#until(() => this.#runner.call((core) => core.isCaughtUp), ["caught-up"], signal);
     const { handlerQueue, schedule } = this.#inbox;

@@ -37,6 +37,8 @@ export interface Snapshot {
 
 /** A running core. */
 export interface PeerRunner {
+  /** Reports a mistake in the use of the API. Default: a process warning. */
+  readonly warn?: (message: string) => void;
   /** Address that other peers use to reach this one. */
   readonly address: Address;
   /** Runs an input on the core, now. `clockMs`: time of the machine's clock, which may be set back. */

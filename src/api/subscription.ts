@@ -104,7 +104,9 @@ export interface SubscriptionRequest extends BufferLimits {
 }
 
 /** The part of a subscription or listener in the interest of its peer. */
-export interface ReaderInterest extends Pick<Subscription, "ready"> {
+export interface ReaderInterest {
+  /** See {@link Subscription.ready}. Any options are reported as unknown. */
+  ready(options?: unknown): Promise<void>;
   end(): void;
   /** From now on, `findPeers` asks this peer before it lists it. Only in the turn in which the reader has begun. */
   markApproximate(): void;
@@ -194,8 +196,8 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#dismissReaders();
   }
 
-  ready(): Promise<void> {
-    return this.request.interest.ready();
+  ready(options?: unknown): Promise<void> {
+    return this.request.interest.ready(options);
   }
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {

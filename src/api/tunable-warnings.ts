@@ -1,9 +1,7 @@
 /** Warns of retired and unknown tunables. The core accepts them, but can't print anything. */
 import { type PeerConfig, type PeerTuning, peerConfig } from "../core/config.js";
 import { renamedTunables, retiredOfPeer } from "../core/retired-tunables.js";
-
-/** A program that starts many peers with the same settings gets one warning. */
-const said = new Set<string>();
+import { warnOnce } from "./process-warning.js";
 
 /** {@link peerConfig} for the settings of a user: with one warning for all retired tunables among them. */
 export function userConfig(tuning: PeerTuning = {}): PeerConfig {
@@ -59,14 +57,4 @@ function namesIn(settings: object | undefined): string[] {
 
 function listOf(names: readonly string[]): string {
   return names.map((name) => `config.${name}`).join(", ");
-}
-
-function warnOnce(message: string, type: string, code: string): void {
-  if (said.has(message)) return;
-  said.add(message);
-  // The simulator also runs in browsers.
-  const runtime = (globalThis as { process?: { emitWarning?(message: string, type: string, code: string): void } })
-    .process;
-  if (runtime?.emitWarning === undefined) console.warn(message);
-  else runtime.emitWarning(message, type, code);
 }

@@ -1,6 +1,7 @@
 /** Gauges and counters that other code adds to the metrics and the dashboard of a peer. */
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
+import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 
 /** A number to show beside the peer's own. */
 export interface CustomMetric {
@@ -45,6 +46,13 @@ export function addMetrics(peer: Pick<Peer, "id">, metrics: readonly CustomMetri
     const fault = names.has(metric?.name) ? "was added before" : faultOf(metric ?? {});
     if (fault !== undefined)
       throw new HearsayError("bad-option", `the metric ${JSON.stringify(metric?.name)} ${fault}`);
+    warnOfUnknown("addMetrics", metric, {
+      name: true,
+      help: true,
+      type: true,
+      aggregator: true,
+      read: true,
+    } satisfies OptionNames<CustomMetric>);
     names.add(metric.name);
   }
   if (names.size > metricsMax)

@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import type { ClassicPeerConfig } from "../api/defaults.js";
 import { warnOfTunables } from "../api/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import { ClassicPeerCore, type ClassicPeerEvent, PeerError } from "../classic/classic-peer-core.js";
 import type { Address } from "../core/address.js";
 import { type ClassicMessage, classicPeerDefaults, type Gossip } from "../core/classic.js";
@@ -34,6 +35,23 @@ export interface ClassicPeerOptions extends Omit<DriverOptions, "localIp">, Jour
   readonly randomSeed?: number;
 }
 
+const optionNames: OptionNames<ClassicPeerOptions> = {
+  port: true,
+  host: true,
+  seeds: true,
+  advertiseIp: true,
+  config: true,
+  logDir: true,
+  onEvent: true,
+  onLine: true,
+  onWarning: true,
+  connectionsMax: true,
+  connectionLifeMs: true,
+  settleMs: true,
+  wires: true,
+  randomSeed: true,
+};
+
 /** A running classic peer. */
 export class ClassicPeer {
   readonly #driver: Driver<ClassicPeerCore, ClassicPeerEvent>;
@@ -53,6 +71,7 @@ export class ClassicPeer {
     const lines = new PeerLines();
     const words = { linesOf: (event: ClassicPeerEvent) => lines.of(event), warningOf: peerWarning };
     const journal = new Journal<ClassicPeerEvent>(options, words);
+    warnOfUnknown("ClassicPeer.start", options, optionNames, options.onWarning);
     warnOfTunables("classic peer", options, classicPeerDefaults, retiredOfClassicPeer);
     const config = { ...classicPeerDefaults, ...options.config };
     const advertiseIp = await resolved(options.advertiseIp);

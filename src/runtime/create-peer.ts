@@ -179,6 +179,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     },
     call: (input) => driver.call((core, at) => input(core, at, Date.now())),
     soon: batchPace(),
+    warn: (message) => inbox.warn(message),
     async settle(isSettled, limitMs) {
       const start = performance.now();
       while (!isSettled() && performance.now() - start < limitMs) await pause(partingStepMs);

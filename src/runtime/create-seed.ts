@@ -5,6 +5,7 @@
 import type { SeedConfig } from "../api/defaults.js";
 import { checkNames } from "../api/option-names.js";
 import { warnOfTunables } from "../api/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import type { Address } from "../core/address.js";
 import type { Dialect, Effects } from "../core/effects.js";
 import { retiredOfSeed } from "../core/retired-tunables.js";
@@ -88,6 +89,16 @@ const optionNames = {
   randomSeed: true,
 } as const satisfies Record<keyof CreateSeedOptions, true>;
 
+const { listen: _listen, ...sharedNames } = optionNames;
+const startNames: OptionNames<SeedOptions> = {
+  port: true,
+  host: true,
+  dialects: true,
+  wires: true,
+  logName: true,
+  ...sharedNames,
+};
+
 /** The log file of the original program. All seeds in a folder share it. */
 export const sharedLogName = "seedlog.txt";
 
@@ -117,6 +128,7 @@ export class Seed {
    */
   static async start(options: SeedOptions): Promise<Seed> {
     const { network = environment.network, randomSeed } = options;
+    warnOfUnknown("Seed.start", options, startNames, options.onWarning);
     checkNetwork(network);
     checkPort(options.port);
     const host = interfaceFor(options, { host: options.host });

@@ -10,6 +10,7 @@
  */
 import type { Entry } from "../../core/message.js";
 import type { EntryRequest } from "../../core/state/replica.js";
+import { warnOfUnknown } from "../unknown-options.js";
 import type { Change } from "./changes.js";
 import type { Present, SharedValue } from "./values.js";
 
@@ -17,6 +18,8 @@ type Kind = Entry["kind"];
 
 /** What a map needs of its peer. The map itself holds nothing, so an unused one costs nothing. */
 export interface MapSource {
+  /** Where warnings go. Default: the process. */
+  readonly warn?: ((message: string) => void) | undefined;
   get(map: string, key: string): SharedValue | undefined;
   values(kind: Kind, name: string): SharedValue[];
   write(request: Omit<EntryRequest, "value">, payload: Uint8Array | string | undefined): void;
@@ -44,6 +47,7 @@ abstract class SharedMap<Value extends SharedValue> {
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
   ready(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
+    warnOfUnknown(`${this.#kind}.ready`, options, { signal: true }, this.maps.warn);
     return this.maps.ready(this.#kind, this.name, options.signal);
   }
 
@@ -54,11 +58,14 @@ abstract class SharedMap<Value extends SharedValue> {
    *   file can't be written; `aborted`; `closed`. The peer still tries to deliver the writes
    */
   flush(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
+    warnOfUnknown(`${this.#kind}.flush`, options, { signal: true }, this.maps.warn);
     return this.maps.flush(this.#kind, this.name, options.signal);
   }
 
   /** All changes from now on. A slow reader gets only the latest change of each key. `break` ends the iteration. */
-  changes(): AsyncIterableIterator<Change<Value>, undefined, void> {
+  changes(): AsyncIterableIterator<Change<Value>, undefined, void>;
+  changes(options?: unknown): AsyncIterableIterator<Change<Value>, undefined, void> {
+    warnOfUnknown(`${this.#kind}.changes`, options, {}, this.maps.warn);
     return this.maps.changes(this.#kind, this.name) as AsyncIterableIterator<Change<Value>, undefined, void>;
   }
 
@@ -98,7 +105,9 @@ export class Latest extends SharedMap<SharedValue> {
    * @throws HearsayError `bad-topic`, `bad-payload`, `too-large`, `closed`; `busy` if all maps together have a million
    *   keys, or 512 MiB of values
    */
-  set(key: string, payload: Uint8Array | string): void {
+  set(key: string, payload: Uint8Array | string): void;
+  set(key: string, payload: Uint8Array | string, options?: unknown): void {
+    warnOfUnknown("set", options, {}, this.maps.warn);
     this.write(key, payload);
   }
 
@@ -106,7 +115,9 @@ export class Latest extends SharedMap<SharedValue> {
    * Writes a value for all peers, unless the key has one. A value that was {@link set} always wins, even if this peer
    * does not know it yet: a process that restarts may be alone for a moment. Throws the same errors as {@link set}.
    */
-  setDefault(key: string, payload: Uint8Array | string): void {
+  setDefault(key: string, payload: Uint8Array | string): void;
+  setDefault(key: string, payload: Uint8Array | string, options?: unknown): void {
+    warnOfUnknown("setDefault", options, {}, this.maps.warn);
     this.write(key, payload, true);
   }
 
@@ -129,7 +140,9 @@ export class Presence extends SharedMap<Present> {
   }
 
   /** Adds an entry of this peer, or replaces its payload. Throws the same errors as {@link Latest.set}. */
-  track(key: string, payload: Uint8Array | string = ""): void {
+  track(key: string, payload?: Uint8Array | string): void;
+  track(key: string, payload: Uint8Array | string = "", options?: unknown): void {
+    warnOfUnknown("track", options, {}, this.maps.warn);
     this.write(key, payload);
   }
 

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../api/errors.js";
 import { checkNames } from "../../api/option-names.js";
+import { warnOfUnknown } from "../../api/unknown-options.js";
 import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
 import type { Identity } from "./keys.js";
@@ -141,6 +142,7 @@ function follow(
 async function secretsOf(options: SecurityOptions, place: string, warn?: Warn): Promise<readonly string[] | undefined> {
   if (!isEncrypted(options)) return undefined;
   const { secret } = options;
+  warnOfUnknown("secret", secret, { file: true }, warn);
   if (typeof secret === "object" && secret !== null && "file" in secret) return readSecrets(secret.file, warn);
   const secrets = typeof secret === "string" ? [secret] : secret;
   if (!Array.isArray(secrets) || secrets.length === 0 || !secrets.every((one) => typeof one === "string")) {

@@ -1,4 +1,5 @@
 /** The processors of a virtual network, and what the work of a peer costs on them. */
+import { warnOfUnknown } from "../../api/unknown-options.js";
 
 /** Processor time of each kind of work, in milliseconds. */
 export interface WorkCosts {
@@ -51,7 +52,9 @@ export const coresMax = 1_000_000;
 const costMaxMs = 10_000;
 
 /** Throws a RangeError that names the first invalid value. */
-export function checkProcessors({ cores, costs = {} }: ProcessorModel): void {
+export function checkProcessors(model: ProcessorModel): void {
+  warnOfUnknown("processors", model, { cores: true, costs: true });
+  const { cores, costs = {} } = model;
   if (cores !== "each" && !(Number.isInteger(cores) && cores >= 1 && cores <= coresMax)) {
     throw new RangeError(`processors.cores must be "each" or a whole number from 1 to ${coresMax}, not ${cores}`);
   }

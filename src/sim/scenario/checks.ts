@@ -1,6 +1,7 @@
 /** Checks a scenario, and names the first value that is out of its range. */
 import { checkProcessors } from "../processors/model.js";
 import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
+import { warnOfUnknownFields } from "./unknown-fields.js";
 
 /** Most peers at the start, or of one step. */
 export const peersMax = 1_000_000;
@@ -24,6 +25,7 @@ export const burstMax = 1_000_000;
 /** Throws a RangeError for the first value out of its range. It names a step by its index. */
 export function checkScenario(scenario: Scenario): void {
   const { randomSeed, peers, seeds, joinEveryMs, forMs, calmMs, network, workload, steps } = scenario;
+  warnOfUnknownFields(scenario);
   whole("randomSeed", randomSeed, 0, randomSeedMax);
   whole("peers", peers, 1, peersMax);
   whole("seeds", seeds, 0, seedsMax);

@@ -1,5 +1,6 @@
 /** Runs a scenario: the real cores on the virtual network. The scenario and its random seed determine the whole run. */
 import { userConfig } from "../../api/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../../api/unknown-options.js";
 import { joinAddress } from "../../core/address.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { PeerConfig } from "../../core/config.js";
@@ -19,6 +20,7 @@ import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./prom
 import { type Scenario, type Step, scenario } from "./scenario.js";
 import { Sharing } from "./sharing.js";
 import { Strain, type WorkReport } from "./strain.js";
+import { warnOfUnknownFields } from "./unknown-fields.js";
 import { Unretained } from "./unretained.js";
 
 /** The spread of a published message. */
@@ -82,6 +84,15 @@ const originMs = 1_704_067_200_000;
 
 /** Runs a scenario to its end. Throws a RangeError if it is invalid. */
 export function runScenario(scenario: Scenario, options: RunOptions = {}): ScenarioReport {
+  warnOfUnknown("runScenario", options, {
+    trace: true,
+    recheck: true,
+    travelled: true,
+    departed: true,
+    promises: true,
+    progress: true,
+  } satisfies OptionNames<RunOptions>);
+  warnOfUnknownFields(scenario);
   const run = new ScenarioRun(scenario, options);
   run.toEnd();
   return run.report();

@@ -2,6 +2,8 @@
  * Reduces a scenario that breaks a promise, as long as it still breaks it. This is delta debugging (Zeller,
  * Hildebrandt, *Simplifying and isolating failure-inducing input*, 2002).
  */
+
+import { warnOfUnknown } from "../../api/unknown-options.js";
 import type { Scenario } from "./scenario.js";
 
 /** Options of the search. */
@@ -19,8 +21,10 @@ const tailMs = 1_000;
 export async function shrinkScenario(
   first: Scenario,
   fails: (scenario: Scenario) => boolean | Promise<boolean>,
-  { runsMax, progress }: ShrinkOptions,
+  options: ShrinkOptions,
 ): Promise<Scenario> {
+  warnOfUnknown("shrinkScenario", options, { runsMax: true, progress: true });
+  const { runsMax, progress } = options;
   let smallest = first;
   let runs = 0;
   const attempt = async (smaller: Scenario | undefined): Promise<boolean> => {

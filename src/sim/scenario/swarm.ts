@@ -4,6 +4,8 @@
  * Each run leaves some kinds of faults out, because one fault can hide the effect of another. This is swarm testing
  * (Groce et al., ISSTA 2012).
  */
+
+import { warnOfUnknown } from "../../api/unknown-options.js";
 import { type Random, sample, seededRandom } from "../../core/random.js";
 import { worldRegions } from "./latency.js";
 import { misdeeds } from "./model.js";
@@ -94,7 +96,9 @@ const corruptShare = 6;
 const overloadShare = 5;
 
 /** The scenario of a number. The same number always gives the same scenario. */
-export function swarmScenario(randomSeed: number, { peersMax = 24, without = [] }: SwarmLimits = {}): Scenario {
+export function swarmScenario(randomSeed: number, limits: SwarmLimits = {}): Scenario {
+  warnOfUnknown("swarmScenario", limits, { peersMax: true, without: true });
+  const { peersMax = 24, without = [] } = limits;
   const plain = drawScenario(randomSeed, peersMax);
   // A generator of its own keeps the other scenarios as they are.
   const random = seededRandom(randomSeed * 211 + 5);
