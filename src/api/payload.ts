@@ -167,8 +167,11 @@ export function readJson<T>(payload: Uint8Array): T {
   const written = readText(payload);
   try {
     return JSON.parse(written.startsWith("\ufeff") ? written.slice(1) : written) as T;
-  } catch (cause) {
-    throw new HearsayError("bad-payload", `the payload is not JSON: ${messageOf(cause)}`, { cause });
+  } catch (error) {
+    // The parser's error quotes the payload, and loggers print causes too. So only the position is passed on.
+    const position = /JSON( at position \d+)(?: \(line \d+ column \d+\))?$/.exec(messageOf(error))?.[1] ?? "";
+    const cause = new SyntaxError(`syntax error${position} in ${payload.length} bytes`);
+    throw new HearsayError("bad-payload", `the payload is not JSON: ${cause.message}`, { cause });
   }
 }
 
