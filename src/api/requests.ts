@@ -16,7 +16,7 @@ import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
 import type { Flow, ReliableMessages } from "../core/session/reliable-lane.js";
-import { type Control, contentOf, controlTopic } from "./calls/control.js";
+import { controlTopic } from "./calls/control.js";
 import type { LiveQuestion } from "./calls/question.js";
 import { closedError, type ErrorDetail, HearsayError } from "./errors.js";
 import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
@@ -102,8 +102,6 @@ interface HowToReply extends Pick<ReliableMessages, "flow" | "isBulk"> {
   readonly wait?: Wait<undefined> | false;
 }
 
-/** A notice that calls were given up is kept this long for a peer that can't be reached. */
-const cancelMaxMs = 30_000;
 const ignored: Wait<undefined> = { resolve() {}, reject() {} };
 
 /** The direct messages that one peer sends. */
@@ -164,12 +162,6 @@ export class Requests {
   /** Takes back a question that still waits for a link. @returns false if its peer may get it */
   withdraw(token: number): boolean {
     return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#asked.current.delete(token);
-  }
-
-  /** Tells a peer that nobody waits for some calls any more. Not for code that the core has called. */
-  cancel(to: PeerId, calls: Omit<Extract<Control, { type: "cancel" }>, "type">): void {
-    if (this.#schedule.isEnded) return;
-    this.question(to, contentOf({ type: "cancel", ...calls }), cancelMaxMs, { answered() {}, missing() {} });
   }
 
   /** Replies to a question. The core tells the asker of a failure. */

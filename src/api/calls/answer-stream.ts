@@ -1,4 +1,5 @@
 /** Reads the answer of a responder that streams. The responder pushes pieces against this reader's credit in bytes. */
+import type { PeerId } from "../../core/identity.js";
 import { Queue } from "../../core/queue.js";
 import { pullsAheadOf } from "../../legacy/api/pulled-pieces.js";
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
@@ -58,11 +59,14 @@ export class AnswerStream {
     this.#wake?.();
   }
 
+  awaits(id: PeerId): boolean {
+    return this.#peer.id === id && this.#end === undefined;
+  }
+
   /** @param pieceMaxMs - the longest wait for each piece */
   async *read(pieceMaxMs: number): AsyncGenerator<Answer, void, void> {
-    const { schedule, open } = this.#sources;
+    const { schedule } = this.#sources;
     const { signal } = this.#request;
-    open.set(this.#request.note.call, this);
     const stopWatching = onAbort(signal, () => {
       this.#pieces.takeAll();
       this.#end = undefined;
@@ -131,7 +135,10 @@ export class AnswerStream {
         credit.isUsed ||= (itsNote?.position ?? upTo) >= upTo;
         this.#take(payload, itsNote);
       },
-      missing: (reason, message, itsNote) => this.fail(errorOf(reason, message, topic, this.#peer, itsNote)),
+      missing: (reason, message, itsNote) => {
+        this.fail(errorOf(reason, message, topic, this.#peer, itsNote));
+        this.#sources.providers.unanswered(this.#peer, reason);
+      },
     });
     const credit: Credit = { token, isUsed: false };
     this.#credits.push(credit);
@@ -155,9 +162,9 @@ export class AnswerStream {
   }
 
   #stop(): void {
-    const { open, requests } = this.#sources;
+    const { open, requests, providers } = this.#sources;
     if (!open.current.delete(this.#request.note.call)) return;
     for (const { token } of this.#credits.takeAll()) requests.forget(token);
-    if (this.#end !== "end") requests.cancel(this.#peer.id, { call: this.#request.note.call });
+    if (this.#end !== "end") providers.cancel(this.#peer, { call: this.#request.note.call });
   }
 }

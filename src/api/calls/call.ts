@@ -1,6 +1,7 @@
 /** A request or job, from the application's call until its promise is settled. */
 import type { Content } from "../../core/batch.js";
 import type { BusyMap } from "../../core/busy-map.js";
+import type { PeerId } from "../../core/identity.js";
 import type { Random } from "../../core/random.js";
 import type { PeerState } from "../../core/record.js";
 import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
@@ -10,11 +11,18 @@ import { onAbort } from "../waiting.js";
 import type { CallContext } from "./context.js";
 import type { Provider, Providers } from "./providers.js";
 
+/** A request, job or stream that is not finished. */
+export interface OpenCall {
+  fail(error: unknown): void;
+  /** Whether it still expects a reply from this peer. */
+  awaits(id: PeerId): boolean;
+}
+
 /** What calls need of their peer. */
 export interface CallSources extends CallContext {
   readonly providers: Providers;
   /** All calls that are not settled, by number. */
-  readonly open: BusyMap<number, { fail(error: unknown): void }>;
+  readonly open: BusyMap<number, OpenCall>;
   /** The requests that wait for the offers of other peers. */
   readonly parked: Set<{ place(): void }>;
   readonly random: Random;
@@ -91,6 +99,10 @@ export abstract class Call<Result> implements Asked {
   /** The call is settled, and leaves all lists. `provider`: it had an open question there. */
   protected abstract ended(provider: Provider | undefined): void;
 
+  awaits(id: PeerId): boolean {
+    return this.provider?.peer.id === id;
+  }
+
   /** Rejects the promise. An open question is cancelled, so the core may call this only if there is none. */
   fail(error: unknown): void {
     if (this.isSettled) return;
@@ -104,7 +116,7 @@ export abstract class Call<Result> implements Asked {
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
     this.sources.requests.forget(this.token);
-    if (!provider.isLegacy) this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call });
+    if (!provider.isLegacy) this.sources.providers.cancel(provider.peer, { call: this.request.note.call });
   }
 
   /** Starts the time limit. The signal must not have fired yet. */
@@ -120,7 +132,6 @@ export abstract class Call<Result> implements Asked {
 
   protected send(provider: Provider, content: Content, flow?: "job"): void {
     this.provider = provider;
-    provider.wasCalled = true;
     this.token = this.sources.requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, this, flow);
   }
 

@@ -59,10 +59,11 @@ export class Caller {
       ownOffers,
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
       changed: () => this.#goOn(),
-      returned: (worker) =>
-        [...this.#sources.open.current.values()].flatMap((call) =>
-          call instanceof DispatchedJob && call.workerReturned(worker) ? call.number : [],
-        ),
+      returned: (provider) =>
+        [...this.#sources.open.current].flatMap(([number, call]) => {
+          if (call instanceof DispatchedJob) call.workerReturned(provider);
+          return call.awaits(provider.peer.id) ? number : [];
+        }),
     });
     const random = seededRandom(Number.parseInt(sources.id.slice(-8), 16));
     this.#sources = { ...sources, providers: this.providers, random, open: new BusyMap(), parked: new Set() };

@@ -1,13 +1,15 @@
 /** A job at its dispatcher: it waits in a queue, runs at a worker, or pauses after an error. */
 import { backoffMs } from "../../core/backoff.js";
+import type { PeerId } from "../../core/identity.js";
 import { HearsayError } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";
 import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
 import { Call, type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf } from "./control.js";
-import type { JobQueue, WaitingJob } from "./job-queue.js";
+import type { JobQueue } from "./job-queue.js";
 import type { Provider } from "./providers.js";
+import type { WaitingJob } from "./waiting-jobs.js";
 
 /** The pauses before a job is tried again after an error of its handler. */
 const againMinMs = 100;
@@ -71,6 +73,14 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     return this.request.note.call;
   }
 
+  get isLastAttempt(): boolean {
+    return this.#attempts - this.#excused >= this.request.attempts - 1;
+  }
+
+  override awaits(id: PeerId): boolean {
+    return super.awaits(id) || [...(this.#recalls?.keys() ?? [])].some(({ peer }) => peer.id === id);
+  }
+
   sendTo(worker: Provider): void {
     const { topic, payload, note } = this.request;
     const state = this.#queue.isIsolated ? "isolated" : "credited";
@@ -80,6 +90,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
 
   answered(payload: Bytes, note: Note | undefined): void {
     const worker = this.#release(note?.state === "full" ? "lost" : "kept");
+    this.#queue.handled(worker, "succeeded");
     this.succeed(new Answer(worker.peer, payload, note));
   }
 
@@ -95,6 +106,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     const { schedule } = this.sources;
     const error = errorOf(reason, message, topic, worker.peer, note);
     this.#attempts++;
+    this.sources.providers.unanswered(worker.peer, reason);
     if (isDone || reason === "closed") {
       this.fail(error);
       return;
@@ -115,16 +127,15 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     });
   }
 
-  /** A worker that was taken for dead is back. @returns whether this job waits for a result of it */
-  workerReturned(worker: Provider): boolean {
+  /** A worker that was taken for dead is back. It may have the result of this job. */
+  workerReturned(worker: Provider): void {
     const { id, epoch } = worker.peer;
-    if (!this.#lostAt.some(({ peer }) => peer.id === id && peer.epoch === epoch)) return false;
-    this.#recall(worker);
-    return true;
+    const hadIt = this.#lostAt.some(({ peer }) => peer.id === id && peer.epoch === epoch);
+    if (hadIt && !this.awaits(id)) this.#recall(worker);
   }
 
   protected ended(worker: Provider | undefined): void {
-    const { schedule, requests } = this.sources;
+    const { schedule, requests, providers } = this.sources;
     // The worker may still run it, so the slot is not free.
     if (worker !== undefined) this.#queue.released(worker, "lost");
     this.#leaveQueue();
@@ -133,7 +144,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     for (const [{ peer }, token] of this.#recalls ?? []) {
       schedule.soon(() => {
         requests.forget(token);
-        requests.cancel(peer.id, { call: this.number });
+        providers.cancel(peer, { call: this.number });
       });
     }
   }
@@ -149,6 +160,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
 
   /** This worker has survived the job, so the earlier ones have died of something else. */
   #threw(worker: Provider): void {
+    this.#queue.handled(worker, "failed");
     if (!this.failedAt.includes(worker)) this.failedAt = [...this.failedAt, worker];
     this.#excused += this.#sharedDeaths;
     this.#sharedDeaths = 0;
@@ -173,11 +185,13 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
           this.succeed(new Answer(worker.peer, payload, note));
           if (other !== undefined) this.cancelAt(other);
         }),
-      missing: (reason, message, note) =>
+      missing: (reason, message, note) => {
+        this.sources.providers.unanswered(worker.peer, reason);
         ended(() => {
           if (note?.state === "done") this.fail(errorOf(reason, message, this.request.topic, worker.peer, note));
           else this.#goOn();
-        }),
+        });
+      },
     });
     recalls.set(worker, token);
   }
@@ -197,7 +211,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
 
   /** Waits for the next attempt, or fails. Not while an earlier attempt may still give a result. */
   #goOn(): void {
-    const { topic, attempts, note } = this.request;
+    const { topic, note } = this.request;
     if (this.provider !== undefined || this.#recalls?.size) return;
     this.#leaveQueue();
     if (this.#lastError !== undefined) this.fail(this.#lastError);
@@ -205,8 +219,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
       this.fail(new HearsayError("expired", `the job on ${JSON.stringify(topic)} has expired in the queue`));
     } else {
       const deaths = this.#lostAt.length;
-      const isLast = this.#attempts - this.#excused >= attempts - 1;
-      const isIsolated = deaths >= deathsBeforeIsolation || (deaths > 0 && isLast);
+      const isIsolated = deaths >= deathsBeforeIsolation || (deaths > 0 && this.isLastAttempt);
       this.#queue = isIsolated ? this.#queues.isolated : this.#queues.ordinary;
       this.#queue.add(this);
     }

@@ -2,11 +2,11 @@
  * The jobs of one topic at their dispatcher. A job stays here until a worker gives a credit for it: see
  * `worker-slots.ts`. The queue tells its demand to as few workers as may cover it, and to more while these are full.
  */
-import { Heap } from "../../core/heap.js";
 import { PushedJobs } from "../../legacy/api/pushed-jobs.js";
 import type { CallSources } from "./call.js";
 import { contentOf } from "./control.js";
 import type { Provider } from "./providers.js";
+import { type WaitingJob, WaitingJobs } from "./waiting-jobs.js";
 
 /** The pause after a worker has ended a demand. Some failures come at once, and would repeat without end. */
 const againMs = 100;
@@ -14,18 +14,6 @@ const againMs = 100;
 const reactionMs = 100;
 /** Longer than most restarts of a worker. */
 const noWorkerMs = 5_000;
-
-/** What the queue needs of a job. */
-export interface WaitingJob {
-  /** Earlier jobs have lower numbers. */
-  readonly number: number;
-  /** The workers whose handlers have thrown an error for it. */
-  readonly failedAt: readonly Provider[];
-  /** Its index in its heap; -1 if it does not wait. */
-  place: number;
-  /** Removes it from the queue, and sends it. */
-  sendTo(worker: Provider): void;
-}
 
 /** What this queue has with one worker. */
 interface WorkerState {
@@ -43,13 +31,6 @@ interface WorkerState {
   pushed: PushedJobs | undefined;
 }
 
-/** The waiting jobs that have failed at the same workers. Most have failed at none. */
-interface Line {
-  readonly failedAt: readonly Provider[];
-  /** The oldest first, so a job that comes back is next. */
-  readonly jobs: Heap<WaitingJob>;
-}
-
 /** The ordinary jobs of one topic, or the isolated ones. */
 export class JobQueue {
   readonly isIsolated: boolean;
@@ -57,8 +38,9 @@ export class JobQueue {
   readonly #topic: string;
   readonly #sources: CallSources;
   readonly #states = new Map<Provider, WorkerState>();
-  /** By {@link lineOf}. None of them is empty. */
-  readonly #lines = new Map<string, Line>();
+  readonly #jobs = new WaitingJobs();
+  /** Stops the wait for the time at which a retry may go back to its worker. */
+  #stopRetryTimer: (() => void) | undefined;
   /** Set while jobs wait and no worker exists. */
   #stopNotice: (() => void) | undefined;
 
@@ -71,40 +53,40 @@ export class JobQueue {
 
   /** Number of jobs that wait for a worker. */
   get waiting(): number {
-    return sizeOf([...this.#lines.values()]);
+    return this.#jobs.size;
   }
 
   add(job: WaitingJob): void {
-    const { failedAt } = job;
-    const line: Line = this.#lines.get(lineOf(job)) ?? { failedAt, jobs: new Heap((a, b) => a.number < b.number) };
-    this.#lines.set(lineOf(job), line);
-    line.jobs.add(job);
+    this.#jobs.add(job);
     this.#goOnSoon();
   }
 
   remove(job: WaitingJob): void {
-    const { jobs } = this.#lines.get(lineOf(job))!;
-    jobs.remove(job).place = -1;
-    if (jobs.items.length === 0) this.#lines.delete(lineOf(job));
+    this.#jobs.remove(job);
     this.#goOnSoon();
   }
 
   /** Brings the demand at each worker up to date. */
   goOn(): void {
-    if (this.#lines.size + this.#states.size === 0 && this.#stopNotice === undefined) return;
+    this.#stopRetryTimer?.();
+    if (this.#jobs.size + this.#states.size === 0 && this.#stopNotice === undefined) return;
     const workers = this.#workers();
+    const { schedule } = this.#sources;
+    const { now } = schedule;
     const living = new Set(workers);
     for (const [worker, state] of this.#states) {
-      const isWanted = living.has(worker) && this.#linesFor(worker, workers).length > 0;
+      const isWanted = living.has(worker) && this.#jobs.countFor(now, worker, workers) > 0;
       if (!isWanted && state.demand > 0) this.#demand(worker, 0);
       if (state.open === 0 && !living.has(worker)) this.#states.delete(worker);
     }
-    for (const line of this.#lines.values()) this.#spread(line.jobs.items.length, workersFor(line, workers));
+    for (const [jobs, eligible] of this.#jobs.demands(now, workers)) this.#spread(jobs, eligible);
+    this.#stopRetryTimer = schedule.after(this.#jobs.nextChangeAt(now, workers) - now, () => this.goOn());
     this.#watchForWorkers();
   }
 
   /** Sends up to `count` jobs to a process. @returns the demand that it has from now on */
   credit(from: { readonly origin: string; readonly epoch: number }, count: number): number {
+    const { now } = this.#sources.schedule;
     const workers = this.#workers();
     const worker = workers.find(({ peer }) => peer.id === from.origin && peer.epoch === from.epoch);
     this.#goOnSoon();
@@ -115,13 +97,13 @@ export class JobQueue {
     }
     const state = this.#stateOf(worker);
     for (let sent = 0; sent < count; sent++) {
-      const heads = this.#linesFor(worker, workers).map(({ jobs }) => jobs.items[0]!);
-      if (heads.length === 0) break;
+      const job = this.#jobs.pick(now, worker, workers);
+      if (job === undefined) break;
       state.open++;
-      heads.reduce((one, other) => (other.number < one.number ? other : one)).sendTo(worker);
+      job.sendTo(worker);
     }
     if (state.demand === 0) return 0;
-    const left = sizeOf(this.#linesFor(worker, workers));
+    const left = this.#jobs.countFor(now, worker, workers);
     const isCovered = !state.isFull && count >= state.demand && left <= this.#expected(workers) - state.demand;
     state.stopTimer?.();
     if (left === 0 || isCovered) this.#endDemand(state);
@@ -137,15 +119,14 @@ export class JobQueue {
     this.#goOnSoon();
   }
 
+  /** A worker's handler has returned a result, or has thrown. */
+  handled(worker: Provider, outcome: "succeeded" | "failed"): void {
+    this.#jobs.breakerOf(worker)[outcome]();
+  }
+
   #workers(): Provider[] {
     const { providers } = this.#sources;
     return providers.prepare() ? providers.workers(this.#topic).filter(({ peer }) => peer.status === "alive") : [];
-  }
-
-  #linesFor(worker: Provider, workers: readonly Provider[]): Line[] {
-    return [...this.#lines.values()].filter(
-      (line) => !line.failedAt.includes(worker) || workersFor(line, workers).includes(worker),
-    );
   }
 
   /** The number of credits that these workers should give at once. */
@@ -252,7 +233,7 @@ export class JobQueue {
   #watchForWorkers(): void {
     const { providers, schedule, report } = this.#sources;
     const topic = this.#topic;
-    if (this.#lines.size === 0 || providers.workers(topic).length > 0) {
+    if (this.#jobs.size === 0 || providers.workers(topic).length > 0) {
       this.#stopNotice?.();
       this.#stopNotice = undefined;
       return;
@@ -262,12 +243,6 @@ export class JobQueue {
       report({ type: "no-worker", topic, waitingJobs: this.waiting, message });
     });
   }
-}
-
-/** A broken worker always has a free slot, and would use up all attempts. */
-function workersFor({ failedAt }: Line, workers: readonly Provider[]): readonly Provider[] {
-  const untried = failedAt.length === 0 ? workers : workers.filter((worker) => !failedAt.includes(worker));
-  return untried.length > 0 ? untried : workers;
 }
 
 interface Share {
@@ -290,16 +265,4 @@ function leastLoaded(shares: readonly Share[], demandMax: number): Share | undef
     }
   }
   return best;
-}
-
-function sizeOf(lines: readonly Line[]): number {
-  return lines.reduce((sum, { jobs }) => sum + jobs.items.length, 0);
-}
-
-function lineOf({ failedAt }: WaitingJob): string {
-  if (failedAt.length === 0) return "";
-  return failedAt
-    .map(({ peer }) => `${peer.id} ${peer.epoch}`)
-    .sort()
-    .join();
 }

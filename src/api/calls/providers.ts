@@ -4,11 +4,15 @@ import { setRecent } from "../../core/recent.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
 import { OfferWatch } from "../../legacy/api/offer-watch.js";
 import type { NativePeerState } from "../peer-choice.js";
+import type { Miss } from "../requests.js";
 import type { CallContext } from "./context.js";
+import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
 
 /** The longest wait of the first calls for the offers of others. */
 const startMaxMs = 1_000;
+/** The pause before a lost cancellation is repeated. Some failures come at once, and would repeat without end. */
+const cancelAgainMs = 100;
 /** Limit for tables by topic. There may be a topic for each user. */
 const topicsMax = 1_000;
 
@@ -22,8 +26,6 @@ export class Provider {
   busy = 0;
   /** When it last got a job, as a count of {@link Providers.turns}. */
   turn = 0;
-  /** Whether it was ever sent a call. */
-  wasCalled = false;
   /** Whether it has refused a demand, as a worker of release 0.3 does. */
   hasNoCredits = false;
   /** Whether it has refused a request as `busy`, and answered none since. */
@@ -62,7 +64,7 @@ interface ProviderSources extends CallContext {
   isWaiting(): boolean;
   /** Calls that wait may go on. */
   changed(): void;
-  /** A process that was taken for dead is back. @returns the numbers of the jobs that wait for its results */
+  /** A process that was out of reach is back. @returns the numbers of the calls that wait for its replies */
   returned(provider: Provider): number[];
 }
 
@@ -72,7 +74,7 @@ export class Providers {
   turns = 0;
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
-  /** The epochs of dead processes that were called. One that returns may still work on calls that have failed here. */
+  /** The epochs of the processes that may still work on calls that have ended here. */
   readonly #abandoned = new Map<PeerId, number>();
   /** Providers that have died. Their watches end when the core has finished. */
   readonly #replaced: Provider[] = [];
@@ -132,7 +134,25 @@ export class Providers {
     this.#byId.delete(id);
     this.#outdated = "peers";
     this.#replaced.push(provider);
-    if (provider.wasCalled && !provider.isLegacy) setRecent(this.#abandoned, id, epoch, topicsMax);
+  }
+
+  /** Tells a process that nobody waits for some calls any more. Not for code that the core has called. */
+  cancel(peer: NativePeerState, calls: Omit<Extract<Control, { type: "cancel" }>, "type">): void {
+    const { requests, schedule } = this.#sources;
+    if (schedule.isEnded) return;
+    const asked = { answered() {}, missing: (reason: Miss) => this.unanswered(peer, reason) };
+    requests.question(peer.id, contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
+  }
+
+  /**
+   * A call or a cancellation has ended without an answer. If an outage is the cause, the process is told which calls are
+   * still open as soon as it is listed, and again until it has confirmed that. The core may call this.
+   */
+  unanswered({ id, epoch }: NativePeerState, reason: Miss): void {
+    const { schedule } = this.#sources;
+    if ((reason !== "dead" && reason !== "timeout") || (this.#abandoned.get(id) ?? -1) >= epoch) return;
+    setRecent(this.#abandoned, id, epoch, topicsMax);
+    schedule.soon(() => schedule.after(cancelAgainMs, () => this.outdate(true)));
   }
 
   /** Those that may answer a topic. */
@@ -214,12 +234,12 @@ export class Providers {
     });
   }
 
-  /** Before any new call goes there: the notice ends all other calls of this peer. */
+  /** Before any new call goes there: release 0.3 ignores `except`. */
   #cancelAbandoned(provider: Provider): void {
     const { id, epoch } = provider.peer;
     const isBack = this.#abandoned.get(id) === epoch;
     this.#abandoned.delete(id);
-    if (isBack) this.#sources.requests.cancel(id, { except: this.#sources.returned(provider) });
+    if (isBack) this.cancel(provider.peer, { except: this.#sources.returned(provider) });
   }
 
   #watch(provider: Provider): void {

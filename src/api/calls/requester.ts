@@ -100,7 +100,12 @@ export class Request extends Call<Answer | AnswerStream> {
     failures.succeeded(this.request.topic);
     this.provider!.isOverloaded = false;
     if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
-    else this.succeed(new AnswerStream(this.request, this.sources, peer, payload, note));
+    else {
+      const stream = new AnswerStream(this.request, this.sources, peer, payload, note);
+      this.succeed(stream);
+      // Without a gap: a call that is not open may be cancelled at any time.
+      this.sources.open.set(this.request.note.call, stream);
+    }
   }
 
   missing(reason: Miss, message: string, note: Note | undefined): void {
@@ -108,6 +113,7 @@ export class Request extends Call<Answer | AnswerStream> {
     const { topic, retry } = this.request;
     provider.busy--;
     this.provider = undefined;
+    if (!provider.isLegacy) this.sources.providers.unanswered(provider.peer, reason);
     if (reason === "no-handler") this.sources.providers.refused(provider, topic);
     else this.#error = errorOf(reason, message, topic, provider.peer, note);
     if (reason === "busy") {
@@ -119,7 +125,7 @@ export class Request extends Call<Answer | AnswerStream> {
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
     // What has expired, or could not be delivered, may be the first piece of a stream that now waits for its reader.
     if (note?.state === "piece" || (reason === "failed" && note === undefined && !provider.isLegacy)) {
-      schedule.soon(() => this.sources.requests.cancel(provider.peer.id, { call: this.request.note.call }));
+      schedule.soon(() => this.sources.providers.cancel(provider.peer, { call: this.request.note.call }));
     }
     const hasNotBegun = reason === "no-handler" || reason === "busy";
     if (!hasNotBegun && !(retry && (reason === "dead" || reason === "left"))) this.fail(this.#error);

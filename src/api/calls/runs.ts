@@ -3,6 +3,7 @@ import { smallMaxBytes } from "../../core/session/reliable-lane.js";
 import { detailOf, HearsayError } from "../errors.js";
 import { isExpired, type Note, noteOf, writeNote } from "../message-note.js";
 import { joined, PayloadCopies, text } from "../payload.js";
+import { AbsentCallers } from "./absent-callers.js";
 import { defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
 import { PieceWindows } from "./piece-windows.js";
@@ -19,8 +20,8 @@ export interface Handler {
   readonly kind: "answer" | "work" | "internal";
   readonly handle: QuestionHandler | Worker;
   readonly cost: HandlerCost;
-  /** Calls `start` when there is a slot for the job. */
-  admit?(job: LiveQuestion, start: () => void): void;
+  /** Calls `start` when there is a slot for the job, or `refuse` if it should look for another worker. */
+  admit?(job: LiveQuestion, start: () => void, refuse: () => void): void;
   /** Called when a run has ended, begun or not. @returns the `state` for its reply */
   ended?(job: LiveQuestion): "full" | undefined;
 }
@@ -83,6 +84,7 @@ export class Runs {
   readonly #pieceCost = new HandlerCost();
   readonly #windows: PieceWindows;
   readonly #results: RecentResults;
+  readonly #absentCallers: AbsentCallers;
   readonly #runs = new Set<Run>();
   /** The newest run of each request and job, by {@link keyOf}. */
   readonly #byCall = new Map<string, Run>();
@@ -96,6 +98,10 @@ export class Runs {
     this.#pieces = new RunQueue(sources.schedule);
     this.#windows = new PieceWindows(sources.schedule);
     this.#results = new RecentResults(sources.schedule);
+    this.#absentCallers = new AbsentCallers(sources.schedule, {
+      questions: () => Array.from(this.#runs, ({ question }) => question),
+      abort: (process) => this.abortAll(new HearsayError("gone", "the caller has died"), process),
+    });
   }
 
   /** Number of all that have no reply yet. */
@@ -127,7 +133,12 @@ export class Runs {
     if (this.#isDraining) question.drain();
     if (handler.kind === "internal") this.#begin(run);
     else if (handler.admit === undefined) this.#enqueue(run);
-    else handler.admit(question, () => this.#enqueue(run));
+    else
+      handler.admit(
+        question,
+        () => this.#enqueue(run),
+        () => this.#refuseBusy(run),
+      );
   }
 
   /** Replies to a credit with the pieces of a stream, up to the first that reaches a position. */
@@ -205,6 +216,7 @@ export class Runs {
     } else {
       run.hasBegun = true;
       schedule.runner.isolated(() => this.#call(run));
+      if (!run.isOver) this.#absentCallers.watch();
       return run.isOver ? "done" : "async";
     }
     return "skipped";

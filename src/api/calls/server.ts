@@ -11,6 +11,7 @@ import { HearsayError } from "../errors.js";
 import { json } from "../payload.js";
 import { isBroad } from "../topic.js";
 import type { TopicState } from "../topic-counts.js";
+import { pausedDispatcherMs } from "./absent-callers.js";
 import type { CallContext } from "./context.js";
 import {
   type Abilities,
@@ -40,8 +41,6 @@ export interface ServerSources extends CallContext {
 /** A question, or code that must run in order with the questions of a peer. */
 type Arrival = LiveQuestion | (() => void);
 
-/** The jobs of a dispatcher that was declared dead for its silence go on this long. It may only be paused. */
-const pausedDispatcherMs = 60_000;
 const noBytes = new Uint8Array(0);
 
 /** The responders and workers of one peer. */
@@ -52,6 +51,7 @@ export class Server {
   readonly #isolation: Isolation;
   readonly #sources: ServerSources;
   readonly #responders = new Map<string, Handler>();
+  readonly #runningJobs = new Map<string, number>();
   readonly #workers = new Map<string, WorkerSlots>();
   /** Questions that are not begun: those of other peers, and this peer's own. */
   readonly #arrived: Arrival[] = [];
@@ -116,7 +116,8 @@ export class Server {
     if (this.#workers.size >= workersMax) {
       throw new HearsayError("busy", `this peer has ${workersMax} workers, which is the limit: end some first`);
     }
-    const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule, this.#isolation);
+    const shared = { isolation: this.#isolation, workers: this.#workers, running: this.#runningJobs };
+    const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule, shared);
     const remove = this.#add(this.#workers, worker, "works");
     return () => {
       remove();

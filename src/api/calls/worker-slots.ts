@@ -13,6 +13,17 @@ import type { Handler } from "./runs.js";
  * and its jobs get the next free slots. Longer than a round trip between continents.
  */
 const creditHoldMs = 500;
+/** A job that has found no slot goes back after this time, if other workers exist. That costs a second upload. */
+const lateJobMaxMs = 5_000;
+
+/** What all workers of one peer share. */
+export interface SharedByWorkers {
+  readonly isolation: Isolation;
+  /** The present worker of each topic. */
+  readonly workers: ReadonlyMap<string, WorkerSlots>;
+  /** The number of running jobs by topic. It includes those of an ended worker, which fill the slots of its successor. */
+  readonly running: Map<string, number>;
+}
 
 /** The waiting jobs of one dispatcher. */
 export interface Demand {
@@ -57,6 +68,7 @@ export class WorkerSlots implements Handler {
   readonly cost = new HandlerCost();
   readonly #schedule: Schedule;
   readonly #isolation: Isolation;
+  readonly #shared: SharedByWorkers;
   readonly #handOutSoon: () => void;
   /** Other jobs may end in this turn of the event loop. Their slots then share one credit. */
   readonly #handOutAfterTurn: () => void;
@@ -64,17 +76,23 @@ export class WorkerSlots implements Handler {
   readonly #line = new Map<string, Place>();
   /** Jobs that have come on overdue credits, with the functions that start them. */
   readonly #waiting = new Map<LiveQuestion, () => void>();
-  #running = 0;
+  /** Dispatchers that have got a late job back. Their next credit never becomes overdue, or that could repeat forever. */
+  readonly #slow = new Set<string>();
   /** Slots that credits hold. */
   #held = 0;
   #round = 0;
 
-  constructor(work: Pick<WorkerSlots, "topic" | "handle" | "concurrency">, schedule: Schedule, isolation: Isolation) {
+  constructor(
+    work: Pick<WorkerSlots, "topic" | "handle" | "concurrency">,
+    schedule: Schedule,
+    shared: SharedByWorkers,
+  ) {
     this.topic = work.topic;
     this.handle = work.handle;
     this.concurrency = work.concurrency;
     this.#schedule = schedule;
-    this.#isolation = isolation;
+    this.#isolation = shared.isolation;
+    this.#shared = shared;
     this.#handOutSoon = schedule.once(() => this.#handOut());
     this.#handOutAfterTurn = schedule.once(this.#handOutSoon, (run) => schedule.runner.nextTurn().then(run));
   }
@@ -84,19 +102,25 @@ export class WorkerSlots implements Handler {
     return this.concurrency - this.#running - this.#waiting.size - this.#held;
   }
 
-  admit(job: LiveQuestion, start: () => void): void {
+  admit(job: LiveQuestion, start: () => void, refuse: () => void): void {
     if (job.credit === "isolated") this.#isolation.begin(job);
     this.#isolation.occupy(1);
     this.#waiting.set(job, start);
     this.#startWaiting();
+    if (this.#waiting.has(job)) this.#returnLater(job, refuse);
   }
 
   /** A dispatcher without credits keeps the slot, unless others wait. */
   ended(job: LiveQuestion): "full" | undefined {
-    if (!this.#waiting.delete(job)) this.#running--;
+    if (!this.#waiting.delete(job)) this.#countRunning(-1);
     this.#isolation.occupy(-1);
     this.#isolation.end(job);
     this.#startWaiting();
+    const successor = this.#shared.workers.get(this.topic);
+    if (successor !== undefined && successor !== this) {
+      successor.#startWaiting();
+      successor.#handOutSoon();
+    }
     if (this.#line.size === 0) return undefined;
     if (this.#running > 0) this.#handOutAfterTurn();
     // After an isolation, the workers of other topics come first.
@@ -122,17 +146,48 @@ export class WorkerSlots implements Handler {
 
   /** Ends the demands of some dispatchers. Without `tells`, these are known to be gone. */
   dismiss(isMeant: (dispatcher: string) => boolean, tells = true): void {
+    for (const dispatcher of this.#slow) if (isMeant(dispatcher)) this.#slow.delete(dispatcher);
     for (const [key, { demand }] of this.#line) {
       if (isMeant(demand.dispatcher) && this.#line.delete(key) && tells) demand.end();
     }
     this.#handOutSoon();
   }
 
+  get #running(): number {
+    return this.#shared.running.get(this.topic) ?? 0;
+  }
+
+  #countRunning(step: 1 | -1): void {
+    const count = this.#running + step;
+    if (count > 0) this.#shared.running.set(this.topic, count);
+    else this.#shared.running.delete(this.topic);
+  }
+
+  /** The jobs in the slots may run for hours, while another worker is idle. */
+  #returnLater(job: LiveQuestion, refuse: () => void): void {
+    this.#schedule.after(lateJobMaxMs, () => {
+      if (!this.#waiting.has(job)) return;
+      if (!this.#hasOtherWorkers()) return this.#returnLater(job, refuse);
+      this.#slow.add(job.process);
+      refuse();
+    });
+  }
+
+  #hasOtherWorkers(): boolean {
+    if (this.#shared.workers.get(this.topic) !== this) return true;
+    return this.#schedule.runner.call((core) =>
+      core.peers().some(({ id, epoch, status, isSelf }) => {
+        if (isSelf || id === undefined || status !== "alive") return false;
+        return (core.topics.of(id, epoch)?.match("works", this.topic) ?? 0) > 0;
+      }),
+    );
+  }
+
   #startWaiting(): void {
     for (const [job, start] of this.#waiting) {
       if (this.#running >= this.concurrency || this.#schedule.isEnded) return;
       this.#waiting.delete(job);
-      this.#running++;
+      this.#countRunning(1);
       start();
     }
   }
@@ -173,7 +228,8 @@ export class WorkerSlots implements Handler {
       this.#isolation.occupy(step * count);
     };
     let isOverdue = false;
-    const stopTimer = this.#schedule.after(count === 0 ? Number.POSITIVE_INFINITY : creditHoldMs, () => {
+    const holdMs = count === 0 || this.#slow.delete(demand.dispatcher) ? Number.POSITIVE_INFINITY : creditHoldMs;
+    const stopTimer = this.#schedule.after(holdMs, () => {
       isOverdue = true;
       place.overdue++;
       hold(-1);

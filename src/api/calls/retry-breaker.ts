@@ -1,0 +1,53 @@
+/**
+ * When a job may go back to a worker where it has failed, although there are workers that it has not tried.
+ *
+ * Those may be busy for hours, so it can't wait for them. But a broken worker always has a free slot, and would use up
+ * the attempts of a whole backlog. So each such retry is the probe of a half-open circuit breaker: the next one follows
+ * a success at once, and a failure with exponential backoff.
+ */
+import { backoffMs } from "../../core/backoff.js";
+
+/** How long a retry waits for an untried worker. That is many round trips, so a free one always gets it. */
+const preferenceMs = 1_000;
+/** A last attempt decides the job, so it waits until the untried workers have taken no job for this long. */
+const lastPreferenceMs = 30_000;
+/** While a healthy worker's jobs take less than this, a broken one costs about one probe for each of them at most. */
+const probeIntervalMaxMs = 600_000;
+
+/** The circuit breaker for one worker of one queue. */
+export class RetryBreaker {
+  #failedProbes = 0;
+  #probedAt: number | undefined;
+  #isProbing = false;
+
+  /** Whether a probe has failed since the worker's last success. */
+  get isFailing(): boolean {
+    return this.#failedProbes > 0;
+  }
+
+  /** The time from which the worker may get a retry that has been waiting for other workers since `since`. */
+  admitsAt(since: number, isLastAttempt: boolean): number {
+    const dueAt = since + (isLastAttempt ? lastPreferenceMs : preferenceMs);
+    if (this.#probedAt === undefined) return dueAt;
+    return Math.max(dueAt, this.#probedAt + backoffMs(this.#failedProbes, preferenceMs, probeIntervalMaxMs));
+  }
+
+  /** The worker gets such a retry. */
+  probed(now: number): void {
+    this.#probedAt = now;
+    this.#isProbing = true;
+  }
+
+  /** The worker has finished a job. */
+  succeeded(): void {
+    this.#failedProbes = 0;
+    this.#probedAt = undefined;
+    this.#isProbing = false;
+  }
+
+  /** Its handler has thrown. */
+  failed(): void {
+    if (this.#isProbing) this.#failedProbes++;
+    this.#isProbing = false;
+  }
+}
