@@ -38,7 +38,7 @@ export class Hub {
     const warn = (line: string) => [...this.#members][0]?.warn(line);
     this.#peer = peer;
     this.subscriptions = new Subscriptions(() => peer.now());
-    this.census = new Census(peer, this.subscriptions, warn, signal);
+    this.census = new Census(peer, this.subscriptions, signal);
     this.bridge = new Bridge(peer, this.subscriptions, warn, signal);
     signal.addEventListener("abort", this.#addMetrics());
     this.ready = this.#join();

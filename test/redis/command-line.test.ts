@@ -32,7 +32,7 @@ describe("three peers with clients", () => {
     },
   );
 
-  test("a frozen peer is waited for once, and counts again when it continues", async () => {
+  test("a frozen peer is waited for until it is dead, and counts again when it continues", async () => {
     const [one, frozen] = await redisPeers(new Workshop(), 2);
     const [listener, client] = [await subscriber(frozen!, "SUBSCRIBE", "a"), await dial(one!)];
     frozen!.running.child.kill("SIGSTOP");
@@ -41,7 +41,6 @@ describe("three peers with clients", () => {
     frozen!.running.child.kill("SIGCONT");
     await listener.take(200);
     await expect.poll(() => client.call("PUBSUB", "NUMSUB", "a")).toEqual(["a", 1]);
-    expect(one!.running.stdout().match(/PUBSUB leaves out the Redis clients of the peer at/g)).toHaveLength(1);
   });
 });
 

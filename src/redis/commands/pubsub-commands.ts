@@ -1,4 +1,5 @@
 /** Subscribing, publishing, and `PUBSUB`. */
+import type { LateReply } from "../output.js";
 import type { Binary } from "../resp/binary.js";
 import { array, bulk, error, integer, nil, pushHeader } from "../resp/replies.js";
 import type { ChannelKind, Kind } from "../subscriptions.js";
@@ -46,6 +47,17 @@ function unsubscribe(word: string, kind: Kind): Command {
   };
 }
 
+/** A reply that needs the census. RESP can't mark a count or list as partial, so that becomes an error. */
+function completeOrError({ host }: Session, reply: () => Promise<Binary>, problem = "incomplete result"): LateReply {
+  return () =>
+    reply().catch((cause: Error) => {
+      const text = `${problem}: ${cause.message}`.replace(/[^ -~]/g, "?");
+      host.statistics.errorReplies++;
+      host.warn(`a Redis command failed: ${text}`);
+      return error(`ERR ${text}`);
+    });
+}
+
 function publish(kind: ChannelKind): Command {
   return {
     arity: 3,
@@ -53,8 +65,10 @@ function publish(kind: ChannelKind): Command {
       const { hub, countsNetwork } = session.host;
       const here = hub.bridge.publish(session, kind, words[1]!, words[2]!);
       if (!countsNetwork) return integer(here);
-      const elsewhere = hub.census.receivers(kind, words[1]!);
-      return async () => integer(here + (await elsewhere));
+      const count = async (): Promise<Binary> => integer(here + (await hub.census.receivers(kind, words[1]!)));
+      // It starts now, so that a pipeline shares one question.
+      const reply = completeOrError(session, count, "the message was published, but its count is incomplete")();
+      return () => reply;
     },
   };
 }
@@ -64,13 +78,14 @@ function countSubscribers(kind: ChannelKind): Command {
   return {
     arity: -2,
     usage: "[channel ...]",
-    run({ host: { hub } }, words) {
+    run(session, words) {
+      const { hub } = session.host;
       const names = words.slice(2);
       const here = names.map((name) => hub.subscriptions.count(kind, name));
-      return async () => {
+      return completeOrError(session, async () => {
         const elsewhere = await hub.census.counts(kind, names);
         return array(names.flatMap((name, index) => [bulk(name), integer(here[index]! + (elsewhere.get(name) ?? 0))]));
-      };
+      });
     },
   };
 }
@@ -89,7 +104,7 @@ function listChannels(kind: ChannelKind): Command {
         return error(`ERR unknown subcommand or wrong number of arguments for ${quoted(words[1]!)}. Try PUBSUB HELP.`);
       }
       const names = namesInNetwork(session, kind, words[2]);
-      return async () => array((await names()).map(bulk));
+      return completeOrError(session, async () => array((await names()).map(bulk)));
     },
   };
 }
@@ -112,7 +127,7 @@ export const pubsubCommands: Commands = {
     arity: 2,
     run(session) {
       const names = namesInNetwork(session, "pattern");
-      return async () => integer((await names()).length);
+      return completeOrError(session, async () => integer((await names()).length));
     },
   },
 };

@@ -2,17 +2,17 @@
  * Counts and lists the subscriptions at the other peers that serve Redis clients. The table of topics says who these are.
  * They are asked: a copy kept here would be behind, unless each SUBSCRIBE waited for all peers.
  */
-import { json, type Peer, type PeerId, type PeerState, type ReceivedMessage } from "../../index.js";
+import { json, type Peer, type PeerState, type Presence, type ReceivedMessage } from "../../index.js";
 import type { Binary } from "../resp/binary.js";
 import type { Kind, Subscriptions } from "../subscriptions.js";
 import { reservedPrefix } from "./wrapping.js";
 
 const topic = `${reservedPrefix}census`;
-/** Longest wait for a peer. Ruby's client gives up after one second. */
-const patienceMs = 700;
+/** Longest delay of a new server's first replies. Ruby's client gives up after one second. */
+const announceMaxMs = 700;
 /** Limit for the names in a question or an answer. JSON takes up to six bytes for one, and a payload has 1 MiB. */
 const pageMaxBytes = 131_072;
-/** Longer names and patterns count only at their own peer. */
+/** Other peers can't be asked about longer names and patterns. */
 const nameMaxBytes = 65_536;
 
 /** The answer to `names` is their counts; release 0.3 ignores `withPatterns`. The answer to the other is a {@link Page}. */
@@ -24,36 +24,47 @@ type Question =
 interface Page {
   readonly names: readonly Binary[];
   readonly isLast: boolean;
+  /** Whether a name is left out for its length. Releases up to 0.4 don't say. */
+  readonly isPartial?: boolean;
 }
 
-/** The census of one peer. Its counts and lists never reject: a peer that does not answer has no living subscribers. */
+/**
+ * The census of one peer. A count or list waits until each peer has answered, left or been declared dead. If a live
+ * peer fails or times out, it rejects. Waiting comes first, because Socket.IO does not catch an error of `NUMSUB`.
+ */
 export class Census {
   readonly #peer: Peer;
-  readonly #warn: (line: string) => void;
   readonly #signal: AbortSignal;
   /** The channels whose receivers the next question asks for. */
   readonly #wanted = new Map<Kind, { readonly names: Binary[]; readonly counts: Promise<Map<Binary, number>> }>();
-  /** Peers with an overdue answer. They are not asked until it comes, so a frozen peer causes one wait and not many. */
-  readonly #silent = new Set<PeerId>();
+  /** Lists the servers too: a draining peer withdraws its responders from the table, but still has its clients. */
+  readonly #presence: Presence | undefined;
 
   /** @param signal - ends it */
-  constructor(peer: Peer, subscriptions: Subscriptions, warn: (line: string) => void, signal: AbortSignal) {
+  constructor(peer: Peer, subscriptions: Subscriptions, signal: AbortSignal) {
     this.#peer = peer;
-    this.#warn = warn;
     this.#signal = signal;
     const stop = peer.answer(topic, (question) => answerOf(question, subscriptions));
-    signal.addEventListener("abort", stop);
+    this.#presence = presenceOf(peer);
+    this.#presence?.track("server");
+    signal.addEventListener("abort", () => {
+      stop();
+      // `untrack` throws if the peer is closed.
+      if (peer.peers().length > 0) this.#presence?.untrack("server");
+    });
   }
 
   /** Resolves when the other peers know that they must ask this one, or have had their time. Rejects at the end. */
   async announce(): Promise<void> {
     // A peer that knows of a subscription also knows of the earlier responders.
     const marker = this.#peer.listen(topic, () => {}, { signal: this.#signal });
-    await within(patienceMs, marker.ready()).finally(marker);
+    await within(announceMaxMs, marker.ready()).finally(marker);
   }
 
   /** The deliveries that a message causes at other peers. The messages of a pipeline share one question. */
   async receivers(kind: Kind, name: Binary): Promise<number> {
+    // Its failure must not be shared.
+    if (isTooLong(name)) return (await this.counts(kind, [name], true)).get(name) ?? 0;
     if (!this.#wanted.has(kind)) {
       const names: Binary[] = [];
       const counts = Promise.resolve().then(() => {
@@ -72,6 +83,7 @@ export class Census {
     const pages = pagesOf([...new Set(names)]);
     const sums = new Map<Binary, number>();
     await this.#atOthers(async (other) => {
+      if (names.some(isTooLong)) throw tooLongError();
       for (const page of pages) {
         const counts = await this.#ask<number[]>(other, { kind, names: page, withPatterns });
         if (counts === undefined) return;
@@ -84,11 +96,12 @@ export class Census {
   /** The names that have subscribers at other peers, or those of them that match a pattern. */
   async names(kind: Kind, pattern: Binary | undefined): Promise<Set<Binary>> {
     const names = new Set<Binary>();
-    if (pattern !== undefined && pattern.length > nameMaxBytes) return names;
     await this.#atOthers(async (other) => {
+      if (pattern !== undefined && isTooLong(pattern)) throw tooLongError();
       let page: Page | undefined;
       do {
         page = await this.#ask<Page>(other, { kind, pattern, after: page?.names.at(-1) });
+        if (page?.isPartial) throw tooLongError();
         for (const name of page?.names ?? []) names.add(name);
       } while (page?.isLast === false);
     });
@@ -96,38 +109,37 @@ export class Census {
   }
 
   async #atOthers(work: (other: PeerState) => Promise<void>): Promise<void> {
-    const others = this.#servers().filter(({ isSelf, id }) => !isSelf && !this.#silent.has(id!));
-    await Promise.all(others.map((other) => work(other).catch((error: Error) => this.#leftOut(other, error.message))));
+    const listed = this.#presence?.list().map(({ peer }) => peer) ?? [];
+    const servers = new Map([...listed, ...this.#peer.mayAnswer(topic)].map((peer) => [peer.id, peer]));
+    servers.delete(this.#peer.id);
+    await Promise.all(Array.from(servers.values(), work));
   }
 
-  #servers(): PeerState[] {
-    try {
-      return this.#peer.mayAnswer(topic);
-    } catch {
-      // The peer is closing, and its clients are about to be disconnected.
-      return [];
-    }
+  /** Undefined if that peer serves no Redis clients, or is gone. */
+  async #ask<Answer>({ id, address }: PeerState, question: Question): Promise<Answer | undefined> {
+    const { answers, missing } = await this.#peer.ask(topic, json(question), { to: id! });
+    const failure = missing.find(({ reason }) => reason === "failed" || reason === "timeout");
+    if (failure !== undefined) throw new Error(`no answer from the peer at ${address}: ${failure.message}`);
+    return answers[0]?.json<Answer>();
   }
+}
 
-  /** Undefined if that peer serves no Redis clients, is gone, or is silent. */
-  async #ask<Answer>(other: PeerState, question: Question): Promise<Answer | undefined> {
-    const id = other.id!;
-    const asked = this.#peer.ask(topic, json(question), { to: id });
-    const result = await within(patienceMs, asked);
-    if (result === undefined) {
-      if (!this.#silent.has(id)) this.#leftOut(other, `it has not answered for ${patienceMs} ms`);
-      this.#silent.add(id);
-      const askAgain = () => this.#silent.delete(id);
-      asked.then(askAgain, askAgain);
-      return undefined;
-    }
-    if (result.missing[0]?.reason === "failed") throw new Error(result.missing[0].message);
-    return result.answers[0]?.json<Answer>();
+/** Undefined with `directory: "neighbors"`, which has no presence. */
+function presenceOf(peer: Peer): Presence | undefined {
+  try {
+    return peer.presence(topic);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "bad-option") return undefined;
+    throw error;
   }
+}
 
-  #leftOut({ address }: PeerState, why: string): void {
-    this.#warn(`PUBSUB leaves out the Redis clients of the peer at ${address}: ${why}`);
-  }
+function isTooLong(name: Binary): boolean {
+  return name.length > nameMaxBytes;
+}
+
+function tooLongError(): Error {
+  return new Error("a channel name or pattern is longer than 64 KiB");
 }
 
 /** The result of a promise. Undefined if it takes longer. */
@@ -148,14 +160,14 @@ function answerOf(message: ReceivedMessage, subscriptions: Subscriptions): Uint8
   const { kind, pattern, after } = question;
   const rest = subscriptions.names(kind, pattern).filter((name) => after === undefined || name > after);
   const [names = [], more] = pagesOf(rest.sort());
-  return json({ names, isLast: more === undefined } satisfies Page);
+  return json({ names, isLast: more === undefined, isPartial: rest.some(isTooLong) } satisfies Page);
 }
 
 function pagesOf(names: readonly Binary[]): Binary[][] {
   const pages: Binary[][] = [];
   let roomBytes = 0;
   for (const name of names) {
-    if (name.length > nameMaxBytes) continue;
+    if (isTooLong(name)) continue;
     if (name.length >= roomBytes) {
       pages.push([]);
       roomBytes = pageMaxBytes;
