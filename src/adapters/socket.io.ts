@@ -102,7 +102,8 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
   }
 
   override serverCount(): Promise<number> {
-    return Promise.resolve(1 + this.#servers.others().length);
+    const count = (): number => 1 + this.#servers.others().length;
+    return this.#servers.introduction?.then(count) ?? Promise.resolve(count());
   }
 
   /** For the servers. */
@@ -125,7 +126,9 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
 
   /** For the servers. */
   lost(server: ServerId): void {
-    for (const question of this.#questions.values()) question.settle(server);
+    this.#whenIntroduced(() => {
+      for (const question of this.#questions.values()) question.settle(server);
+    });
   }
 
   override broadcast(packet: Packet, opts: BroadcastOptions): Promise<void> {
@@ -151,7 +154,9 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     const isForOne = "expectSingleResponse" in (opts.flags ?? {});
     const count = (clients: number) => clientCountCallback(isForOne ? Math.max(wanted--, 0) : clients);
     if (opts.flags?.local) {
-      for (const _ of this.#servers.others()) count(0);
+      void this.serverCount().then((servers) => {
+        for (let other = 1; other < servers; other++) count(0);
+      });
     } else {
       const clients = new Map<ServerId, number>();
       const acknowledged = new Map<ServerId, number>();
@@ -192,7 +197,7 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     const own = Adapter.prototype.fetchSockets.call(this, opts);
     if (opts.flags?.local) return own;
     // Later, nothing may be sent between this call and the question.
-    if (this.#servers.introduction !== undefined) await this.#servers.introduction;
+    if (this.#servers.introduction !== undefined) await this.#introduced(opts.flags?.timeout);
     const others: unknown[] = [];
     const { requestId, silent } = this.#ask(opts.flags?.timeout, (response) => {
       if (response.type === MessageType.FETCH_SOCKETS_RESPONSE) others.push(...response.data.sockets);
@@ -215,8 +220,12 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
       this.#tell({ type: MessageType.SERVER_SIDE_EMIT, data: { packet } });
       return Promise.resolve();
     }
-    const { introduction } = this.#servers;
-    if (introduction !== undefined) return introduction.then(() => this.serverSideEmit(packet));
+    if (this.#servers.introduction !== undefined) {
+      return this.#introduced().then(
+        () => this.serverSideEmit(packet),
+        (error) => ack(error, []),
+      );
+    }
     const responses: unknown[] = [];
     const { requestId, silent } = this.#ask(undefined, (response) => {
       if (response.type === MessageType.SERVER_SIDE_EMIT_RESPONSE) responses.push(response.data.packet);
@@ -273,8 +282,17 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
   }
 
   protected override onResponse(response: ClusterResponse): void {
-    const question = this.#questions.get(response.data.requestId);
-    if (question?.take(response)) question.settle(response.uid);
+    this.#whenIntroduced(() => {
+      const question = this.#questions.get(response.data.requestId);
+      if (question?.take(response)) question.settle(response.uid);
+    });
+  }
+
+  /** Before that, questions don't know whom they wait for. */
+  #whenIntroduced(task: () => void): void {
+    const { introduction } = this.#servers;
+    if (introduction === undefined) task();
+    else void introduction.then(task);
   }
 
   protected override doPublish(message: ClusterMessage): Promise<string> {
@@ -295,6 +313,20 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     return this.#servers.tell({ ...message, uid: this.uid, nsp: this.nsp.name } as ClusterMessage);
   }
 
+  /** Resolves when the list of servers is complete. Rejects after `timeoutMs`. */
+  #introduced(timeoutMs: number = this.#answerTimeoutMs): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(
+        () => reject(new Error("timeout reached while waiting for the list of servers")),
+        timeoutMs,
+      );
+      void Promise.resolve(this.#servers.introduction).then(() => {
+        clearTimeout(timer);
+        resolve();
+      });
+    });
+  }
+
   /**
    * Waits for the responses of all others: `silent` resolves when none is left to wait for, or after `timeoutMs`, with how many live and have not
    * answered. `settled` is called for each one when nothing more will come from it.
@@ -305,12 +337,12 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
     settled: Question["settle"] = () => {},
   ): { readonly requestId: string; readonly silent: Promise<number> } {
     const requestId = randomUUID();
-    const waiting = new Set(this.#servers.others());
+    const waiting = new Set<ServerId>();
     const silent = new Promise<number>((resolve) => {
       const end = () => {
         clearTimeout(timer);
         this.#questions.delete(requestId);
-        resolve(this.#servers.countLiving(waiting));
+        resolve(waiting.size);
       };
       const timer = setTimeout(end, timeoutMs);
       const settle = (server: ServerId) => {
@@ -318,8 +350,19 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
         if (waiting.size === 0) end();
         settled(server);
       };
+      const begin = (): void => {
+        for (const server of this.#servers.others()) waiting.add(server);
+        if (waiting.size === 0) end();
+      };
       this.#questions.set(requestId, { take: (response) => waiting.has(response.uid) && take(response), settle });
-      if (waiting.size === 0) end();
+      const { introduction } = this.#servers;
+      if (introduction === undefined) return begin();
+      // A broadcast can't wait for the list of servers: later ones would overtake it.
+      const startedLater = this.#servers.startedLater();
+      void introduction.then(() => {
+        begin();
+        for (const server of [...waiting].filter(startedLater)) settle(server);
+      });
     });
     return { requestId, silent };
   }

@@ -19,9 +19,6 @@ export interface NamespaceListener {
 /** Digits of a peer's id, with which the id of each of its servers begins. */
 const peerIdLength = 32;
 
-/** Where all servers begin at the same time, nobody can tell a new one that it knows them all. */
-const introductionMaxMs = 1_000;
-
 /** One server, and what it knows of the others. It is there for them while it has a namespace. */
 export class Servers {
   /** This server's id: its peer's, and a short name of its own. */
@@ -73,10 +70,11 @@ export class Servers {
     return this.#presence.list().flatMap(({ key }) => (key === this.id ? [] : [key]));
   }
 
-  /** How many of them nobody takes for dead. */
-  countLiving(servers: Iterable<ServerId>): number {
-    const living = new Set<string | undefined>(this.#peer.peers({ where: { status: "alive" } }).map(({ id }) => id));
-    return [...servers].filter((server) => living.has(peerOf(server))).length;
+  /** Makes a function that says whether a server has started only after this call, and so missed earlier messages. */
+  startedLater(): (server: ServerId) => boolean {
+    const [known, now] = [new Set(this.others()), this.#peer.now()];
+    return (server) =>
+      !known.has(server) && this.#presence.list().some(({ key, writtenAt }) => key === server && writtenAt > now);
   }
 
   /**
@@ -116,8 +114,7 @@ export class Servers {
     const introduced = () => {
       this.introduction = undefined;
     };
-    const limit = { signal: AbortSignal.timeout(introductionMaxMs) };
-    this.introduction = this.#presence.ready(limit).then(introduced, introduced);
+    this.introduction = this.#presence.ready().then(introduced, introduced);
   }
 
   #take(message: ServerMessage, delayMs: number): void {
