@@ -2,6 +2,7 @@
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
 import type { Peer } from "../index.js";
 import { Messenger } from "./messenger.js";
+import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Prefix of each topic. It keeps these messages apart from others in the network. */
 const prefix = "bus/";
@@ -12,6 +13,8 @@ const prefix = "bus/";
  * @param options - `peer`: a running peer, which stays open when the cache disconnects. The others are bentocache's own
  */
 export function hearsayBusDriver({ peer, ...options }: { readonly peer: Peer } & BusOptions): CreateBusDriverResult {
+  warnOfUnknownOptions("hearsayBusDriver", options, ["peer", "retryQueue"]);
+  warnOfUnknownOptions("retryQueue of hearsayBusDriver", options.retryQueue, ["enabled", "maxSize", "retryInterval"]);
   return { options, factory: () => new HearsayTransport(peer, true) };
 }
 

@@ -4,6 +4,7 @@ import type { SyncAdapter, SyncMessage } from "crossws/sync";
 import type { Peer } from "../index.js";
 import { readJson, writeJson } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";
+import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Options of {@link hearsay}. */
 export interface HearsaySyncOptions {
@@ -20,7 +21,9 @@ export interface HearsaySyncOptions {
  * const ws = nodeAdapter({ hooks, sync: hearsay({ peer, channel: "my-app" }) });
  * ```
  */
-export function hearsay({ peer, channel }: HearsaySyncOptions): SyncAdapter {
+export function hearsay(options: HearsaySyncOptions): SyncAdapter {
+  warnOfUnknownOptions("hearsay/crossws", options, ["peer", "channel"]);
+  const { peer, channel } = options;
   try {
     createRequire(import.meta.url).resolve("crossws/sync");
   } catch (error) {

@@ -3,6 +3,7 @@ import { PubSubEngine } from "graphql-subscriptions";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";
+import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Options of {@link HearsayPubSub}. */
 export interface HearsayPubSubOptions {
@@ -38,6 +39,15 @@ interface Source {
   end(): void;
 }
 
+const optionNames: readonly (keyof HearsayPubSubOptions)[] = [
+  "history",
+  "prefix",
+  "reviver",
+  "serializer",
+  "deserializer",
+  "triggerTransform",
+];
+
 /** Marks an event that is no text. */
 const bytesHeaders = { "content-type": "application/octet-stream" };
 
@@ -61,6 +71,7 @@ export class HearsayPubSub extends PubSubEngine {
   /** @throws TypeError if `reviver` and `deserializer` are both given */
   constructor(peer: Peer, options: HearsayPubSubOptions = {}) {
     super();
+    warnOfUnknownOptions("HearsayPubSub", options, optionNames);
     if (options.reviver && options.deserializer) {
       throw new TypeError("Reviver and deserializer can't be used together");
     }
@@ -88,6 +99,8 @@ export class HearsayPubSub extends PubSubEngine {
     options: object = {},
   ): Promise<number> {
     const { history = "none" } = this.#options;
+    // A transform may read any option.
+    if (!this.#options.triggerTransform) warnOfUnknownOptions("HearsayPubSub.subscribe", options, ["pattern"]);
     const asked = options as HearsaySubscribeOptions;
     const trigger = this.#options.triggerTransform?.(triggerName, asked) ?? triggerName;
     const isPattern = asked.pattern === true;

@@ -7,6 +7,7 @@
 import { Discoverers, Transporters } from "moleculer";
 import type { Peer, Presence } from "../index.js";
 import { Messenger } from "./messenger.js";
+import { warnOfUnknownOptions } from "./unknown-options.js";
 
 type Registry = Parameters<Discoverers.Base["init"]>[0];
 
@@ -128,6 +129,9 @@ export class HearsayDiscoverer extends Discoverers.Local {
 
   constructor(peer: Peer, options?: ConstructorParameters<typeof Discoverers.Local>[0]) {
     super(options);
+    // Moleculer has a default for each option, so this list fits the installed version.
+    const { opts: defaults } = new Discoverers.Local() as unknown as { readonly opts: object };
+    warnOfUnknownOptions("HearsayDiscoverer", options, Object.keys(defaults));
     this.#peer = peer;
   }
 

@@ -4,6 +4,7 @@ import localEmitter from "mqemitter";
 import type { Peer } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";
+import { warnOfUnknownOptions } from "./unknown-options.js";
 
 type LocalOptions = NonNullable<Parameters<typeof localEmitter>[0]>;
 
@@ -21,6 +22,16 @@ export interface MQEmitter extends localEmitter.MQEmitter {
   close(done?: () => void): void;
 }
 
+const optionNames: readonly (keyof MQEmitterOptions)[] = [
+  "peer",
+  "topic",
+  "concurrency",
+  "matchEmptyLevels",
+  "separator",
+  "wildcardOne",
+  "wildcardSome",
+];
+
 /** More levels than this are an error to `mqemitter`. */
 const levelsMax = 100;
 
@@ -31,6 +42,7 @@ const levelsMax = 100;
  * waits up to 100 ms until another peer has it. It gets the error of a message that only the listeners here heard.
  */
 export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOptions): MQEmitter {
+  warnOfUnknownOptions("mqemitter", options, optionNames);
   const emitter = localEmitter(options) as MQEmitter;
   const { emit, close } = emitter;
   const id = randomUUID();

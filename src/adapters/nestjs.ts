@@ -15,6 +15,7 @@ import {
 } from "@nestjs/microservices";
 import type { Peer, PeerEventMap, ReceivedMessage } from "../index.js";
 import { Messenger } from "./messenger.js";
+import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Binds a handler to this transport only: `@MessagePattern("sum", hearsayTransport)`. */
 export const hearsayTransport: symbol = Symbol.for("hearsay");
@@ -99,6 +100,7 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
 
   constructor(options: HearsayServerOptions) {
     super();
+    warnOfUnknownOptions("ServerHearsay", options, ["peer", "gracefulShutdown", "gracePeriod"]);
     this.#peer = options.peer;
     this.#messenger = new Messenger(options.peer);
     this.#options = options;
@@ -199,8 +201,10 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
   readonly #messenger: Messenger;
   #isConnected = false;
 
-  constructor({ peer }: HearsayOptions) {
+  constructor(options: HearsayOptions) {
     super();
+    warnOfUnknownOptions("ClientHearsay", options, ["peer"]);
+    const { peer } = options;
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
   }

@@ -3,6 +3,7 @@ import type { Message, MessageProvider, TopicHandler } from "qified";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { Messenger } from "./messenger.js";
 import { CacheWrites } from "./qified/cache-writes.js";
+import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Options of {@link HearsayMessageProvider}. */
 export interface HearsayMessageProviderOptions {
@@ -23,7 +24,9 @@ export class HearsayMessageProvider implements MessageProvider {
   /** Ends the listener of each topic. */
   readonly #stops = new Map<string, AbortController>();
 
-  constructor(peer: Peer, { id = "hearsay", prefix = "qified/" }: HearsayMessageProviderOptions = {}) {
+  constructor(peer: Peer, options: HearsayMessageProviderOptions = {}) {
+    warnOfUnknownOptions("HearsayMessageProvider", options, ["id", "prefix"]);
+    const { id = "hearsay", prefix = "qified/" } = options;
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
     this.#prefix = prefix;
