@@ -248,13 +248,24 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     payload: Uint8Array | string = "",
     options: RequestOptions = {},
   ): AsyncGenerator<Answer, void, void> {
-    const first = await this.#inbox.interceptors.sending("request", topic, payload, options, (checked) => {
-      checkNames(checked, optionsOf.request);
-      this.#mustKnowAll("requestStream");
-      return this.#inbox.caller.begin(topic, payload, checked);
-    });
-    if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? defaultTimeoutMs);
-    else yield first;
+    const begun: Promise<Answer | AnswerStream>[] = [];
+    try {
+      const first = await this.#inbox.interceptors.sending("request", topic, payload, options, (checked) => {
+        checkNames(checked, optionsOf.request);
+        this.#mustKnowAll("requestStream");
+        begun.push(this.#inbox.caller.begin(topic, payload, checked));
+        return begun.at(-1)!;
+      });
+      if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? defaultTimeoutMs);
+      else yield first;
+    } finally {
+      // An interceptor may drop a stream that it has begun, for example at a timeout of its own.
+      for (const one of begun)
+        one.then(
+          (first) => first instanceof AnswerStream && first.stop(),
+          () => {},
+        );
+    }
   }
 
   /**

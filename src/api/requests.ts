@@ -15,7 +15,7 @@ import type { PeerId } from "../core/identity.js";
 import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
 import type { PeerState } from "../core/record.js";
-import type { Flow, ReliableMessages } from "../core/session/reliable-lane.js";
+import type { OrderingKey, ReliableMessages } from "../core/session/reliable-lane.js";
 import { controlTopic } from "./calls/control.js";
 import type { LiveQuestion } from "./calls/question.js";
 import { closedError, type ErrorDetail, HearsayError } from "./errors.js";
@@ -97,7 +97,9 @@ interface HowToAsk {
   readonly signal: AbortSignal | undefined;
 }
 
-interface HowToReply extends Pick<ReliableMessages, "flow" | "isBulk"> {
+interface HowToReply extends Pick<ReliableMessages, "isBulk"> {
+  /** Default: the number of the call, so that its replies keep their order. */
+  readonly orderingKey?: OrderingKey | undefined;
   /** Ends when the reply has arrived. Without one (false), `close` does not wait for that either. */
   readonly wait?: Wait<undefined> | false;
 }
@@ -127,12 +129,20 @@ export class Requests {
     const token = ++this.#lastToken;
     this.#sending.set(token, wait);
     this.#schedule.runner.call((core, now, publishedAt) =>
-      core.send(now, { token, to, kind: "message", about: 0, contents: [content], publishedAt }),
+      core.send(now, {
+        token,
+        to,
+        kind: "message",
+        orderingKey: "message",
+        about: 0,
+        contents: [content],
+        publishedAt,
+      }),
     );
   }
 
   /** Asks one peer. The reply may come before this returns. @returns a token for {@link forget} */
-  question(to: PeerId, content: Content, answerWithinMs: number, asked: Asked, flow?: Flow): number {
+  question(to: PeerId, orderingKey: OrderingKey, content: Content, answerWithinMs: number, asked: Asked): number {
     const token = ++this.#lastToken;
     this.#asked.set(token, asked);
     const isControl = content.topic === controlTopic;
@@ -148,7 +158,7 @@ export class Requests {
         isControl,
         staysOpen: asked.staysOpen,
         isMovable: asked.isMovable,
-        flow,
+        orderingKey,
       }),
     );
     return token;
@@ -172,11 +182,11 @@ export class Requests {
     const token = ++this.#lastToken;
     if (how?.wait !== false) this.#sending.set(token, how?.wait ?? ignored);
     // The refusal of an `ask` tells a peer that closes that the earlier questions have come.
-    const flow = how?.flow ?? question.call ?? (kind === "no-handler" ? "question" : undefined);
+    const orderingKey = how?.orderingKey ?? question.call ?? (kind === "no-handler" ? "question" : "none");
     const contents = [{ topic, payload, note }];
     const asker = { id: to, epoch, address };
     this.#schedule.runner.call((core, now, publishedAt) =>
-      core.send(now, { token, to, kind, about, contents, publishedAt, asker, flow, isBulk: how?.isBulk }),
+      core.send(now, { token, to, kind, about, contents, publishedAt, asker, orderingKey, isBulk: how?.isBulk }),
     );
   }
 
@@ -190,7 +200,7 @@ export class Requests {
       };
       settle();
       const tokens = peers.map((peer) =>
-        this.question(peer.id, content, timeoutMs, {
+        this.question(peer.id, "none", content, timeoutMs, {
           answered(payload, note) {
             answers.push(new Answer(peer, payload, note));
             settle();

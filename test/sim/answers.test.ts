@@ -45,7 +45,15 @@ describe("an answer", () => {
     for (const [index, about] of numbers.entries()) {
       const contents = [{ topic: "echo", payload: Buffer.from(`for process ${index + 1}`) }];
       bank.process.call((core, now) =>
-        core.send(now, { token: 0, to: peer.id, kind: "answer", about, contents, publishedAt: now }),
+        core.send(now, {
+          token: 0,
+          to: peer.id,
+          kind: "answer",
+          orderingKey: "none",
+          about,
+          contents,
+          publishedAt: now,
+        }),
       );
     }
     await world.run(500);

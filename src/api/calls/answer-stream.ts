@@ -25,7 +25,7 @@ interface Credit {
   isUsed: boolean;
 }
 
-/** The pieces of one answer. It must be read once, at once. */
+/** The pieces of one answer. It must be read once, or stopped. */
 export class AnswerStream {
   readonly #request: CallRequest;
   readonly #sources: CallSources;
@@ -71,7 +71,7 @@ export class AnswerStream {
       this.#pieces.takeAll();
       this.#end = undefined;
       this.fail(abortError(signal!));
-      this.#stop();
+      this.stop();
     });
     try {
       for (;;) {
@@ -94,7 +94,7 @@ export class AnswerStream {
       }
     } finally {
       stopWatching();
-      this.#stop();
+      this.stop();
     }
   }
 
@@ -129,7 +129,7 @@ export class AnswerStream {
     const { call } = note;
     // The number in the note keeps the replies to all credits in order.
     const content = { ...contentOf({ type: "next", call, upTo }), note: writeNote({ call }) };
-    const token = this.#sources.requests.question(this.#peer.id, content, Number.POSITIVE_INFINITY, {
+    const token = this.#sources.requests.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
       staysOpen: this.#pullsAhead === 0,
       answered: (payload, itsNote) => {
         credit.isUsed ||= (itsNote?.position ?? upTo) >= upTo;
@@ -161,7 +161,8 @@ export class AnswerStream {
     this.fail(new HearsayError("timeout", `${stream} has taken more than ${timeoutMs} ms`));
   }
 
-  #stop(): void {
+  /** Ends the stream at its responder, unless it has ended. Not for code that the core has called. */
+  stop(): void {
     const { open, requests, providers } = this.#sources;
     if (!open.current.delete(this.#request.note.call)) return;
     for (const { token } of this.#credits.takeAll()) requests.forget(token);

@@ -130,9 +130,9 @@ export abstract class Call<Result> implements Asked {
     if (signal) this.#stopWatching = onAbort(signal, () => this.fail(abortError(signal)));
   }
 
-  protected send(provider: Provider, content: Content, flow?: "job"): void {
+  protected send(provider: Provider, content: Content, orderingKey: "job" | "none"): void {
     this.provider = provider;
-    this.token = this.sources.requests.question(provider.peer.id, content, Number.POSITIVE_INFINITY, this, flow);
+    this.token = this.sources.requests.question(provider.peer.id, orderingKey, content, Number.POSITIVE_INFINITY, this);
   }
 
   protected succeed(result: Result): void {

@@ -178,7 +178,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
       });
     this.#leaveQueue();
     const content = contentOf({ type: "result", call: this.number });
-    const token = requests.question(worker.peer.id, content, Number.POSITIVE_INFINITY, {
+    const token = requests.question(worker.peer.id, "none", content, Number.POSITIVE_INFINITY, {
       answered: (payload, note) =>
         ended(() => {
           const other = this.provider;

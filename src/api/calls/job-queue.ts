@@ -194,7 +194,7 @@ export class JobQueue {
     const content = contentOf({ type: "demand", topic: this.#topic, jobs, isIsolated: this.isIsolated });
     const asked = { answered: () => ended(), missing: ended };
     // The answer to a credit states the demand too, and waits behind its jobs. A newer demand must not overtake it.
-    const token = requests.question(worker.peer.id, content, Number.POSITIVE_INFINITY, asked, "job");
+    const token = requests.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, asked);
     if (jobs > 0) state.token = token;
     else requests.forget(token);
   }

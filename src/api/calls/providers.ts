@@ -141,7 +141,7 @@ export class Providers {
     const { requests, schedule } = this.#sources;
     if (schedule.isEnded) return;
     const asked = { answered() {}, missing: (reason: Miss) => this.unanswered(peer, reason) };
-    requests.question(peer.id, contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
+    requests.question(peer.id, "none", contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
   }
 
   /**

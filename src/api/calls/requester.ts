@@ -75,7 +75,7 @@ export class Request extends Call<Answer | AnswerStream> {
     if (provider !== undefined) {
       provider.busy++;
       provider.failures.chosen(topic, now);
-      this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) });
+      this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) }, "none");
       if (this.request.key === undefined) this.#watchHandshake(provider);
       return;
     }

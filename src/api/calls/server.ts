@@ -269,10 +269,16 @@ export class Server {
     const credit = (count: number, settle: (jobs: number | undefined) => void): void => {
       // The answer must count behind the jobs that it follows.
       const settleInOrder = (left?: number): void => void this.#arrivalsOf(origin).push(() => settle(left));
-      requests.question(origin, contentOf({ type: "credit", topic, count, isIsolated }), Number.POSITIVE_INFINITY, {
-        answered: (payload) => settleInOrder(countOf(readControl(payload))),
-        missing: () => settleInOrder(),
-      });
+      requests.question(
+        origin,
+        "none",
+        contentOf({ type: "credit", topic, count, isIsolated }),
+        Number.POSITIVE_INFINITY,
+        {
+          answered: (payload) => settleInOrder(countOf(readControl(payload))),
+          missing: () => settleInOrder(),
+        },
+      );
     };
     worker.register({ dispatcher: process, jobs, isIsolated, credit, end });
   }
@@ -319,10 +325,10 @@ export class Server {
   }
 
   /** `close` does not wait for these answers: its goodbye says the same. */
-  #answer(question: LiveQuestion, value: unknown, flow?: "job"): void {
+  #answer(question: LiveQuestion, value: unknown, orderingKey?: "job"): void {
     const payload = json(value);
     if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(question);
-    else this.#sources.requests.reply(question, "answer", payload, undefined, { wait: false, flow });
+    else this.#sources.requests.reply(question, "answer", payload, undefined, { wait: false, orderingKey });
   }
 
   /** The responder of exactly this topic, or else the one with the longest matching beginning. */

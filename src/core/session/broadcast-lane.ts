@@ -292,7 +292,12 @@ export class BroadcastLane {
     };
     this.relayed++;
     if (!isListed || !isPresent) ended(now, false);
-    else this.#reliable.send(now, { kind: "message", about: isCapable ? seq : 0, contents, publishedAt }, ended);
+    else
+      this.#reliable.send(
+        now,
+        { kind: "message", orderingKey: "message", about: isCapable ? seq : 0, contents, publishedAt },
+        ended,
+      );
   }
 
   /** An unretained parcel will not be sent again. The reader works out whether it has come. */

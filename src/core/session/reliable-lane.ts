@@ -1,7 +1,7 @@
 /**
  * The reliable lane of a session, in both directions: messages, questions and replies, each once. Control messages
  * share its numbers, because a cancellation must not overtake its call, but not its limits. A large payload goes in
- * slices, and other flows pass it.
+ * slices, and frames with another ordering key overtake it.
  *
  * A reply goes to the process that has asked, whatever the directory says: the asker may be too new to be listed, or
  * be taken for dead and still wait. An answer that can't be delivered becomes a short failure, which is parked until
@@ -20,8 +20,15 @@ import { Lane, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
 import { SliceJoiner, SliceWindow, sliceOf } from "./slicer.js";
 
-/** Names what must keep its order: the replies to one call, the jobs of a dispatcher, or all of one kind. */
-export type Flow = number | "job" | DirectKind;
+/**
+ * A frame never overtakes an earlier one with the same key:
+ *
+ * - a number: the replies to that call
+ * - `job`: a dispatcher's jobs, and all that states its demand
+ * - a kind: it also waits for the frames of that kind that have the key `none`
+ * - `none`: it may overtake any large payload
+ */
+export type OrderingKey = number | "job" | DirectKind | "none";
 
 /** Messages that go out as one frame. */
 export interface ReliableMessages {
@@ -34,8 +41,7 @@ export interface ReliableMessages {
   readonly publishedAt: number;
   /** Control messages are never refused. Default: false. */
   readonly isControl?: boolean;
-  /** It passes nothing of this flow. Without one it is of the flow of its kind, but only a message waits for that. */
-  readonly flow?: Flow | undefined;
+  readonly orderingKey: OrderingKey;
   /** It waits for the window of slices even if it is small, because many more follow. Default: false. */
   readonly isBulk?: boolean | undefined;
 }
@@ -67,7 +73,7 @@ const stuckRetries = 2;
 const overloadWaitMs = 12_000;
 /** A large frame gets the time that it needs at this speed. Older releases report no progress. */
 const slowBytesPerMs = 250;
-/** A payload up to one TLS record waits for no larger one of another flow. */
+/** A payload up to one TLS record waits for no larger one with another ordering key. */
 export const smallMaxBytes = 16_384;
 /** The ack of a question waits to be piggybacked on the answer. */
 const questionAckDelayMs = 50;
@@ -80,6 +86,11 @@ const rateMs = 1_000;
 /** Whether it replies to a question. */
 export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolean {
   return about !== 0 && kind !== "message";
+}
+
+/** The key of the frames that must wait while this one does. */
+function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
+  return orderingKey === "none" ? kind : orderingKey;
 }
 
 /** Cuts the first bytes off an entry. The rest keeps the outcome. */
@@ -108,7 +119,7 @@ export class ReliableLane {
   readonly #queue = new Lane<Entry>();
   /** Large entries that wait for room in the window of slices, and what must not pass them. */
   readonly #bulk = new Queue<Entry>();
-  readonly #lastOfFlow = new Map<Flow | undefined, Entry>();
+  readonly #lastOfKey = new Map<OrderingKey, Entry>();
   readonly #slices = new SliceWindow(limits.windowBytes);
   #writtenOn: Route | undefined;
   /** The payload that was acknowledged within {@link rateMs} before the last ack, and the time of that ack. */
@@ -152,10 +163,9 @@ export class ReliableLane {
       if (this.#isDead && this.#remote.ownRoute === undefined) this.#tell(now, entry, "gone");
     }
     this.#count(entry, 1);
-    const { kind, flow = kind === "message" ? kind : undefined } = messages;
-    if (this.#isSliced(entry) || this.#lastOfFlow.has(flow)) {
+    if (this.#isSliced(entry) || this.#lastOfKey.has(messages.orderingKey)) {
       this.#bulk.push(entry);
-      this.#lastOfFlow.set(flow ?? kind, entry);
+      this.#lastOfKey.set(blockedKeyOf(messages), entry);
       this.#slice(now);
     } else this.#queue.push(entry);
     if (wasActive) this.write(now);
@@ -322,8 +332,8 @@ export class ReliableLane {
 
   #shiftBulk(): Entry {
     const entry = this.#bulk.shift() ?? broken("only a waiting entry is removed");
-    const { kind, flow = kind } = entry.messages;
-    if (this.#lastOfFlow.get(flow) === entry) this.#lastOfFlow.delete(flow);
+    const key = blockedKeyOf(entry.messages);
+    if (this.#lastOfKey.get(key) === entry) this.#lastOfKey.delete(key);
     return entry;
   }
 

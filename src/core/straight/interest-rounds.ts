@@ -83,11 +83,15 @@ export class InterestRounds {
     const { version } = ownInterest;
     if (!isListed || !interest.isWatching || interest.isBeingWarned || isTold(session, version)) return;
     interest.isBeingWarned = true;
-    reliable.send(now, { kind: "message", about: version, contents: warning, publishedAt: 0 }, (then, isAcked) => {
-      interest.isBeingWarned = false;
-      if (isAcked) interest.warnedVersion = version;
-      checkBy(then);
-    });
+    reliable.send(
+      now,
+      { kind: "message", orderingKey: "message", about: version, contents: warning, publishedAt: 0 },
+      (then, isAcked) => {
+        interest.isBeingWarned = false;
+        if (isAcked) interest.warnedVersion = version;
+        checkBy(then);
+      },
+    );
   }
 
   /** All rounds of one turn share the next version. */

@@ -86,7 +86,7 @@ export class OfferWatch {
       },
     };
     // It tells a peer that drains that the earlier requests have come.
-    this.#asking = requests.question(this.#id, content, Number.POSITIVE_INFINITY, asked, "question");
+    this.#asking = requests.question(this.#id, "question", content, Number.POSITIVE_INFINITY, asked);
     return this.#asking;
   }
 

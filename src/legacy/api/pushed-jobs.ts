@@ -72,7 +72,7 @@ export class PushedJobs {
       this.#hasTicket = false;
       this.#addRoom(room);
     };
-    requests.question(worker.peer.id, contentOf({ type: "room", topic }), ticketMs, {
+    requests.question(worker.peer.id, "none", contentOf({ type: "room", topic }), ticketMs, {
       answered: (payload) => ended(Number(readControl(payload)) || 0),
       // Some failures come at once, and would repeat without end.
       missing: () => schedule.soon(() => schedule.after(againMs, () => ended(0))),

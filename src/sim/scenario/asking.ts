@@ -168,7 +168,12 @@ function textOf({ batch }: Direct): string {
   return new TextDecoder().decode(batch.messages[0]!.payload);
 }
 
-function send(life: Life, request: Omit<DirectRequest, "contents" | "publishedAt">, text: string): void {
+function send(
+  life: Life,
+  request: Omit<DirectRequest, "contents" | "publishedAt" | "orderingKey">,
+  text: string,
+): void {
   const contents = [{ topic: "shared", payload: new TextEncoder().encode(text) }];
-  life.call((core, now) => core.send(now, { ...request, contents, publishedAt: now }));
+  const orderingKey = request.kind === "message" ? "message" : "none";
+  life.call((core, now) => core.send(now, { ...request, orderingKey, contents, publishedAt: now }));
 }

@@ -6,7 +6,15 @@ import { processOf, sessionsWith } from "./scene.js";
 
 const other = processOf(2);
 const contents = [{ topic: "t", payload: new Uint8Array(1) }];
-const question = { to: other.id, kind: "question", about: 0, contents, publishedAt: 0, answerWithinMs: 60_000 };
+const question = {
+  to: other.id,
+  kind: "question",
+  orderingKey: "none",
+  about: 0,
+  contents,
+  publishedAt: 0,
+  answerWithinMs: 60_000,
+};
 const link = 100;
 
 function sceneOf() {

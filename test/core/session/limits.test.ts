@@ -6,7 +6,7 @@ import { processOf, sessionsWith } from "./scene.js";
 
 const other = processOf(2);
 const contents = [{ topic: "t", payload: new Uint8Array(1) }];
-const message = { to: other.id, kind: "message", about: 0, contents, publishedAt: 0 };
+const message = { to: other.id, kind: "message", orderingKey: "message", about: 0, contents, publishedAt: 0 };
 const toSelf = { to: processOf(1).id, toEpoch: 1 };
 
 test("a stuck link to an older release is replaced by a new one, not by another that may share its connection", () => {

@@ -21,7 +21,7 @@ test("a worker serves a dispatcher whose demand overtakes its upload, as in rele
   const { world, peers } = await peersOf(2, slowLinks);
   const { question } = Requests.prototype;
   const unordered = vi.spyOn(Requests.prototype, "question").mockImplementation(function (this: Requests, ...all) {
-    if (all[1].topic !== "t") all[4] = undefined;
+    if (all[2].topic !== "t") all[1] = "none";
     return question.apply(this, all);
   });
   onTestFinished(() => unordered.mockRestore());

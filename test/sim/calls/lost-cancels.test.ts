@@ -83,3 +83,12 @@ test("the runs of a caller that stays away end without the event of its death", 
   await world.run(20_000);
   expect([...open]).toEqual([]);
 });
+
+test("a stream ends that an interceptor has begun and dropped", async () => {
+  const { world, caller, server, open } = await scene();
+  caller.intercept({ sending: (call, next) => next(call.headers).then(() => Promise.reject(new Error("denied"))) });
+  await expect(world.until(caller.requestStream("stream").next())).rejects.toThrow("denied");
+  await world.run(100);
+  expect([...open]).toEqual([]);
+  await world.until(Promise.all([caller.drain(), server.drain()]));
+});
