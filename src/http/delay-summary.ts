@@ -1,5 +1,5 @@
 /** The delay of the event loop, as a summary for Prometheus. */
-import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
+import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { Summary } from "prom-client";
 
 /** Time between two measurements. The histogram has this time plus the delay. */
@@ -8,9 +8,14 @@ const quantiles = [0.5, 0.9, 0.99, 1] as const;
 
 type Reading = Awaited<ReturnType<Summary["get"]>>;
 
-/** Quantiles since the last scrape, and the sum and count since the start. The values come from Node's histogram. */
+/**
+ * Quantiles since the last scrape, and the sum and count since the start. It runs a timer of its own, because
+ * `monitorEventLoopDelay` misses a stall that begins right after `enable` or `reset`.
+ */
 export class DelaySummary extends Summary {
-  readonly #histogram: IntervalHistogram = monitorEventLoopDelay({ resolution: resolutionMs });
+  readonly #histogram: RecordableHistogram = createHistogram();
+  readonly #timer: NodeJS.Timeout = setInterval(() => this.#measure(), resolutionMs).unref();
+  #measuredAt = performance.now();
   #sumS = 0;
   #count = 0;
 
@@ -18,11 +23,12 @@ export class DelaySummary extends Summary {
     const help = "Delay of the event loop. The quantiles are those since the last scrape.";
     // Quantiles can't be added, so a cluster shows its slowest process.
     super({ name, help, aggregator: "max", registers: [] });
-    this.#histogram.enable();
   }
 
   override async get(): Promise<Reading> {
     const reading = await super.get();
+    // After a stall, a scrape may run before the overdue timer.
+    if (performance.now() - this.#measuredAt > 2 * resolutionMs) this.#measure();
     const histogram = this.#histogram;
     const { count } = histogram;
     const delayS = (ns: number): number => (count === 0 ? 0 : Math.max(0, ns / 1e9 - resolutionMs / 1_000));
@@ -39,6 +45,12 @@ export class DelaySummary extends Summary {
 
   /** Ends the measuring. */
   close(): void {
-    this.#histogram.disable();
+    clearInterval(this.#timer);
+  }
+
+  #measure(): void {
+    const now = performance.now();
+    this.#histogram.record(Math.max(1, Math.round((now - this.#measuredAt) * 1e6)));
+    this.#measuredAt = now;
   }
 }
