@@ -14,7 +14,7 @@ export function topCommand(): Command {
     )
     .argument(
       "<endpoint>",
-      "address of the dashboard: a port on this machine, ip:port, or http://ip:port/",
+      "admin endpoint: a local port, ip:port, or a URL such as http://ip:port/hearsay",
       endpointValue,
     )
     .addOption(secondsOption("--every <time>", "time between two updates", 1))

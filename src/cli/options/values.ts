@@ -101,14 +101,18 @@ export function httpValue(text: string): HttpPlace {
   return host === undefined ? { port } : { host, port };
 }
 
-/** Parses the address of an endpoint: a URL, `ip:port`, or a port on this machine. */
+/** Parses the address of an endpoint: a URL, `ip:port`, or a port on this machine. Each may have a path. */
 export function endpointValue(text: string): string {
-  const port = readPort(text);
-  const url = port !== undefined ? `http://127.0.0.1:${port}/` : text.includes("://") ? text : `http://${text}/`;
+  const [head = "", ...path] = text.split("/");
+  const port = readPort(head);
+  const host = port === undefined ? head : `127.0.0.1:${port}`;
+  const url = text.includes("://") ? text : `http://${host}/${path.join("/")}`;
   if (URL.canParse(url) && /^https?:$/.test(new URL(url).protocol) && (port !== undefined || text.includes(":"))) {
-    return new URL("/", url).href;
+    const { origin, pathname } = new URL(url);
+    // Without the final slash, relative paths would replace the last segment.
+    return `${origin}${pathname.replace(/\/+$/, "")}/`;
   }
-  throw new InvalidArgumentError("Expected a port, ip:port, or http://ip:port/.");
+  throw new InvalidArgumentError("Expected a port, ip:port, or a URL such as http://ip:port/hearsay.");
 }
 
 /** Parses `--host`: an IP or a name. IPv6 may have brackets. */

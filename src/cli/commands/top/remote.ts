@@ -23,8 +23,14 @@ export class Remote {
   /** Reads a path, given without its first slash. Throws a {@link Failure} if no admin endpoint answers. */
   async get<Answer>(path: string): Promise<Answer> {
     const response = await this.#ask(path, AbortSignal.timeout(answerMs));
-    if (response.ok) return (await response.json()) as Answer;
-    throw await this.#refusal(response);
+    if (!response.ok) throw await this.#refusal(response);
+    try {
+      return (await response.json()) as Answer;
+    } catch (error) {
+      // Many applications answer every unknown path with their own page.
+      const reason = error instanceof SyntaxError ? "the response is not JSON; check the path" : reasonOf(error);
+      throw new Failure(`cannot read the admin endpoint at ${this.url}: ${reason}`, exitFailed, error);
+    }
   }
 
   /** Passes on events until the signal fires. Connects again after each failure. */
