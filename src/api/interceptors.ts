@@ -3,6 +3,7 @@ import { HearsayError } from "./errors.js";
 import { type MessageHeaders, type NoteOptions, noHeaders, noteOf } from "./message-note.js";
 import { checkPayload, text } from "./payload.js";
 import type { ReceivedMessage } from "./received-message.js";
+import { outgoingPayloads } from "./redaction.js";
 
 /** A call that sends something. */
 export interface OutgoingCall {
@@ -57,10 +58,12 @@ export class Interceptors {
       checkPayload(payload);
       const all = this.#all.filter(({ sending }) => sending !== undefined);
       const payloadBytes = (typeof payload === "string" ? text(payload) : payload).length;
-      const next = async (index: number, headers: MessageHeaders): Promise<unknown> =>
-        index === all.length
-          ? send({ ...options, headers })
-          : all[index]!.sending!({ kind, topic, payloadBytes, headers }, (changed) => next(index + 1, changed));
+      const next = async (index: number, headers: MessageHeaders): Promise<unknown> => {
+        if (index === all.length) return send({ ...options, headers });
+        const call: OutgoingCall = { kind, topic, payloadBytes, headers };
+        outgoingPayloads.set(call, payload);
+        return all[index]!.sending!(call, (changed) => next(index + 1, changed));
+      };
       return next(0, noteOf({ headers: options.headers }, Date.now)?.headers ?? noHeaders) as Promise<Result>;
     } catch (error) {
       return Promise.reject(error);

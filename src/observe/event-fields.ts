@@ -1,4 +1,6 @@
 /** Events as JSON, for structured logs. */
+
+import { stackWith } from "./error-details.js";
 import type { ToldEvent } from "./events.js";
 
 /** The JSON fields of an event. A neighbor is given by its address and id. */
@@ -10,8 +12,9 @@ export function eventFields(event: ToldEvent): object {
   }
   // JSON has nothing of an Error, and can't have every value that is thrown.
   if (event.type === "handler-error") {
-    const { stack } = Object(event.error) as Partial<Error>;
-    return { ...fields, error: typeof stack === "string" ? stack : undefined };
+    // The error's own message may quote the payload. The event's message ends with a redacted copy.
+    const reason = event.message.replace(/^.*?" has failed: /s, "");
+    return { ...fields, error: stackWith(event.error, reason) };
   }
   if (!("neighbor" in fields)) return fields;
   const { neighbor, ...rest } = fields;

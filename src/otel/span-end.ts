@@ -1,19 +1,27 @@
 /** Ends a span when its work has ended: at a return, an error, the end of a promise, or the end of a stream. */
 import { type Context, context, type Span, SpanStatusCode } from "@opentelemetry/api";
+import { redactedMessage, stackWith } from "../observe/error-details.js";
 
 /**
  * Runs code in a context, and ends the span with it.
  *
+ * @param subject - the received message or outgoing call. Its payload is kept out of the span
  * @param mayStream - whether a result that is an async iterable is more work of this span
  */
-export function runIn<Result>(active: Context, span: Span, run: () => Result, mayStream = false): Result {
+export function runIn<Result>(
+  active: Context,
+  span: Span,
+  subject: object,
+  run: () => Result,
+  mayStream = false,
+): Result {
   const succeed = (value: unknown) => {
-    if (mayStream && isStream(value)) return streamIn(active, span, value);
+    if (mayStream && isStream(value)) return streamIn(active, span, subject, value);
     span.end();
     return value;
   };
   const fail = (error: unknown): never => {
-    recordError(span, error);
+    recordError(span, subject, error);
     span.end();
     throw error;
   };
@@ -32,7 +40,12 @@ function isStream(value: unknown): value is AsyncIterable<unknown> {
 }
 
 /** Not a generator: one that is ended before its first piece would run no `finally`, and pass the end on to nobody. */
-function streamIn(active: Context, span: Span, stream: AsyncIterable<unknown>): AsyncIterableIterator<unknown> {
+function streamIn(
+  active: Context,
+  span: Span,
+  subject: object,
+  stream: AsyncIterable<unknown>,
+): AsyncIterableIterator<unknown> {
   const iterator = stream[Symbol.asyncIterator]();
   let isEnded = false;
   const end = () => {
@@ -45,7 +58,7 @@ function streamIn(active: Context, span: Span, stream: AsyncIterable<unknown>): 
       if (result.done) end();
       return result;
     } catch (error) {
-      if (!isEnded) recordError(span, error);
+      if (!isEnded) recordError(span, subject, error);
       end();
       throw error;
     }
@@ -59,11 +72,14 @@ function streamIn(active: Context, span: Span, stream: AsyncIterable<unknown>): 
   };
 }
 
-function recordError(span: Span, error: unknown): void {
+function recordError(span: Span, subject: object, error: unknown): void {
   // Not `instanceof`: errors of Node.js fail that test under Jest.
   const { name, code, message } = Object(error) as Record<string, unknown>;
   const type = name === "HearsayError" ? code : name;
   span.setAttribute("error.type", typeof type === "string" ? type : "_OTHER");
-  span.setStatus({ code: SpanStatusCode.ERROR, ...(typeof message === "string" ? { message } : {}) });
-  if (typeof message === "string") span.recordException(error as Error);
+  if (typeof message !== "string") return void span.setStatus({ code: SpanStatusCode.ERROR });
+  // Of Hearsay's errors, only `failed` carries the message of a handler.
+  const shown = name === "HearsayError" && code !== "failed" ? message : redactedMessage(message, subject);
+  span.setStatus({ code: SpanStatusCode.ERROR, message: shown });
+  span.recordException({ name, code, message: shown, stack: stackWith(error, shown) } as Error);
 }

@@ -84,7 +84,7 @@ export function tracePeer(peer: Pick<Peer, "id" | "intercept">, options: TraceOp
       given === undefined ? { kind: SpanKind.PRODUCER } : { kind: SpanKind.CLIENT, links: [{ context: given }] };
     const span = tracer.startSpan(name, { attributes, ...role });
     const active = trace.setSpan(context.active(), span);
-    return runIn(active, span, async () => {
+    return runIn(active, span, call, async () => {
       const result = await next(given === undefined ? withContext(headers, active) : headers);
       if (kind === "publish") span.setAttribute("messaging.message.id", (result as { readonly id: string }).id);
       return result;
@@ -107,7 +107,7 @@ export function tracePeer(peer: Pick<Peer, "id" | "intercept">, options: TraceOp
     const outer = trace.getSpan(ambient);
     const parent = outer === undefined ? carried : trace.setSpan(carried, outer);
     const span = tracer.startSpan(name, { attributes, kind: SpanKind.CONSUMER, links }, parent);
-    return runIn(trace.setSpan(parent, span), span, run, operation === "answer");
+    return runIn(trace.setSpan(parent, span), span, message, run, operation === "answer");
   };
 
   const handling = ({ kind, message }: IncomingCall, next: () => unknown) => {

@@ -143,6 +143,16 @@ describe("in one process", () => {
     });
   });
 
+  test("no span has the payload that an error quotes", async () => {
+    const { peer } = await pair();
+    peer.answer("login", (question) => Promise.reject(new Error(`unknown user ${question.text()}`)));
+    await expect(peer.request("login", "zoe@shop.example")).rejects.toThrow("zoe@shop.example");
+    for (const { status, events } of [own("request login")!, own("answer login")!]) {
+      expect(status.message).toContain("unknown user [payload]");
+      expect(JSON.stringify([status, events])).not.toContain("zoe");
+    }
+  });
+
   test("tracing never makes the headers too large", async () => {
     const { peer, next } = await pair();
     await withBaggage("x".repeat(4_000), () => peer.publish("news", "", { headers: { a: "ü".repeat(1_000) } }));

@@ -12,7 +12,7 @@ export interface HandlerErrorEvent {
   readonly origin: PeerId;
   /** What was thrown, with its stack. */
   readonly error: unknown;
-  /** For people. */
+  /** For logs: words that the error quotes from the payload are replaced by `[payload]`. */
   readonly message: string;
 }
 
