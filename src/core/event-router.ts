@@ -177,6 +177,12 @@ export class EventRouter {
         if (parts.registration.add(now, event.address)) parts.effects.notify(event);
         parts.overlay.search(now);
         break;
+      case "own-id-seen":
+        parts.overlay.identify(now, event.address);
+        break;
+      case "duplicate-identity":
+        parts.effects.notify(event);
+        break;
       case "peer-found":
         // A user has named this peer as a seed, in order to join through it.
         parts.overlay.meet(now, [event.contact]);

@@ -105,6 +105,14 @@ export type PeerEvent =
   | { readonly type: "alone"; readonly message: string }
   /** Another peer can't dial this one's address. This peer stays a full member, on links that it opens itself. Once. */
   | { readonly type: "undialable"; readonly address: Address; readonly message: string }
+  /** Another live process has this peer's id. `address` and `epoch` are that process's. Once for each process. */
+  | {
+      readonly type: "duplicate-identity";
+      readonly id: PeerId;
+      readonly address: Address;
+      readonly epoch: number;
+      readonly message: string;
+    }
   /** A peer or seed of another network answered. Nothing was exchanged with it. */
   | { readonly type: "mismatched"; readonly address: Address; readonly ours: string; readonly theirs: string }
   /** A seed answers at an address that was given as a peer's. It is used as a seed. */
@@ -135,6 +143,7 @@ export const listenedEvents = {
   gap: true,
   alone: true,
   undialable: true,
+  "duplicate-identity": true,
   mismatched: true,
   "seed-found": true,
   registered: true,

@@ -4,6 +4,7 @@ import type { PeerEventMap } from "../api/inbox.js";
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/address.js";
 import type { PeerState, Tags } from "../core/record.js";
+import { framesOf } from "./error-details.js";
 import { counted, printable, tagsText } from "./words.js";
 
 /** All events of a peer, except messages. */
@@ -74,6 +75,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     },
   },
   undialable: { warning: ({ message }) => message, notice: ({ message }) => message },
+  "duplicate-identity": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
   "caught-up": null,
   join: { line: ({ peer }) => memberLine("Join", peer, peer.tags) ?? `Observer -- ${peer.address}` },
   update: { line: ({ peer }) => memberLine("Update", peer, peer.tags) },
@@ -130,11 +132,6 @@ function memberLine(what: string, { address, isObserver }: PeerState, tags: Tags
   if (isObserver) return undefined;
   const text = tagsText(tags);
   return `${what} -- ${address}${text === "" ? "" : ` (${text})`}`;
-}
-
-function framesOf(error: unknown): string[] {
-  const { stack } = Object(error) as Partial<Error>;
-  return typeof stack === "string" ? (stack.match(/(?<=^ +)at .*/gm) ?? []) : [];
 }
 
 function mismatchText({ address, theirs, ours }: PeerEventMap["mismatched"]): string {

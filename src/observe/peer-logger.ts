@@ -51,7 +51,7 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: s
     if (limitOf(level, event.type).admit()) log(level, event.type, warning, eventFields(event));
   });
   // Without a listener the peer warns of these losses, and the log would have them twice.
-  for (const type of ["storage", "unsent"] as const) peer.on(type, () => {});
+  for (const type of ["storage", "unsent", "duplicate-identity"] as const) peer.on(type, () => {});
   watch.whenEnded(() =>
     queueMicrotask(() => {
       for (const limit of limits.values()) limit.flush();
@@ -70,7 +70,7 @@ function levelOf(event: ToldEvent): Level {
 
 /** Whether data is lost, or the peer can't work. */
 function isLoss(event: ToldEvent): boolean {
-  if (event.type === "unsent") return true;
+  if (event.type === "unsent" || event.type === "duplicate-identity") return true;
   if (event.type === "gap") return event.count > 0;
   if (event.type === "storage") return event.lost !== undefined;
   return event.type === "credentials" && event.state === "expired";

@@ -72,6 +72,8 @@ export interface PeerReport {
   readonly processorWaitMs: number | null;
   /** Oldest first. */
   readonly changes: readonly ReportedChange[];
+  /** The address at which this peer has last found another process with its id. That process may have ended since. */
+  readonly duplicateAt?: string;
 }
 
 /** The sources of a report. */
@@ -102,6 +104,7 @@ export class PeerReporter {
   /** Refuted suspicions, and broken connections. */
   readonly #trifles: Change[] = [];
   readonly #delay = new LoopDelay();
+  #duplicateAt: string | undefined;
 
   heard(event: PeerEvent, inspection: Inspection): void {
     if ("peer" in event && event.peer.isObserver) return;
@@ -118,6 +121,9 @@ export class PeerReporter {
         } else this.#add(event.type, id);
         break;
       }
+      case "duplicate-identity":
+        this.#duplicateAt = event.address;
+        break;
       case "leave":
         this.#add(event.type, event.peer.id);
         break;
@@ -156,6 +162,7 @@ export class PeerReporter {
       ...(viewSum === question.viewSum
         ? {}
         : { notAlive: latest.map(({ id, status }) => [shortId(id!), status] as const) }),
+      ...(this.#duplicateAt === undefined ? {} : { duplicateAt: this.#duplicateAt }),
       links: sources.links(),
       loopDelayMs: this.#delay.read(),
       processorWaitMs: processorWaitMs() ?? null,

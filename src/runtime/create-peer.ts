@@ -122,6 +122,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       event(event) {
         joining.heard(event);
         if (event.type === "turned-away") refusals.add(event.reason);
+        if (event.type === "duplicate-identity" && !inbox.events.has(event.type)) inbox.warn(event.message);
         reporter.heard(event, driver.core.inspection);
         inbox.notify(event);
       },

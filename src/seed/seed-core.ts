@@ -11,7 +11,7 @@ import { type Address, isWildcard, splitAddress, withIp } from "../core/address.
 import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
 import { PageBudget, pageAfter } from "../core/directory/page.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
-import type { Contact } from "../core/identity.js";
+import type { Contact, PeerId } from "../core/identity.js";
 import { type HelloSelf, helloOf } from "../core/links/handshake.js";
 import { type Hello, type Message, seedCapability, undialableBit } from "../core/message.js";
 import type { CredentialsEvent } from "../core/peer-events.js";
@@ -136,6 +136,8 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   /** In order of arrival, which is also the order of their deadlines. */
   readonly #visitors = new Map<LinkId, Visitor>();
   readonly #removed = new Map<Address, true>();
+  /** For ids that two processes have registered: the address of the one that lost, until the other is told. */
+  readonly #displaced = new Map<PeerId, Address>();
   readonly #canTest: boolean;
   /** Infinity after this seed has left. */
   #nextLeaseCheckAt = 0;
@@ -270,12 +272,18 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     const most = this.#registry.isRenewalDue(now, peer.id, epoch) ? renewalMax : contactsMax;
     const outcome = this.#registry.registerNative(now, peer, epoch, visitor.isDialable);
     if (outcome.type === "stale") {
+      setRecent(this.#displaced, peer.id, peer.address, removedMax);
       this.#refuse(visitor, "register", "stale");
       return;
     }
     this.#tellRegistered(outcome, peer.address, "native");
     const isDoubted = (other: Address) => this.#checks.has(other);
-    const contacts = this.#registry.sampleNatives(peer.id, most, this.#random, isDoubted);
+    // The peer checks whether the process that it replaces still runs. Older peers ignore a contact with their own id.
+    const address = outcome.type === "moved" ? outcome.from : this.#displaced.get(peer.id);
+    this.#displaced.delete(peer.id);
+    const replaced = address === undefined ? [] : [{ id: peer.id, address }];
+    const others = this.#registry.sampleNatives(peer.id, most - replaced.length, this.#random, isDoubted);
+    const contacts = [...others, ...replaced];
     const classic = this.#registry.sampleClassics(Math.min(most, classicMax), this.#random);
     const observedIp = splitAddress(remote).ip;
     this.#effects.send(link, { type: "registered", leaseMs, observedIp, contacts, classic });

@@ -36,6 +36,8 @@ export type DirectoryEvent =
       readonly hasRestarted: boolean;
       readonly before: PeerRecord | undefined;
     }
+  /** Another process has used this peer's id at that address. It may be a predecessor. */
+  | { readonly type: "own-id-seen"; readonly address: Address }
   /** Another peer says that this one does not answer. */
   | { readonly type: "accused-by"; readonly accuser: PeerRecord }
   /** A neighbor has passed on an accusation of one peer by another. */
@@ -64,13 +66,20 @@ export class Directory implements ComparedSet {
   /** Since when this peer has had no neighbor. */
   #aloneSince = Number.POSITIVE_INFINITY;
   #isOver = true;
+  /** The address in an authentic record with this peer's id that is about to be refuted. */
+  #rivalAddress: Address | undefined;
   /** Undefined while this peer can be dialed. */
   #relays: readonly Address[] | undefined;
 
   constructor(self: PartSelf, config: PeerConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
     this.#io = io;
     this.#holdsAll = config.directory.directory === "full";
-    this.#own = new OwnRecord(self, io.timers, (now, record) => this.#say(now, record, "refutation"));
+    this.#own = new OwnRecord(self, io.timers, (now, record) => {
+      this.#say(now, record, "refutation");
+      // The backoff of refutations also limits these dials.
+      if (this.#rivalAddress !== undefined) io.emit(now, { type: "own-id-seen", address: this.#rivalAddress });
+      this.#rivalAddress = undefined;
+    });
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.table = new DirectoryTable(config.directory, io.timers, changed, config.history.retainedMaxAgeMs);
@@ -225,7 +234,7 @@ export class Directory implements ComparedSet {
     if (id === this.own.id) {
       if (!isNewer(record, this.own)) return;
       // Even a forged record needs a refutation: peers without a secret believe it.
-      this.#isSaid(record);
+      if (this.#isSaid(record) && !record.hasLeft) this.#rivalAddress = record.address;
       this.#own.impersonated(now, record);
       return;
     }

@@ -186,9 +186,10 @@ const dialedMax = 16;
  * - `call`: the other side must become a neighbor, even if both sides are full.
  * - `near`: the other side becomes a neighbor if both sides have a much farther one.
  * - `shuffle`: two peers exchange contacts.
+ * - `identify`: only the hello is wanted, to see whether another process has this peer's id.
  * - `accepted`: the other side has dialed, and will say what it wants.
  */
-export type Purpose = "search" | "recall" | "call" | "near" | "shuffle" | "accepted";
+export type Purpose = "search" | "recall" | "call" | "near" | "shuffle" | "identify" | "accepted";
 
 /** A link that may become a neighbor's. */
 export interface Handshake extends Conversation {
@@ -227,7 +228,7 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
   /** Outgoing handshakes that may make a peer a neighbor: the one with this id, or any. */
   searches(id?: PeerId): Handshake[] {
     return this.all.filter(({ purpose, state, contact }) => {
-      const isSearch = purpose !== "accepted" && purpose !== "shuffle" && state !== "parting";
+      const isSearch = purpose !== "accepted" && purpose !== "shuffle" && purpose !== "identify" && state !== "parting";
       return isSearch && (id === undefined || contact?.id === id);
     });
   }
@@ -271,6 +272,13 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
     handshake.capabilities = hello.capabilities;
     this.say(now, handshake, "greeted");
     return undefined;
+  }
+
+  /** Ends a handshake with a duplicate of this peer. It gets a hello, so that both sides can report it. */
+  refuseDuplicate(now: number, handshake: Handshake): void {
+    if (handshake.purpose === "accepted") this.io.send(handshake.link, helloOf(this.self));
+    // Not `self`, which forgets the address: the process there may come back with an identity of its own.
+    this.fail(now, handshake, "closed");
   }
 
   override say(now: number, handshake: Handshake, state: Handshake["state"], message?: Message): void {

@@ -513,6 +513,7 @@ export class StandingLinks {
   }
 
   #stand(connection: Connection, { capabilities, network, self: { id } }: Hello): void {
+    if (id === this.#self.contact.id) return;
     const isAble = (capabilities & straightCapability) !== 0 && network === this.#self.network;
     if (!isAble || connection.isStanding || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.isStanding = true;

@@ -22,6 +22,7 @@ import type { PartIo } from "../part.js";
 import type { PeerEventOf } from "../peer-events.js";
 import { jittered, nearly, sample } from "../random.js";
 import type { Timer } from "../timers.js";
+import { DuplicateIdentity } from "./duplicate-identity.js";
 import { Reconnect, type ReconnectQuestions } from "./reconnect.js";
 import { Views } from "./views.js";
 
@@ -74,6 +75,7 @@ type UnlinkReason = DropReason | "left" | "gone";
 
 /** Events of the overlay. */
 export type OverlayEvent =
+  | PeerEventOf<"duplicate-identity">
   | { readonly type: "neighbor-up"; readonly neighbor: Neighbor }
   /** Nothing may be sent on the neighbor's link any more. */
   | { readonly type: "neighbor-down"; readonly neighbor: Neighbor; readonly how: Loss; readonly reason: UnlinkReason }
@@ -124,6 +126,7 @@ export class Overlay {
   readonly #views: Views;
   readonly #handshakes: Handshakes;
   readonly #reconnect: Reconnect;
+  readonly #duplicates: DuplicateIdentity;
   readonly #stillness = new Stillness();
   readonly #evictions = new Budget(evictionsPerSecond, evictionsBurst);
   readonly #failedDials = new Budget(failedDialsPerSecond, failedDialsBurst);
@@ -157,6 +160,7 @@ export class Overlay {
     this.neighbors = this.#views.neighbors;
     this.passive = this.#views.passive;
     this.#handshakes = new Handshakes(self, io, (now, handshake, reason) => this.#failed(now, handshake, reason));
+    this.#duplicates = new DuplicateIdentity(self);
     this.#reconnect = new Reconnect(this.#handshakes, ask, io);
     this.#shuffleTimer = io.timers.add("shuffle-contacts", (now) => this.#shuffleNext(now));
     this.#searchTimer = io.timers.add("search-neighbors", (now) => this.#searchAnew(now));
@@ -197,6 +201,12 @@ export class Overlay {
   /** Takes a plain address. It waits for the next search. */
   meetAddress(address: Address): void {
     this.#views.rememberAddress(address);
+  }
+
+  /** Dials an address at which another process has used this peer's id, to see whether it still runs. */
+  identify(now: number, address: Address): void {
+    const isDialing = this.#handshakes.all.some((one) => one.purpose === "identify" && one.address === address);
+    if (!isDialing) this.#handshakes.dial(now, "identify", address);
   }
 
   /** Takes contacts, and asks them if this peer lacks neighbors. If it has few, new ones end the pause between searches. */
@@ -355,6 +365,15 @@ export class Overlay {
   }
 
   #hello(now: number, handshake: Handshake, hello: Hello): void {
+    if (this.#duplicates.isProvenBy(hello)) {
+      const event = this.#duplicates.report(hello);
+      if (event !== undefined) this.#io.emit(now, event);
+      this.#handshakes.refuseDuplicate(now, handshake);
+    } else if (handshake.purpose === "identify") this.#handshakes.close(handshake);
+    else this.#greeted(now, handshake, hello);
+  }
+
+  #greeted(now: number, handshake: Handshake, hello: Hello): void {
     const { purpose, contact: expected } = handshake;
     const failure = this.#handshakes.hello(now, handshake, hello);
     if (purpose !== "accepted" && this.#views.addresses.includes(handshake.address)) {
@@ -678,7 +697,7 @@ export class Overlay {
   /** A handshake has failed, and its link is closed. */
   #failed(now: number, handshake: Handshake, reason: DownReason | HelloFailure): void {
     const { purpose, contact, state, address } = handshake;
-    if (state === "parting" || purpose === "accepted") return;
+    if (state === "parting" || purpose === "accepted" || purpose === "identify") return;
     if (reason === "mismatched" || reason === "self" || reason === "seed") {
       this.#reconnect.found({ address });
       this.#views.forgetAddress(address);

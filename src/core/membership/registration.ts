@@ -48,6 +48,8 @@ export type RegistrationEvent =
   | { readonly type: "seed-failed"; readonly seed: Address; readonly failure: string; readonly retryInMs: number }
   /** The seed belongs to another network. `seed-failed` follows. */
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
+  /** Another process has used this peer's id at that address. It may be a predecessor. */
+  | { readonly type: "own-id-seen"; readonly address: Address }
   /** The seed speaks only the classic dialect. */
   | { readonly type: "classic-seed"; readonly seed: Address }
   /** A peer answers at a seed's address. `seed-failed` follows. */
@@ -242,6 +244,8 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     const contacts = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));
     const classic = message.classic.filter((address) => !isWildcard(address));
     this.io.emit(now, { type: "registered", seed: seed.address, contacts, classic });
+    const replaced = message.contacts.find((contact) => contact.id === id);
+    if (replaced !== undefined) this.io.emit(now, { type: "own-id-seen", address: replaced.address });
     this.#askDue(now);
   }
 

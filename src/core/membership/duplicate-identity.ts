@@ -1,0 +1,42 @@
+/**
+ * Recognizes another live process with this peer's id.
+ *
+ * Only a hello is proof. A record or a registration with this id may be left over from before a restart, so it merely
+ * leads to a dial of its address.
+ */
+import { isWildcard, splitAddress } from "../address.js";
+import type { HelloSelf } from "../links/handshake.js";
+import type { Hello } from "../message.js";
+import type { PeerEventOf } from "../peer-events.js";
+import { setRecent } from "../recent.js";
+
+const reportedMax = 64;
+
+/** Decides which hellos come from a duplicate, and reports each such process once. */
+export class DuplicateIdentity {
+  readonly #self: HelloSelf;
+  readonly #reported = new Map<string, true>();
+
+  constructor(self: HelloSelf) {
+    this.#self = self;
+  }
+
+  /** False if this peer has dialed itself, and for a directory query, whose hello has a wildcard address. */
+  isProvenBy(hello: Hello): boolean {
+    const { contact, epoch, network } = this.#self;
+    if (hello.self.id !== contact.id || hello.network !== network || isWildcard(hello.self.address)) return false;
+    // Workers of a cluster may start in the same millisecond. The IP proves nothing: it may just have changed.
+    return hello.epoch !== epoch || splitAddress(hello.self.address).port !== splitAddress(contact.address).port;
+  }
+
+  /** The event for a duplicate's hello; undefined if that process was reported before. */
+  report({ self: { id, address }, epoch }: Hello): PeerEventOf<"duplicate-identity"> | undefined {
+    const key = `${address} ${epoch}`;
+    if (this.#reported.has(key)) return undefined;
+    setRecent(this.#reported, key, true, reportedMax);
+    const message =
+      `the process at ${address} has the same identity as this peer (id ${id}), so both lose messages and requests. ` +
+      "Give each process its own identity file: delete the copy, and restart that process";
+    return { type: "duplicate-identity", id, address, epoch, message };
+  }
+}
