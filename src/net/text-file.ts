@@ -22,6 +22,15 @@ export class TextFileError extends Error {
  * @throws {@link TextFileError}
  */
 export async function readTextFile(path: string, maxBytes: number = defaultMaxBytes): Promise<string> {
+  return decodeText(await readFileBytes(path, maxBytes));
+}
+
+/**
+ * The bytes of a file.
+ *
+ * @throws {@link TextFileError}
+ */
+export async function readFileBytes(path: string, maxBytes: number = defaultMaxBytes): Promise<Buffer> {
   const pieces: Buffer[] = [];
   try {
     // One byte more than allowed shows that the file is too large. A pipe or a device has no size, and may never end.
@@ -33,7 +42,7 @@ export async function readTextFile(path: string, maxBytes: number = defaultMaxBy
   }
   const bytes = Buffer.concat(pieces);
   if (bytes.length > maxBytes) throw new TextFileError("EFBIG", `too large; the limit is ${maxBytes} bytes`);
-  return decodeText(bytes);
+  return bytes;
 }
 
 /**

@@ -43,14 +43,14 @@ test("beside a healthy service it finds nothing, and the network sees only an ob
     );
   }
   const lines = [
-    "# As PowerShell writes it",
-    "  ",
+    "# With the line endings of Windows",
+    "",
     `HEARSAY_SEEDS=localhost:${seed.port}`,
     `HEARSAY_NETWORK=${service.network}`,
     `export HEARSAY_SECRET="${secret}"`,
   ];
-  const file = `\ufeff${[...lines, `HEARSAY_LISTEN=${service.address}`].join("\r\n")}\r\n`;
-  writeFileSync(join(workshop.folder, "service.env"), file, "utf16le");
+  const file = `${[...lines, `HEARSAY_LISTEN=${service.address}`].join("\r\n")}\r\n`;
+  writeFileSync(join(workshop.folder, "service.env"), file);
 
   const found = await doctor({ HEARSAY_SECRET: createSecret() }, "--env-file", "service.env", "--identity", identity);
   expect(found).toMatchObject({ exitCode: 0, causes: [] });
@@ -70,6 +70,38 @@ test("with an env file, the shell's secret does not hide that the service has no
   const found = await doctor(withSecret, "--env-file", "open.env");
   expect(found.causes).toEqual(["problem reach secret-only-there"]);
   expect(found.text).toMatch(/not used: the shell's .*HEARSAY_SECRET/);
+});
+
+test("it names a line that Node.js misreads, and prints no secret that another value has swallowed", async () => {
+  writeFileSync(join(workshop.folder, "cr.env"), `HEARSAY_NETWORK=shop\rHEARSAY_SECRET=${secret}\r`);
+  const { causes, text } = await doctor({}, "--env-file", "cr.env");
+  expect(causes).toEqual(["problem settings misread-line", "problem settings misread-line"]);
+  expect(text).toContain("does not set HEARSAY_SECRET (line 2): lines end with a carriage return");
+  expect(text).not.toContain(secret);
+});
+
+test.each(["a third peer", "one of them"])("through %s it finds two processes with one identity", async (through) => {
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const shared = { secret, logger, identity: join(workshop.folder, through) };
+  const third = through === "a third peer" ? [(await startPeer({ secret })).address] : [];
+  const original = await startPeer({ ...shared, peers: third });
+  const entry = third[0] ?? original.address;
+  const [, copy] = await Promise.all([original.once("duplicate-identity"), startPeer({ ...shared, peers: [entry] })]);
+  const found = await doctor(withSecret, "--peer", entry);
+  expect(found.causes).toContain("problem identity duplicate-identity");
+  expect(found.text).toContain(copy.address);
+  if (third.length > 0) return;
+  await copy.close();
+  const planned = await doctor(
+    withSecret,
+    "--peer",
+    entry,
+    "--identity",
+    shared.identity,
+    "--port",
+    `${await freePort()}`,
+  );
+  expect(planned.causes).toEqual(["warning identity duplicate-identity"]);
 });
 
 test("a config.txt of the folder does not hide that the service has no seeds", async () => {
@@ -94,7 +126,7 @@ test("a config.txt of the folder does not hide that the service has no seeds", a
 test("it names misspelt variables, and lines that programs read differently", async () => {
   const lines = [
     ...["HEARSAY_SECERT=x", "hearsay_seeds=x", "HEARSAY_COLOR=red", "DATABASE_URL=x"],
-    ...["HEARSAY_ADVERTISE", "HEARSAY_NETWORK=shop # ours"],
+    ...["HEARSAY_NETWORK=shop # ours", "HEARSAY_ADVERTISE"],
   ];
   writeFileSync(join(workshop.folder, "typos.env"), lines.join("\n"));
   const { causes, text } = await doctor({}, "--env-file", "typos.env");

@@ -1,6 +1,8 @@
 /** Compares the versions and clocks of other peers with those here, for `hearsay doctor`. */
 import ms from "ms";
 import type { Peer } from "../../../api/peer.js";
+import { parseAddress } from "../../../core/address.js";
+import type { Contact } from "../../../core/identity.js";
 import type { PeerState } from "../../../core/record.js";
 import { type PeerReport, type ReportQuestion, reportTopic } from "../../../observe/peer-report.js";
 import { version } from "../../../observe/version.js";
@@ -13,6 +15,8 @@ interface Sample {
   readonly version: string;
   /** How far its clock is ahead for certain: the time that the question took is left out. Negative if it is behind. */
   readonly aheadMs: number;
+  /** Where it has found another process with its id. */
+  readonly duplicate: Contact | undefined;
 }
 
 const askedMax = 32;
@@ -22,16 +26,19 @@ const noticedMs = 1_000;
 const harmfulMs = 5_000;
 const namedMax = 3;
 
-/** Asks some peers for their reports, and tells what differs. */
-export async function checkReports(peer: Peer, timeoutMs: number, findings: Findings): Promise<void> {
+/** Asks some peers for their reports, and tells what differs. Returns the duplicates that they name. */
+export async function checkReports(peer: Peer, timeoutMs: number, findings: Findings): Promise<Contact[]> {
   const others = peer
     .peers()
     .filter(({ id, status, isObserver }) => id && id !== peer.id && status === "alive" && !isObserver);
   const answers = await Promise.all(others.slice(0, askedMax).map((other) => sampleOf(peer, other, timeoutMs)));
   const samples = answers.filter((sample) => sample !== undefined);
-  if (samples.length === 0) return skipReports("no peer has sent its report", findings);
-  checkVersions(samples, findings);
-  checkClocks(samples, findings);
+  if (samples.length === 0) skipReports("no peer has sent its report", findings);
+  else {
+    checkVersions(samples, findings);
+    checkClocks(samples, findings);
+  }
+  return samples.flatMap(({ duplicate }) => duplicate ?? []);
 }
 
 /** Says why versions and clocks are not compared. */
@@ -45,9 +52,11 @@ async function sampleOf(peer: Peer, { id, address }: PeerState, timeoutMs: numbe
   const askedAt = Date.now();
   try {
     const { answers } = await peer.ask(reportTopic, JSON.stringify(question), { to: id!, timeoutMs });
-    const { at, version: theirs } = JSON.parse(answers[0]!.text()) as Partial<PeerReport>;
+    const { at, version: theirs, duplicateAt = "" } = JSON.parse(answers[0]!.text()) as Partial<PeerReport>;
     if (typeof at !== "number" || typeof theirs !== "string") return undefined;
-    return { address, version: theirs, aheadMs: at < askedAt ? at - askedAt : Math.max(0, at - Date.now()) };
+    const other = parseAddress(duplicateAt);
+    const duplicate = other && { id: id!, address: other };
+    return { address, version: theirs, duplicate, aheadMs: at < askedAt ? at - askedAt : Math.max(0, at - Date.now()) };
   } catch {
     // The peer has not answered, or has left meanwhile. The other checks say so.
     return undefined;

@@ -6,6 +6,7 @@
  */
 import { HearsayError } from "../../../api/errors.js";
 import { type Address, splitAddress } from "../../../core/address.js";
+import type { Contact } from "../../../core/identity.js";
 import { type StartedPeer, startPeer } from "../../../runtime/create-peer.js";
 import { given } from "../../../runtime/option-checks.js";
 import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.js";
@@ -13,6 +14,7 @@ import { Failure } from "../../failure.js";
 import { secretOf } from "../../options/security.js";
 import { takeTerminal } from "../../terminal/departure.js";
 import { Findings } from "./findings.js";
+import { checkIdentities } from "./identities.js";
 import { checkMembers, isHere, isSeed } from "./members.js";
 import { type Answer, isAway, reach } from "./reach.js";
 import { checkReports, skipReports } from "./reports.js";
@@ -25,8 +27,6 @@ import { advertisedHost, checkAdvertised, checkWayBack } from "./way-back.js";
 export async function runDoctor(options: DoctorOptions): Promise<number> {
   const { output, departure } = takeTerminal(options);
   const findings = new Findings(output, options);
-  if (options.envFile === undefined) checkVariables(findings);
-  else await useEnvFile(options.envFile, findings);
   const visit: Visit = {};
   try {
     const isDone = await Promise.race([examine(options, findings, visit).then(() => true), departure.requested]);
@@ -44,13 +44,32 @@ interface Visit {
 }
 
 async function examine(options: DoctorOptions, findings: Findings, visit: Visit): Promise<void> {
+  if (options.envFile === undefined) checkVariables(findings);
+  else if (!(await useEnvFile(options.envFile, findings))) {
+    return findings.skipped("reach", "the network is checked when the env file is fixed");
+  }
   const service = await examineSettings(options, findings);
   if (service === undefined) return findings.skipped("reach", "the network is checked when the service can start");
+  const sightings: Contact[] = [];
+  await examineNetwork(service, options, findings, visit, sightings);
+  await checkIdentities(sightings, service, findings);
+}
+
+/** @param sightings - gets each address at which an id is seen, the service's own ports first */
+async function examineNetwork(
+  service: Service,
+  options: DoctorOptions,
+  findings: Findings,
+  visit: Visit,
+  sightings: Contact[],
+): Promise<void> {
   const contacts = await checkContacts(service, findings);
   const onPorts = await findRunning(service, findings);
   const running = onPorts.filter((answer) => !isSeed(answer));
   const ownIds = running.map(({ hello }) => hello.self.id);
   const views = await checkMembers([...contacts, ...onPorts], ownIds, service, findings);
+  for (const { hello, address } of [...running, ...contacts]) sightings.push({ id: hello.self.id, address });
+  for (const member of views.flatMap(({ living }) => living)) sightings.push(member);
   const others = views.filter(({ hello }) => !ownIds.includes(hello.self.id));
   await checkJoined(running, others, service, findings);
   const isFar = ({ address }: Answer) => !isHere(address);
@@ -68,6 +87,8 @@ async function examine(options: DoctorOptions, findings: Findings, visit: Visit)
   const traits = { observer: true, history: "none", joinTimeoutMs: timeoutMs } as const;
   const started = await startPeer({ peers: [entry.address], network, ...place, ...traits, ...secretOf(options) });
   visit.started = started;
+  // Two processes with one id replace each other in the directory, again and again.
+  started.peer.on("join", ({ peer: { id, address } }) => id !== undefined && sightings.push({ id, address }));
   try {
     await started.join();
   } catch (error) {
@@ -75,7 +96,7 @@ async function examine(options: DoctorOptions, findings: Findings, visit: Visit)
     return skipReports(error.message, findings);
   }
   if (mayWork && far !== undefined) await checkWayBack(running, far, started.peer.address, service, findings);
-  await checkReports(started.peer, timeoutMs, findings);
+  sightings.push(...(await checkReports(started.peer, timeoutMs, findings)));
 }
 
 /** Says hello to all given seeds and peers. Returns the answers. */

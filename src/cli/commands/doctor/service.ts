@@ -3,6 +3,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import ms from "ms";
 import { isWildcard, joinAddress } from "../../../core/address.js";
+import type { PeerId } from "../../../core/identity.js";
 import { resolveName } from "../../../net/address-probe.js";
 import { ExposedError } from "../../../net/errors.js";
 import { checkExposure, isConfined } from "../../../net/security/exposure.js";
@@ -40,6 +41,8 @@ export interface Service extends Settings {
   readonly security: Security | undefined;
   /** Whether it must not dial other machines, because it has no secret. */
   readonly isConfined: boolean;
+  /** The id in its identity file, if that exists. */
+  readonly id: PeerId | undefined;
   readonly timeoutMs: number;
 }
 
@@ -50,8 +53,8 @@ const expiringMs = 86_400_000;
 export async function examineSettings(options: DoctorOptions, findings: Findings): Promise<Service | undefined> {
   const settings = await readSettings(options, findings);
   const secured = await checkSecurity(options, settings, findings);
-  if (options.identity !== undefined) await checkIdentity(options.identity, findings);
-  return settings && secured && { ...settings, ...secured, timeoutMs: options.timeout };
+  const id = options.identity === undefined ? undefined : await checkIdentity(options.identity, findings);
+  return settings && secured && { ...settings, ...secured, id, timeoutMs: options.timeout };
 }
 
 async function readSettings(options: DoctorOptions, findings: Findings): Promise<Settings | undefined> {
@@ -166,13 +169,15 @@ function tellSecurity(security: Security | undefined, isOneMachine: boolean, fin
 }
 
 /** Creates no file: it would belong to the user who runs this command. */
-async function checkIdentity(path: string, findings: Findings): Promise<void> {
+async function checkIdentity(path: string, findings: Findings): Promise<PeerId | undefined> {
   try {
-    if (existsSync(path)) findings.ok("identity", `${path} has the id ${(await loadIdentity(path)).id}`);
-    else {
-      accessSync(dirname(path), constants.W_OK | constants.X_OK);
-      findings.ok("identity", `${path} does not exist yet: the service creates it`);
+    if (existsSync(path)) {
+      const { id } = await loadIdentity(path);
+      findings.ok("identity", `${path} has the id ${id}`);
+      return id;
     }
+    accessSync(dirname(path), constants.W_OK | constants.X_OK);
+    findings.ok("identity", `${path} does not exist yet: the service creates it`);
   } catch (error) {
     const { code, message, syscall } = error as NodeJS.ErrnoException;
     const why = code === "ENOENT" ? "its folder does not exist" : "this user may not write to its folder";
@@ -182,4 +187,5 @@ async function checkIdentity(path: string, findings: Findings): Promise<void> {
       remedy: "give the service a file that only its user can read, or a folder in which it can create one",
     });
   }
+  return undefined;
 }

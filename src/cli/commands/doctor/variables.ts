@@ -1,7 +1,7 @@
 /** The variables of the service that `hearsay doctor` examines: its env file, and names that nothing reads. */
-import { parseEnv } from "node:util";
-import { readTextFile } from "../../../net/text-file.js";
+import { decodeText, readFileBytes } from "../../../net/text-file.js";
 import { usageFailure } from "../../failure.js";
+import { type Assignment, parseEnvFile } from "./env-file.js";
 import type { Findings } from "./findings.js";
 
 const prefix = "HEARSAY_";
@@ -19,13 +19,15 @@ const distanceMax = 2;
 /**
  * Replaces the settings of the shell by those of the file, and reports the lines that may not work as they are meant.
  *
+ * @returns false if a value has swallowed other lines. The other checks would print it, and it may contain a secret
  * @throws Failure if the file can't be read
  */
-export async function useEnvFile(path: string, findings: Findings): Promise<void> {
-  const text = await readTextFile(path).catch((error: Error) => {
+export async function useEnvFile(path: string, findings: Findings): Promise<boolean> {
+  const bytes = await readFileBytes(path).catch((error: Error) => {
     throw usageFailure(`cannot read --env-file ${path}: ${error.message}`);
   });
-  const variables = variablesIn(text);
+  const text = decodeText(bytes);
+  const { variables, assignments } = parseEnvFile(bytes);
   const names = settings.map((name) => prefix + name);
   const ofShell = names.filter((name) => process.env[name] && variables[name] === undefined);
   for (const name of names) {
@@ -33,7 +35,7 @@ export async function useEnvFile(path: string, findings: Findings): Promise<void
     else process.env[name] = variables[name];
   }
   if (ofShell.length > 0) findings.ok("settings", `not in ${path}, so not used: the shell's ${ofShell.join(", ")}`);
-  for (const name of Object.keys(variables)) checkName(name, name.toUpperCase().startsWith(prefix), findings);
+  for (const assignment of assignments) checkAssignment(assignment, findings);
   for (const [, name] of text.matchAll(/^[ \t]*(?:export +)?(HEARSAY_\w+)[ \t]*=(?![ \t]*["'`]).*#/gm)) {
     findings.warning("settings", {
       cause: "ambiguous-line",
@@ -42,13 +44,14 @@ export async function useEnvFile(path: string, findings: Findings): Promise<void
     });
   }
   for (const [, name] of text.matchAll(/^[ \t]*(?:export +|set +|\$env:)?(HEARSAY_\w+)/gm)) {
-    if (variables[name!] !== undefined) continue;
+    if (assignments.some((assignment) => assignment.name === name)) continue;
     findings.warning("settings", {
       cause: "ambiguous-line",
       text: `the line of ${name} sets no value`,
       remedy: `write ${name}=value`,
     });
   }
+  return !assignments.some(({ name, actual, mistake }) => names.includes(name) && mistake && actual?.includes("="));
 }
 
 /** Reports misspelt variables of this process. Other names pass: Kubernetes and other tools set some with our prefix. */
@@ -59,14 +62,14 @@ export function checkVariables(findings: Findings): void {
   }
 }
 
-/** The parser of Node.js 20 takes a line of spaces, or one without `=`, for the beginning of the next name. */
-function variablesIn(text: string): Readonly<Record<string, string | undefined>> {
-  const parsed = parseEnv(text.replace(/^[ \t]+/gm, ""));
-  return Object.fromEntries(Object.entries(parsed).map(([name, value]) => [lastNameIn(name), value]));
-}
-
-function lastNameIn(lines: string): string {
-  return lines.replace(/^.*\n(?:export +)?/s, "");
+/** Values are never printed: a misread one may contain the secret of the next line. */
+function checkAssignment({ name, line, actual, mistake }: Assignment, findings: Findings): void {
+  checkName(name, name.toUpperCase().startsWith(prefix), findings);
+  if (mistake === undefined || !known.includes(name)) return;
+  const [reason, remedy] = mistake;
+  const effect = actual === undefined ? "does not set" : "reads a different value for";
+  const text = `Node.js ${process.versions.node} ${effect} ${name} (line ${line}): ${reason}`;
+  findings.problem("settings", { cause: "misread-line", text, remedy });
 }
 
 function checkName(name: string, isOurs: boolean, findings: Findings): void {

@@ -1,0 +1,62 @@
+/** Parses an env file as `node --env-file` does, and finds the lines that Node.js does not read as they are written. */
+import { parseEnv } from "node:util";
+import { decodeText, encodingOf } from "../../../net/text-file.js";
+
+/** A mistake in a file, and its fix. */
+type Mistake = readonly [reason: string, remedy: string];
+
+/** One `NAME=value` of the file, as its author sees it in an editor. */
+export interface Assignment {
+  readonly name: string;
+  readonly line: number;
+  /** The value that this version of Node.js gives the service. */
+  readonly actual: string | undefined;
+  /** Why that is not the value on this line. Undefined if it is. */
+  readonly mistake: Mistake | undefined;
+}
+
+/** A quoted value may span lines. */
+const assignmentPattern = /^[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[ \t]*((?:"[^"]*"|'[^']*'|`[^`]*`)?[^\n]*)/gm;
+
+/** The variables that Node.js sets, and the last assignment of each name. */
+export function parseEnvFile(bytes: Buffer): { variables: NodeJS.Dict<string>; assignments: Assignment[] } {
+  const variables = parseEnv(bytes.toString("utf8"));
+  const text = decodeText(bytes);
+  const lines = text.split("\n");
+  const matches = new Map(Array.from(text.matchAll(assignmentPattern), (match) => [match[1]!, match]));
+  const assignments = Array.from(matches, ([name, match]): Assignment => {
+    const line = text.slice(0, match.index).split("\n").length;
+    const written = parseEnv(`VALUE=${match[2]!.trimEnd()}\n`).VALUE ?? "";
+    const actual = variables[name];
+    const isMisread = (actual ?? "") !== written;
+    const mistake = isMisread ? (mistakeInFile(bytes, name, variables) ?? mistakeNear(line, lines)) : undefined;
+    return { name, line, actual, mistake };
+  });
+  return { variables, assignments };
+}
+
+function mistakeInFile(bytes: Buffer, name: string, variables: NodeJS.Dict<string>): Mistake | undefined {
+  const remedy = "save the file as UTF-8 without a byte order mark (BOM)";
+  if (encodingOf(bytes) !== "utf-8") return ["the file is UTF-16", remedy];
+  if (Object.keys(variables).some((key) => key.includes("\uFEFF") && key.endsWith(name))) {
+    return ["a byte order mark comes before it", remedy];
+  }
+  if (!/\r[^\r\n]/.test(bytes.toString("latin1"))) return undefined;
+  return ["lines end with a carriage return (CR) alone", "save the file with LF or CRLF line endings"];
+}
+
+/** Node.js 20 prepends such lines to the next name. Node.js 24 takes the line after `NAME= ` as the value. */
+function mistakeNear(line: number, lines: readonly string[]): Mistake {
+  for (let number = line - 1; number >= 1; number--) {
+    const text = lines[number - 1]!;
+    if (text === "" || text.startsWith("#")) continue;
+    if (text.trim() === "") return [`line ${number} contains only whitespace`, `delete line ${number}`];
+    if (/^\s+#/.test(text)) return [`the comment on line ${number} is indented`, "remove the whitespace before the #"];
+    if (!/\S\s*=/.test(text)) return [`line ${number} is not NAME=value`, `correct or delete line ${number}`];
+    if (/^[^=]*=\s+$/.test(text)) return [`line ${number} has only whitespace after its =`, "remove that whitespace"];
+    break;
+  }
+  return /^\s|\s$|[^\S ]| {2}/.test(lines[line - 1]!)
+    ? ["the line has extra whitespace", "write NAME=value, without spaces or tabs around either"]
+    : ["an earlier line is malformed", "write each line as NAME=value, and close all quotation marks"];
+}

@@ -1,0 +1,33 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { parseEnvFile } from "../../src/cli/commands/doctor/env-file.js";
+
+const folder = mkdtempSync(join(tmpdir(), "hearsay-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+// Which of these Node.js misreads depends on its version, so the running one decides.
+test.each([
+  ["a byte order mark", "\ufeffNAME=shop\n"],
+  ["a byte order mark", "\ufeff# comment\nNAME=shop\n"],
+  ["UTF-16", Buffer.from("\ufeffNAME=shop\n", "utf16le")],
+  ["carriage return", "A=1\rNAME=shop\r"],
+  ["line 2 contains only whitespace", "A=1\r\n \t\r\n# comment\r\nNAME=shop\r\n"],
+  ["comment on line 2 is indented", "A=1\n  # comment\nNAME=shop\n"],
+  ["line 1 is not NAME=value", "[service]\nNAME=shop\n"],
+  ["line 1 has only whitespace after its =", "A= \nNAME=shop\n"],
+  ["extra whitespace", "A=1\n\tNAME=shop\n"],
+  ["extra whitespace", "NAME=shop\t\n"],
+  ["no mistake", 'NAME=old\r\nexport NAME="shop" # ours\r\nKEY="a\r\nNAME=b"'],
+])("an env file is read as node --env-file reads it: %s (%#)", (reason, content) => {
+  const file = join(folder, "env");
+  writeFileSync(file, content);
+  const args = [`--env-file=${file}`, "-p", "JSON.stringify(process.env)"];
+  const { NAME } = JSON.parse(execFileSync(process.execPath, args, { env: {}, encoding: "utf8" }));
+  const { variables, assignments } = parseEnvFile(Buffer.from(content));
+  expect(variables.NAME).toBe(NAME);
+  const { mistake } = assignments.find(({ name }) => name === "NAME")!;
+  expect(mistake?.[0]).toEqual(NAME === "shop" ? undefined : expect.stringContaining(reason));
+});
