@@ -374,7 +374,8 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     }
     // The peer gets a new lease while it is being tested, so that the next one in line gets its turn.
     this.#registry.renew(now, address);
-    const mayBeReported = this.#registry.isClassic(address) && this.#registry.size > 1;
+    // Even if it is alone on this list: its neighbors may have registered with other seeds.
+    const mayBeReported = this.#registry.isClassic(address);
     this.#checks.testExpired(now, address, mayBeReported ? reportLeases * this.config.leaseMs : 0);
   }
 

@@ -53,7 +53,8 @@ describe("a seed", () => {
     world.run(600 * secondMs);
     expect(seed.core.peers()).toEqual(["10.3.0.1:7001"]);
     original.process.crash();
-    world.run(30 * secondMs);
+    // The rest of its lease, and two more in which a neighbor may report it.
+    world.run(76 * secondMs);
     expect(seed.core.peers()).toEqual([]);
   });
 
@@ -134,6 +135,16 @@ describe("a seed", () => {
         expect(reports.filter(({ known, wasRemoved }) => !known && !wasRemoved)).toEqual([]);
       }
     }
+  });
+
+  test("a dead peer waits for its report also if it is alone on the list", () => {
+    const world = new ClassicWorld(4, { seeds: 1 }).startPeers(1, 0);
+    world.run(secondMs);
+    world.peers[0]!.process.crash();
+    world.run(60 * secondMs);
+    expect(world.seeds[0]!.core.size).toBe(1);
+    world.run(20 * secondMs);
+    expect(world.seeds[0]!.core.size).toBe(0);
   });
 
   test("a dead peer that nobody reports is removed after three leases, and a restarted one stays", () => {
