@@ -11,6 +11,8 @@ export interface Members {
   /** Summary of the directory, for comparison with other peers. */
   readonly summary: Summary;
   get(id: PeerId): PeerRecord | undefined;
+  /** All records, those of ended peers included. */
+  records(): Iterable<PeerRecord>;
   /** Undefined for an unknown peer. */
   statusOf(id: PeerId): PeerStatus | undefined;
   /** Whether a peer is alive or suspect. */

@@ -120,7 +120,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   readonly #sightings = new Map<PeerId, Sighting>();
   /**
    * The peer last dialed at each address, and a budget for dialing another one there. Invented peers may all claim the
-   * address of a victim. It must not be dialed for each of them.
+   * address of a victim. It must not be dialed for each of them. An address that refuses, or where a peer of this
+   * network answers, has no such victim: that is what a crash loop looks like, so its entry is dropped.
    */
   readonly #dials = new Map<Address, { readonly id: PeerId; readonly changes: Budget }>();
   /** Peers that are new at their address, and until when a failed dial says nothing about them. Oldest first. */
@@ -257,6 +258,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const check = this.on(link);
     if (check === undefined) return;
     const { record, state } = check;
+    if (message.type === "hello" && message.network === this.self.network) this.#dials.delete(record.address);
     if (state === "asked" || message.type !== "hello") {
       this.close(check);
       if (state === "asked" && message.type === "summary") {
@@ -382,8 +384,10 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** A peer that distrusts this one, or sends garbage, is alive. */
   protected failed(now: number, check: Check, reason: DownReason): void {
     if (check.state === "asked") return;
-    if (reason === "refused") this.#missed(now, check, "refused");
-    else if (silences.has(reason)) {
+    if (reason === "refused") {
+      this.#dials.delete(check.record.address);
+      this.#missed(now, check, "refused");
+    } else if (silences.has(reason)) {
       check.isUnreachable ||= reason === "unreachable";
       this.#missed(now, check, "silent");
     }

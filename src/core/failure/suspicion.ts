@@ -210,6 +210,8 @@ export class Suspicion {
       } else {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
+          // The missing witness may have ended meanwhile.
+          if (one.agreedAt === undefined && this.#isGone(one.accusations)) this.#schedule(now, one);
           const mustDial = now - one.since >= (unheardFactor * suspicionMaxMs) / 2;
           if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record, mustDial });
           else if (this.#hasLostAccusers(one)) this.found(now, record);
@@ -252,7 +254,13 @@ export class Suspicion {
       if (index < 0 || !outweighs(accusation, accusations[index]!)) return undefined;
       accusations[index] = accusation;
     }
-    const graceMs = this.#graceMs(accusations);
+    this.#schedule(now, one);
+    return accusations;
+  }
+
+  /** Starts the time to refute if there are enough accusers. */
+  #schedule(now: number, one: Case): void {
+    const graceMs = this.#graceMs(one.accusations);
     if (graceMs !== undefined) {
       const mayPause = one.maxPauseMs > 0 && this.#graceMs(decisive(one)) === undefined;
       one.decideAt = Math.min(one.decideAt, Math.max(now + graceMs, mayPause ? one.since + one.maxPauseMs : 0));
@@ -260,7 +268,6 @@ export class Suspicion {
       one.firstAgreedAt = Math.min(one.firstAgreedAt, now);
     }
     this.#timer.setBy(Math.min(one.decideAt, one.checkAt));
-    return accusations;
   }
 
   /**
@@ -365,7 +372,26 @@ export class Suspicion {
   /** Whether enough accusers say that the process is gone. */
   #isGone(accusations: readonly Accusation[]): boolean {
     const needed = accusersNeeded(goneAccusersMin, this.#sources.members.observers);
-    return accusations.filter(saysGone).length >= needed;
+    const gone = accusations.filter(saysGone);
+    return gone.length >= needed || (gone.length > 0 && !this.#hasOtherWitness(gone[0]!));
+  }
+
+  /**
+   * Whether any peer could confirm that a process is gone. Its successor can't, because it would dial itself. Nor can a
+   * peer that this one has found gone too. But if all peers of a large network refuse, the cause is more likely a firewall.
+   */
+  #hasOtherWitness({ subject, accuser }: Accusation): boolean {
+    const { members } = this.#sources;
+    if (members.observers > smallNetworkMax) return true;
+    const address = members.get(subject)?.address;
+    const isOwnFinding = (one: Accusation): boolean => one.accuser === this.#self.contact.id && saysGone(one);
+    for (const record of members.records()) {
+      const { id } = record;
+      if (id === subject || id === accuser || !members.isPresent(id)) continue;
+      const sharesAddress = record.address === address && !isUndialable(record);
+      if (!sharesAddress && !this.#cases.get(id)?.accusations.some(isOwnFinding)) return true;
+    }
+    return false;
   }
 }
 
