@@ -16,7 +16,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is not part of its network"
-          description: "/readyz tells why: alone, not joined yet, or an expired certificate."
+          description: "/readyz tells why: it has not found its network, is draining, or has an expired certificate."
       - alert: HearsayMessagesLost
         # increase() does not see what a new peer has lost before its first scrape.
         expr: >-

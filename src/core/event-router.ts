@@ -7,9 +7,11 @@
  */
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
+import { isObserver } from "./directory/observer.js";
 import { saysUnresponsive } from "./failure/suspicion.js";
 import { firstHand } from "./history/history.js";
 import type { Neighbor } from "./identity.js";
+import { broken } from "./invariant.js";
 import type { DropReason } from "./membership/overlay.js";
 import { failures } from "./membership/registration.js";
 import { smallNetworkMax } from "./pace.js";
@@ -22,11 +24,16 @@ type EventOf<Type extends PartEvent["type"]> = Extract<PartEvent, { type: Type }
 /** Number of peers from the directory that are dialed when no other contact is left. */
 const contactsInNeed = 8;
 
+/** A chain of events, each caused by the one before, is a cycle at this length. Real chains have a few links. */
+const chainMax = 10_000;
+
 /** Passes the events of one peer's parts on. */
 export class EventRouter {
   readonly #parts: PeerParts;
   /** Events that were taken from the outbox, the next one last. */
   readonly #stack: PartEvent[] = [];
+  /** For each of them, the length of the chain of events that has led to it. */
+  readonly #depths: number[] = [];
   #addressFailure = "";
 
   constructor(parts: PeerParts) {
@@ -36,14 +43,29 @@ export class EventRouter {
   /**
    * Handles the events of the outbox in their order, each one's consequences before the next. For example, a batch
    * reaches the sequencer before the history takes the next one.
+   *
+   * It always ends. A cycle is a bug: it is reported, and cut by dropping consequences of one type until this call ends.
    */
   drain(now: number): void {
     const { outbox } = this.#parts;
     const stack = this.#stack;
+    const depths = this.#depths;
+    let depth = 0;
+    let cyclic: PartEvent["type"][] | undefined;
     while (outbox.length > 0 || stack.length > 0) {
-      while (outbox.length > 0) stack.push(outbox.pop()!);
-      this.#route(now, stack.pop()!);
+      while (outbox.length > 0) {
+        stack.push(outbox.pop()!);
+        depths.push(depth + 1);
+      }
+      const event = stack.pop()!;
+      depth = depths.pop()!;
+      if (depth > 1 && cyclic?.includes(event.type)) continue;
+      this.#route(now, event);
+      if (depth >= chainMax && outbox.length > 0) cyclic = [...(cyclic ?? []), event.type];
     }
+    if (cyclic === undefined) return;
+    const report = this.#parts.effects.brokenInvariant ?? broken;
+    report(`one input does bounded work (endless loop of the event ${cyclic.join(", ")})`);
   }
 
   /** Gives up a neighbor. */
@@ -158,6 +180,7 @@ export class EventRouter {
       case "registered": {
         const { seed, contacts, classic } = event;
         parts.effects.notify({ type: "registered", seed, contacts: contacts.length });
+        parts.hasFoundNetwork ||= contacts.length === 0;
         parts.overlay.meet(now, contacts);
         parts.directory.met(now, contacts);
         // A seed that was slow before may have been taken for a classic one.
@@ -291,7 +314,9 @@ export class EventRouter {
         else if (event.change === "leave") parts.sessions.ended(now, event.record, "left");
         if (event.record.id !== parts.self.contact.id) {
           parts.effects.notify({ type: event.change, peer: parts.states.stateOf(event.record) });
+          parts.hasFoundNetwork ||= !isObserver(event.record);
         }
+        if (event.change === "dead" || event.change === "leave") this.#checkLastMember(now, event.record);
         break;
       case "distrusted":
         parts.suspicion.clear();
@@ -440,6 +465,20 @@ export class EventRouter {
     if (reason === "unresponsive" && record !== undefined) parts.suspicion.accuse(now, record, "unresponsive");
     else if (how !== "parted") parts.checker.check(now, neighbor.contact.id, hasSpoken);
     this.#callRelayIfAlone(now);
+    if (record?.epoch === neighbor.epoch) this.#checkLastMember(now, record);
+  }
+
+  /**
+   * Ends the waits for another peer if this was the last one. The search for neighbors would find that out much later:
+   * dials to the addresses of deleted machines only time out.
+   */
+  #checkLastMember(now: number, { hasLeft }: PeerRecord): void {
+    const { holdsAll, topics, directory, overlay, publisher, state } = this.#parts;
+    const isLast = directory.table.present === 1 && !directory.own.hasLeft && overlay.neighbors.length === 0;
+    if (!isLast || !holdsAll || !topics.knowsPeers) return;
+    publisher.lastPeerEnded(now);
+    state.flushes.lastPeerEnded(hasLeft);
+    overlay.becomeAlone(now);
   }
 
   #acked(now: number, { neighbor, rttMs, isInTime, askedAt }: EventOf<"acked">): void {

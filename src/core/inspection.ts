@@ -57,6 +57,11 @@ export class Inspection {
     this.#parts = parts;
   }
 
+  /** Whether this peer has ever known another member, or a seed has confirmed that it is the first one. */
+  get hasFoundNetwork(): boolean {
+    return this.#parts.hasFoundNetwork;
+  }
+
   get config(): PeerConfig {
     return this.#parts.config;
   }

@@ -64,6 +64,8 @@ export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent
   readonly clockMs?: () => number;
   /** Asks for the input `work` in a later turn of the event loop. Default: the core sets a timer for it. */
   readonly workLater?: () => void;
+  /** Reports a bug that the core has recovered from. Default: the input throws, so that no simulation overlooks it. */
+  readonly brokenInvariant?: (invariant: string) => void;
 }
 
 /** All events of the parts. */
@@ -140,6 +142,8 @@ export class PeerParts {
   readonly pace = new Pace();
   readonly promptPace = new Pace();
   readonly stillness = new Stillness();
+  /** See `Inspection.hasFoundNetwork`. The router sets it. */
+  hasFoundNetwork = false;
 
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
     const { timers, neighbors, pace, stillness } = this;

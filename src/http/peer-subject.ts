@@ -43,7 +43,8 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
       if (peer.isDraining) return ["it is draining"];
       const faults = certificateFaults(watch.certificateExpiresAt);
       if (!watch.isJoined) return [...faults, "it has not joined yet"];
-      return peer.isAlone ? [...faults, "no other peer can be reached"] : faults;
+      // The last replica must stay in service. One that never found its network is most likely misconfigured.
+      return peer.isAlone && !watch.inspection.hasFoundNetwork ? [...faults, "no other peer can be reached"] : faults;
     },
     counters() {
       const { messages, bytes } = watch.inspection.kept;

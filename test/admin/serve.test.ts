@@ -14,7 +14,7 @@ const get = (url: string, path: string, headers: Record<string, string> = {}) =>
   fetch(`${url}${path}`, { headers: { Connection: "close", ...headers } });
 
 describe("serveAdmin", () => {
-  test("serves a peer of createPeer, which is ready while it has company", async () => {
+  test("serves a peer of createPeer, which is ready once it has found another peer", async () => {
     const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
     const { url } = await serveAdmin(peer);
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/$/);
@@ -22,8 +22,11 @@ describe("serveAdmin", () => {
       isReady: false,
       reasons: ["no other peer can be reached"],
     });
-    await startTestPeer({ peers: [peer.address] });
+    const other = await startTestPeer({ peers: [peer.address] });
     await peer.ready();
+    expect((await get(url, "readyz")).status).toBe(200);
+    await other.close();
+    await expect.poll(() => peer.isAlone).toBe(true);
     expect((await get(url, "readyz")).status).toBe(200);
     expect(await (await get(url, "metrics")).text()).toMatch(/^process_resident_memory_bytes \d+$/m);
   });
@@ -144,7 +147,7 @@ describe("the registry of an application", () => {
     await one!.close();
     await until(() => other!.isAlone, "the other peer is alone");
     registry.resetMetrics();
-    expect(await registry.metrics()).toMatch(/^hearsay_build_info\{.*\} 1$.*^hearsay_ready 0$/ms);
+    expect(await registry.metrics()).toMatch(/^hearsay_build_info\{.*\} 1$.*^hearsay_ready 1$/ms);
   });
 });
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { joinAddress } from "../../src/core/address.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import { EventRouter } from "../../src/core/event-router.js";
-import { PeerParts } from "../../src/core/peer-parts.js";
+import { type PeerEffects, PeerParts } from "../../src/core/peer-parts.js";
 import { seededRandom } from "../../src/core/random.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { batch, idOf } from "../support/numbered.js";
@@ -25,7 +25,7 @@ test("events come out in their order, each followed by its consequences", () => 
 });
 
 /** The parts of one peer without links. `told`: the numbers and gaps that its application gets. */
-function scene(tuning: PeerTuning = {}) {
+function scene(tuning: PeerTuning = {}, effects: Partial<PeerEffects> = {}) {
   const told: (number | string)[] = [];
   const self = { contact: { id: idOf(9), address: joinAddress("10.0.0.9", 5000)! }, epoch: 1, network: "test" };
   const unused = () => expect.unreachable();
@@ -33,6 +33,7 @@ function scene(tuning: PeerTuning = {}) {
     ...{ dial: unused, send: unused, end: unused, close: unused, arrived() {} },
     notify: (event) => told.push(event.type === "gap" ? `gap ${event.first}` : event.type),
     ordered: ({ seq }) => told.push(seq),
+    ...effects,
   });
   const router = new EventRouter(parts);
   const arrive = (now: number, seq: number): void => {
@@ -57,4 +58,16 @@ test("when too many messages wait, as many holes are given up as it takes, and n
   expect(told).toEqual([]);
   arrive(60_000, 12);
   expect(told).toEqual(["gap 1", 2, "gap 3", 4]);
+});
+
+test("a cycle of events is cut and reported, even if it branches, and other events are still handled", () => {
+  const reports: string[] = [];
+  const [simulated, hosted] = [scene(), scene({}, { brokenInvariant: (text) => reports.push(text) })];
+  for (const { parts } of [simulated, hosted]) {
+    const cyclic = { type: "held-collected", end: (): void => void parts.outbox.push(cyclic, cyclic) } as const;
+    parts.outbox.push(cyclic);
+  }
+  expect(() => simulated.arrive(0, 1)).toThrow(/broken invariant: .*endless loop/);
+  hosted.arrive(0, 1);
+  expect([hosted.told, reports]).toEqual([[1], [expect.stringContaining("held-collected")]]);
 });

@@ -237,9 +237,16 @@ export class Publisher {
     while (this.#waiting.first !== undefined && this.#mayGo(now, this.#waiting.first)) this.#go(now, this.#takeFirst());
   }
 
-  /** There is no other peer. Waiting requests fail, unless they allow that. */
+  /** There is no other peer. Waiting requests fail, unless they allow that. Those that do need no ack any more. */
   alone(now: number): void {
+    for (const sent of this.#unconfirmed()) if (sent.allowAlone) this.#giveUp(now, sent);
     while (this.#waiting.size > 0) this.#endWait(now, "alone");
+    this.#setTimer();
+  }
+
+  /** The last other member has ended, so no ack will come. Unretained batches end with the sessions of their readers. */
+  lastPeerEnded(now: number): void {
+    for (const sent of this.#sent.values()) this.#giveUp(now, sent);
     this.#setTimer();
   }
 
@@ -318,11 +325,16 @@ export class Publisher {
       // Under overload a handshake alone may take longer than the wait for an ack, so that wait begins with the link.
       const mayWait = dueBy < now && this.#unretained.has(sent.batch.seq);
       if (mayWait && this.#parts.straight.dispatch.wasBehindHandshake(sent.batch, sentBy)) continue;
-      this.#settle(sent);
-      const { token, allowAlone, batch } = sent;
-      if (!allowAlone) this.#fail(now, token, "timeout");
-      else if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors: 0 });
+      this.#giveUp(now, sent);
     }
+  }
+
+  /** Ends the wait for an ack. The code is never `alone`, which tells the caller that nothing was sent. */
+  #giveUp(now: number, sent: Pick<Sent, "token" | "allowAlone" | "batch">): void {
+    this.#settle(sent);
+    const { token, allowAlone, batch } = sent;
+    if (!allowAlone) this.#fail(now, token, "timeout");
+    else if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors: 0 });
   }
 
   #mayGo(now: number, { request, bytes }: Waiting): boolean {

@@ -222,8 +222,7 @@ export class Overlay {
    * one: that would end in `lonely` again, without a pause.
    */
   fallBackOn(now: number, contacts: readonly Contact[]): void {
-    const hasUntried = this.#views.rememberUntried(contacts);
-    if (!hasUntried || !this.#views.isShort || !this.#failedDials.take(now, 0)) return;
+    if (!this.#failedDials.take(now, 0) || !this.#views.rememberUntried(contacts) || !this.#views.isShort) return;
     this.#searchTimer.clear();
     this.#refusals = 0;
     this.search(now);
@@ -232,7 +231,12 @@ export class Overlay {
   /** Reports that this peer is alone, once all contacts and seeds were asked. */
   checkAlone(now: number): void {
     const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
-    if (this.isAlone || hasProspects || this.#ask.isWaitingForSeeds()) return;
+    if (!hasProspects && !this.#ask.isWaitingForSeeds()) this.becomeAlone(now);
+  }
+
+  /** There is no other peer. The search goes on, but nothing waits for it. */
+  becomeAlone(now: number): void {
+    if (this.isAlone || !this.#isStarted) return;
     this.isAlone = true;
     this.#io.emit(now, { type: "alone" });
     this.#joined(now);

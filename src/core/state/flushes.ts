@@ -75,6 +75,11 @@ export class Flushes {
     for (const flush of this.#open) if (!flush.hadKeeper) this.#end(flush, "alone");
   }
 
+  /** The last other member has ended. One that counts as dead may only be cut off, and then lacks the writes. */
+  lastPeerEnded(hasLeft: boolean): void {
+    for (const flush of this.#open) this.#end(flush, hasLeft || this.unconfirmed.size === 0 ? "alone" : "timeout");
+  }
+
   timeout(now: number): void {
     // This process was stopped or blocked, so it has not sent or read anything.
     if (now - this.#sources.timer.dueAt > lateMs) this.#progressAt = now;

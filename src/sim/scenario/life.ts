@@ -84,6 +84,8 @@ export class Life {
   /** How far its clock has jumped ahead. Messages seem that much older to it. */
   jumpedMs = 0;
   hasLeft = false;
+  /** The first bug that its core has reported. */
+  brokenInvariant: string | undefined;
   misdeed: Misdeed | undefined;
   /** Whether it has received badly for some time. Other peers may need long until they trust it again. */
   wasDeafened = false;
@@ -149,6 +151,9 @@ export class Life {
           notify: (event) => effects.notify(event),
           isConnecting: (link) => effects.isConnecting!(link),
           meetings: effects.meetings,
+          brokenInvariant: (invariant) => {
+            this.brokenInvariant ??= invariant;
+          },
           arrived: ({ messages }, round) => {
             for (const message of messages) owner.arrived(this, message, round);
           },

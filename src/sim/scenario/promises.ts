@@ -439,6 +439,12 @@ export class Judge {
 
   #bounds(honest: readonly Life[]): void {
     const { history, overlay } = this.#config;
+    for (const life of this.#world.lives) {
+      if (life.brokenInvariant === undefined) continue;
+      const line = this.#line(life, "bounds", {});
+      const message = `peer ${life.number} has broken an invariant: ${life.brokenInvariant}`;
+      this.#note({ promise: "bounded", message, lines: [line, line] });
+    }
     for (const life of honest) {
       const batches = life.core.retained("any");
       // The last batch of each epoch may stay beyond the limit.
