@@ -5,7 +5,7 @@
 import type { Address } from "../core/address.js";
 import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
-import type { NeighborState, PeerCounters } from "../core/peer-events.js";
+import type { NeighborState } from "../core/peer-events.js";
 import type { PeerState, Tags } from "../core/record.js";
 import type { Bivariant } from "./added.js";
 import {
@@ -46,6 +46,7 @@ import { ownerOf } from "./ownership.js";
 import { withWholes } from "./parts.js";
 import { PayloadCopies } from "./payload.js";
 import { isWanted, type NativePeerState, type OwnerOptions, ownTags, type PeersWhere } from "./peer-choice.js";
+import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
 import type { Published } from "./publications.js";
 import type { Answer, Answers } from "./requests.js";
 import type { PeerRunner } from "./runner.js";
@@ -723,6 +724,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /** Counts since the start. All are 0 if this peer is closed. */
+  counters<Values extends PeerCounterValues>(): NoInfer<Values>;
+  // Twice, as for `owner`: a test double of release 0.4 may return undefined counters.
+  counters<Values extends PeerCounterValues>(): NoInfer<Values>;
   counters(): PeerCounters {
     if (this.#isClosed) return { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
     return this.#runner.call((core) => core.counters);

@@ -1,6 +1,8 @@
 /** Finds out what peers do with topics: from the table of topics, and by a question where that does not say enough. */
+
 import { topicRoles } from "../../core/message.js";
 import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
+import type { Added } from "../added.js";
 import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../call-options.js";
 import { closedError, HearsayError } from "../errors.js";
 import type { PeerInbox } from "../inbox.js";
@@ -18,10 +20,11 @@ export interface PeerTopics {
 }
 
 /** The result of `Peer.topics`: one element for each peer that has answered. */
-export type TopicsSurvey = PeerTopics[] & {
-  /** The peers that have not. It is always set, and not enumerable. */
-  readonly missing?: readonly MissingAnswer[];
-};
+export type TopicsSurvey = PeerTopics[] &
+  Added<{
+    /** The peers that have not. It is always set, and not enumerable. */
+    readonly missing?: readonly MissingAnswer[];
+  }>;
 
 const surveyTimeoutMs = 1_000;
 

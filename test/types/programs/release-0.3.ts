@@ -155,3 +155,10 @@ export const owning: Pick<Peer, "owner" | "follow">[] = [
   },
   { owner: peer.owner.bind(peer), follow: peer.follow.bind(peer) },
 ];
+
+// Each counter is a number.
+export const counter = (name: keyof PeerCounters): number => peer.counters()[name];
+export const growth = (before: PeerCounters, name: keyof PeerCounters): number => counters[name] - before[name];
+export const generic = <Name extends keyof PeerCounters>(name: Name): number => peer.counters()[name];
+export const byName: Record<string, number> = { ...peer.counters() };
+export const printed: string[] = Object.values({ ...counters }).map((value) => value.toFixed());

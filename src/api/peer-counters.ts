@@ -1,0 +1,15 @@
+/** The public types of a peer's counters. A peer sets all of them, but test doubles for release 0.3 lack three. */
+import type { PeerCounters as CoreCounters } from "../core/peer-events.js";
+import type { Added } from "./added.js";
+
+type Later = Pick<CoreCounters, "dials" | "checks" | "repairs">;
+type Earlier = Omit<CoreCounters, keyof Later>;
+
+// biome-ignore lint/suspicious/noExplicitAny: code for 0.3 reads each counter as a number, and code for 0.4 may assign undefined.
+type Lenient = { readonly [Name in keyof Later]: any };
+
+/** What a peer has counted since its start. Each counter is a number. */
+export interface PeerCounters extends Earlier, Lenient {}
+
+/** {@link PeerCounters} as `Peer.counters` returns them, with exact types. */
+export interface PeerCounterValues extends Earlier, Added<Later> {}
