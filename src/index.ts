@@ -23,6 +23,7 @@ export {
   type SeedConfig,
   seedDefaults,
 } from "./api/defaults.js";
+export type { DrainHook } from "./api/drain-hooks.js";
 export type { Listener, ListenOptions } from "./api/emitter.js";
 export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export { globMatcher, globPrefix } from "./api/glob.js";

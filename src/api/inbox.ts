@@ -13,6 +13,7 @@ import { listenedEvents, type PeerEvent } from "../core/peer-events.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
+import { DrainHooks } from "./drain-hooks.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
 import { HandlerQueue } from "./handler-queue.js";
@@ -87,6 +88,7 @@ export class PeerInbox {
   readonly handlerQueue: HandlerQueue = new HandlerQueue(this.schedule.slices);
   readonly events = new Emitter<PeerEventMap>(this.handlerQueue);
   readonly interceptors = new Interceptors();
+  readonly drainHooks = new DrainHooks(this.schedule);
   readonly counts = new TopicCounts();
   readonly publications = new Publications(this.counts, this.schedule);
   /** Direct messages of this peer: questions, answers, and promises of `send`. */

@@ -33,8 +33,9 @@ export class LastWork {
    */
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
     const limitMs = this.#leftMs;
-    const { server, caller, listeners, requests, schedule } = this.#inbox;
-    const calls = (): number => server.runs.calls + caller.open;
+    const { server, caller, listeners, requests, schedule, drainHooks } = this.#inbox;
+    const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
+    drainHooks.begin();
     server.withdraw("draining");
     const isSynced = schedule.isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
     await this.#settle(() => server.isWithdrawalKnown && isSynced(), watchersMaxMs, watchersMaxMs);
@@ -46,6 +47,7 @@ export class LastWork {
     let unfinished = schedule.isEnded ? 0 : calls() + listeners.running + Number(isCutOff);
     await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
     unfinished += requests.lostAnswers;
+    if (drainHooks.errors.length > 0) throw drainHooks.errors[0];
     if (unfinished === 0) return;
     throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
   }

@@ -9,6 +9,7 @@
  */
 import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
+import type { Added } from "./added.js";
 import type { HandlerQueue } from "./handler-queue.js";
 import type { Interceptors } from "./interceptors.js";
 import { isExpired } from "./message-note.js";
@@ -45,8 +46,16 @@ export interface MessageListenOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+type WithDrain = Added<{
+  /**
+   * Ends the listener after the messages that have already arrived. Resolves when the handler has been called with
+   * them. It does not wait for the handler's promises, so a handler may await it.
+   */
+  drain?: () => Promise<void>;
+}>;
+
 /** A function that ends a listener. The handler is not called afterwards. */
-export interface Listening {
+export interface Listening extends WithDrain {
   (): void;
   /** See `Subscription.ready`. */
   ready(): Promise<void>;
@@ -128,7 +137,11 @@ export class Listeners {
       }
     }
     stopWatching = onAbort(signal, cancel);
-    return Object.assign(cancel, { ready: interest.ready });
+    const drain = (): Promise<void> => {
+      reader.end();
+      return new Promise((resolve) => this.#sources.handlerQueue.push({ bytes: 0, run: () => void resolve() }));
+    };
+    return Object.assign(cancel, { drain, ready: interest.ready });
   }
 
   /** Takes no further messages. Those that have come are still handled. */

@@ -33,6 +33,7 @@ import { AnswerStream } from "./calls/answer-stream.js";
 import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
 import type { QuestionHandler, Worker } from "./calls/question.js";
 import { findPeers, mayAnswer, type TopicsSurvey, topicsOf } from "./calls/survey.js";
+import type { DrainHook } from "./drain-hooks.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { Followers } from "./followers.js";
@@ -767,6 +768,18 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       return Promise.reject(error);
     }
     return this.#draining;
+  }
+
+  /**
+   * Makes {@link drain} call the hook and wait for its promise, while listeners and calls still work. A hook that is
+   * added during a drain is called too. If it throws, `drain` finishes and then rejects with that error.
+   * {@link close} calls no hooks.
+   *
+   * @returns a function that removes the hook, unless it has been called
+   * @throws HearsayError `bad-option`
+   */
+  onDrain(hook: DrainHook): () => void {
+    return this.#inbox.drainHooks.add(hook);
   }
 
   /** True from the call of {@link drain} or {@link close} on. */

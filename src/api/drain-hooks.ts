@@ -1,0 +1,64 @@
+/** Work outside of Hearsay's handlers that `Peer.drain` waits for. */
+import { closedError, HearsayError } from "./errors.js";
+import type { Schedule } from "./schedule.js";
+
+/** See `Peer.onDrain`. The signal fires when the peer has closed, so that nothing waits for the hook any more. */
+export type DrainHook = (signal: AbortSignal) => unknown;
+
+/** The drain hooks of one peer. */
+export class DrainHooks {
+  /** What hooks have thrown. */
+  readonly errors: unknown[] = [];
+  readonly #schedule: Schedule;
+  readonly #waiting = new Set<{ readonly hook: DrainHook }>();
+  #running = 0;
+  /** Undefined until the drain begins. */
+  #signal: AbortSignal | undefined;
+
+  constructor(schedule: Schedule) {
+    this.#schedule = schedule;
+  }
+
+  /** Number of hooks that have not finished. */
+  get unfinished(): number {
+    return this.#waiting.size + this.#running;
+  }
+
+  /** @returns a function that removes the hook, unless it has been called */
+  add(hook: DrainHook): () => void {
+    if (typeof hook !== "function") throw new HearsayError("bad-option", "the drain hook must be a function");
+    const entry = { hook };
+    this.#waiting.add(entry);
+    if (this.#signal !== undefined) this.#callSoon(this.#signal);
+    return () => void this.#waiting.delete(entry);
+  }
+
+  /** Calls all hooks, also those that are added later. */
+  begin(): void {
+    const controller = new AbortController();
+    this.#signal = controller.signal;
+    this.#schedule.whenEnded(() => controller.abort(closedError()));
+    this.#callSoon(controller.signal);
+  }
+
+  /** Not at once: a hook may call `drain`, which has yet to store its promise. */
+  #callSoon(signal: AbortSignal): void {
+    this.#schedule.soon(() => {
+      for (const entry of this.#waiting) {
+        this.#waiting.delete(entry);
+        this.#schedule.runner.isolated(() => void this.#call(entry.hook, signal));
+      }
+    });
+  }
+
+  async #call(hook: DrainHook, signal: AbortSignal): Promise<void> {
+    this.#running++;
+    try {
+      await hook(signal);
+    } catch (error) {
+      if (!signal.aborted) this.errors.push(error);
+    } finally {
+      this.#running--;
+    }
+  }
+}
