@@ -3,9 +3,9 @@ import { builtinModules } from "node:module";
 import { dirname, resolve } from "node:path";
 import type { BuildOptions } from "rolldown";
 import { esmExternalRequirePlugin } from "rolldown/plugins";
-import { compact } from "./build/compact.js";
 import { declarations } from "./build/declarations.js";
 import { embedDashboard } from "./build/embed-dashboard.js";
+import { minifyPackages } from "./build/minify-packages.js";
 import { isPackage, licenses, withoutUnusedParts } from "./build/packages.js";
 import packageJson from "./package.json" with { type: "json" };
 
@@ -50,7 +50,7 @@ const forAdapters = {
 const commonJs = {
   dir: "lib",
   format: "cjs",
-  comments: false,
+  comments: true,
   minify: false,
   entryFileNames: "[name].cjs",
   chunkFileNames: "chunks/[name]-[hash].cjs",
@@ -72,13 +72,13 @@ export default [
       esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
       embedDashboard(),
       withoutUnusedParts(),
-      compact(),
+      minifyPackages(),
       licenses(),
     ],
     output: {
       dir: "lib",
       format: "esm",
-      comments: false,
+      comments: true,
       minify: false,
       chunkFileNames: ({ name }) => `chunks/${name.replace(/~.*/, "")}-[hash].js`,
       // The library is three files, whoever else needs parts of it: each file more takes a millisecond at every start. Sockets
@@ -116,7 +116,7 @@ export default [
   {
     ...common,
     input: entries,
-    plugins: [embedDashboard(), withoutUnusedParts(), compact(), declarations("dist")],
+    plugins: [embedDashboard(), withoutUnusedParts(), minifyPackages(), declarations("dist")],
     // Only the command line gains by loading the metrics late.
     checks: { ...common.checks, ineffectiveDynamicImport: false },
     output: {
@@ -128,8 +128,7 @@ export default [
   },
   {
     ...forAdapters,
-    plugins: [compact()],
-    output: { dir: "lib", format: "esm", comments: false, minify: false, chunkFileNames: "chunks/[name]-[hash].js" },
+    output: { dir: "lib", format: "esm", comments: true, minify: false, chunkFileNames: "chunks/[name]-[hash].js" },
   },
-  { ...forAdapters, plugins: [compact(), declarations("dist")], output: commonJs },
+  { ...forAdapters, plugins: [declarations("dist")], output: commonJs },
 ] satisfies BuildOptions[];

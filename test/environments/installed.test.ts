@@ -15,7 +15,7 @@ import { pack } from "../support/pack.js";
 import { hasNoOthers, others, within } from "./runtimes.js";
 
 const execute = promisify(execFile);
-const bytesMax = 4_000_000;
+const bytesMax = 8_000_000;
 
 const news = `
   const listen = { host: "127.0.0.1" };
@@ -105,11 +105,26 @@ async function expectServed(built: string, program: string, ...args: readonly st
 }
 
 describe("npm install hearsay", () => {
-  test("adds one package of less than 4 MB, with its manual", async () => {
+  test("adds one package of less than 8 MB, with its manual", async () => {
     expect(installed).toMatch(/^added 1 package in/m);
     expect((await readdir(join(folder, "node_modules"))).filter((name) => !name.startsWith("."))).toEqual(["hearsay"]);
     expect(unpackedBytes).toBeLessThan(bytesMax);
   });
+
+  test.each([".js", ".cjs"])(
+    "brings readable %s files, with the names and doc comments of the sources",
+    async (type) => {
+      const chunks = join(folder, "node_modules/hearsay/lib");
+      const names = (await readdir(chunks, { recursive: true })).filter((name) => name.endsWith(type));
+      const code = (await Promise.all(names.map((name) => readFile(join(chunks, name), "utf8")))).join("");
+      const parts = [
+        "//#region src/runtime/create-peer.ts",
+        "* Starts a peer, and",
+        "function createPeer(options = {}) {\n",
+      ];
+      expect(parts.filter((part) => !code.includes(part))).toEqual([]);
+    },
+  );
 
   test("brings all that any of its files loads", async () => {
     expect(await run(process.execPath, "every-file.mjs")).toBe("true\n");
