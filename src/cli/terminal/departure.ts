@@ -5,7 +5,7 @@
 
 import { deferred } from "../../api/waiting.js";
 import { exitInterrupted } from "../exit-codes.js";
-import { Output, type OutputOptions } from "./output.js";
+import { Output, type OutputOptions, type OutputRole } from "./output.js";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -56,9 +56,12 @@ export function currentDeparture(): Departure {
 }
 
 /** The output of a command, and the requests to end it. A closed stdout is such a request. */
-export function takeTerminal(options: OutputOptions): { readonly output: Output; readonly departure: Departure } {
+export function takeTerminal(
+  options: OutputOptions,
+  role?: OutputRole,
+): { readonly output: Output; readonly departure: Departure } {
   const departure = currentDeparture();
-  const output = new Output(options, () => departure.requestOnce());
+  const output = new Output(options, () => departure.requestOnce(), role);
   void departure.requested.then(() => output.endWaits());
   return { departure, output };
 }

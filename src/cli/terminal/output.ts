@@ -2,7 +2,7 @@
  * Output of a command: results on stdout (with `--json` one event a line), warnings on stderr.
  *
  * A closed stdout (`| head`) is no error: further output is dropped, and a callback lets the command end. Any other
- * error of stdout, such as a full disk, ends the command with exit code 1.
+ * error of stdout, such as a full disk, ends the command with exit code 1. A server keeps running instead.
  *
  * Any text may come from another peer. So control characters are made visible in all logs, warnings and errors, and in
  * results that go to a terminal.
@@ -30,6 +30,9 @@ export interface OutputOptions {
   readonly logLevel?: LogLevel;
 }
 
+/** The output of a `command` is its result. That of a `server` is a log, and the network needs the server without it too. */
+export type OutputRole = "command" | "server";
+
 /** Values of `--log-level`. Each level includes those before it. */
 export const logLevels: readonly LogLevel[] = ["error", "warning", "info", "debug"];
 
@@ -48,14 +51,22 @@ export class Output {
   readonly #stderrLog = new BoundedLog(process.stderr, missingLine);
   #drained: Promise<unknown> | undefined;
   #readerGone = false;
+  #hasLostLines = false;
 
   /** @param onReaderGone - called once when stdout is closed */
-  constructor(options: OutputOptions, onReaderGone: () => void = () => {}) {
+  constructor(options: OutputOptions, onReaderGone: () => void = () => {}, role: OutputRole = "command") {
     this.json = options.json ?? false;
     this.#logLevel = options.logLevel ?? (this.json ? "debug" : "info");
     this.#stderrColors = pc.createColors(wantsColor(process.stderr, options));
     process.stdout.on("error", (error: NodeJS.ErrnoException) => {
       if (this.#readerGone) return;
+      if (role === "server" && error.code !== "EPIPE") {
+        // The standard streams stay open after an error, so the log continues when the disk has room.
+        if (!this.#hasLostLines)
+          this.warning(`cannot write to stdout: ${error.message}; lines are lost until it works again`);
+        this.#hasLostLines = true;
+        return;
+      }
       this.#readerGone = true;
       if (error.code !== "EPIPE") {
         printFailure(`cannot write to stdout: ${error.message}`, options);
@@ -123,7 +134,8 @@ export class Output {
   /** Waits until the buffer of stdout has room. Returns at once if stdout is closed, and after {@link endWaits}. */
   async room(): Promise<void> {
     const { stdout } = process;
-    if (this.#readerGone || !stdout.writableNeedDrain) return;
+    // A failed write empties the buffer without a `drain`.
+    if (this.#readerGone || !stdout.writableNeedDrain || stdout.writableLength === 0) return;
     // The listener of the constructor handles an error.
     this.#drained ??= once(stdout, "drain", { signal: this.#waits.signal }).catch(() => {});
     await this.#drained;

@@ -20,7 +20,7 @@ const { messages: messagesDefault, messageIntervalMs, probeIntervalMs } = classi
 
 /** Runs a peer until it is stopped. Resolves with the exit code. */
 export async function runClassicPeer(options: PeerCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
+  const { output, departure } = takeTerminal(options, "server");
   const seeds = await seedsOf(options);
   const { advertise = environment.advertise } = options;
   if (advertise !== undefined && canonicalIp(advertise) === undefined) {

@@ -26,7 +26,7 @@ const everyDefaultMs = 5_000;
 
 /** Runs a peer until it is stopped. Resolves with the exit code. */
 export async function runNativePeer(options: PeerCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
+  const { output, departure } = takeTerminal(options, "server");
   const place = await endpointPlace(options);
   const openRedis = await prepareRedis(options);
   const contacts = await readContacts(options);

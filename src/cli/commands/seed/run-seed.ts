@@ -31,7 +31,7 @@ export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOp
 
 /** Runs a seed until it is stopped. Resolves with the exit code. */
 export async function runSeed(options: SeedCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
+  const { output, departure } = takeTerminal(options, "server");
   const httpPlace = await endpointPlace(options);
   const listed = options.config === undefined ? undefined : await readSeedsFile(options.config);
   const place = listenPlace(options);
