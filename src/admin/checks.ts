@@ -1,6 +1,7 @@
 /** Checks what applications pass to `hearsay/admin`. */
 import { closedError, HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
+import { guarded } from "../net/process-warning.js";
 import { tokenIn } from "../net/security/token.js";
 import { type PeerWatch, watches } from "../observe/peer-watch.js";
 import type { AdminOptions } from "./options.js";
@@ -39,6 +40,6 @@ export function tokenOf({ token }: AdminOptions): string | undefined {
 /** The option `onError`, or its default. @throws HearsayError `bad-option` */
 export function onErrorOf({ onError }: AdminOptions, watch: PeerWatch): (error: unknown) => void {
   if (onError === undefined) return (error) => watch.warn(`the admin endpoint failed: ${String(error)}`);
-  if (typeof onError === "function") return onError;
+  if (typeof onError === "function") return guarded("onError", onError);
   throw new HearsayError("bad-option", "onError must be a function");
 }

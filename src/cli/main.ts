@@ -2,6 +2,7 @@
 /** Entry of the command line: runs one command, and turns any error into one line and an exit code. */
 import { inspect } from "node:util";
 import { CommanderError } from "commander";
+import { withoutKeys } from "../net/security/key-text.js";
 import { exitFailed, exitFine } from "./exit-codes.js";
 import { refusalOf } from "./failure.js";
 import { makeProgram } from "./program.js";
@@ -32,6 +33,7 @@ function leave(error: unknown, isUncaught: boolean): Promise<never> {
   if (error instanceof CommanderError && error.exitCode === 0) process.exit(exitFine);
   const failure = refusalOf(error, program, words);
   printFailure(failure.message, { color });
-  if (failure.exitCode === exitFailed && process.env.HEARSAY_DEBUG) console.error(printableLines(inspect(error)));
+  if (failure.exitCode === exitFailed && process.env.HEARSAY_DEBUG)
+    console.error(printableLines(withoutKeys(inspect(error))));
   return exitWhenWritten(failure.exitCode, { color }, isUncaught);
 }

@@ -89,7 +89,8 @@ export function createApplication(subject: Subject, access: Access, options: App
     fetch: async (request) => application.fetch(request, {}),
     async close() {
       stream.close();
-      (await measuring)?.close();
+      // A failure to load them was reported to the request that asked.
+      (await measuring?.catch(() => undefined))?.close();
     },
   };
 }

@@ -9,6 +9,7 @@
  * events are always collected, so that an incident can still be seen afterwards.
  */
 import { now } from "../net/clock.js";
+import { inNextTurn } from "../net/next-turn.js";
 import { EventRing, frameOf, type RingLimits } from "./event-ring.js";
 import { RequestFailure } from "./request-failure.js";
 import type { StreamEvent } from "./schemas.js";
@@ -217,7 +218,7 @@ export class EventStream {
   #pumpSome(clients: Client[]): void {
     for (const client of clients.splice(0, atOnce)) this.#pump(client);
     if (clients.length > 0) {
-      setImmediate(() => this.#pumpSome(clients));
+      inNextTurn(() => this.#pumpSome(clients));
       return;
     }
     this.#isPumping = false;

@@ -11,6 +11,7 @@ import { z } from "zod";
 import { splitAddress } from "../core/address.js";
 import type { PeerId } from "../core/identity.js";
 import { now } from "../net/clock.js";
+import { inNextTurn } from "../net/next-turn.js";
 import { sharedLookup } from "../net/shared-lookup.js";
 import { type ReportQuestion, shortId } from "../observe/peer-report.js";
 import { mergeChanges, type SeenChange } from "./changes.js";
@@ -217,9 +218,9 @@ function portAt(address: string): Promise<OverviewPeer["port"]> {
       resolve(what);
     };
     // After a block of the event loop, timers run before the answer that has long been there.
-    socket.setTimeout(tryMs, () => setImmediate(end, "silent"));
+    socket.setTimeout(tryMs, () => inNextTurn(() => end("silent")));
     socket.once("connect", () => end("open"));
     socket.once("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "silent"));
-    socket.connect({ host: ip, port, lookup: sharedLookup() });
+    socket.connect({ host: ip, port, lookup: sharedLookup(port) });
   });
 }

@@ -85,7 +85,11 @@ export class WebFiles {
     const read = name === undefined ? undefined : this.#files.get(name);
     if (name === undefined || read === undefined) return undefined;
     if (!this.#read.has(name)) this.#read.set(name, readWebFile(read, name));
-    return this.#read.get(name);
+    return this.#read.get(name)!.catch((error: unknown) => {
+      // The cause may pass, as the limit of open files does.
+      this.#read.delete(name);
+      throw error;
+    });
   }
 }
 

@@ -111,7 +111,7 @@ function attempt(
 ): Promise<Attempt> {
   const { ip: host, port } = splitAddress(address);
   return new Promise((resolve) => {
-    const socket = connect({ host, port, lookup: sharedLookup(), noDelay: true });
+    const socket = connect({ host, port, lookup: sharedLookup(port), noDelay: true });
     let isConnected = false;
     let isOver = false;
     const end = (result: Attempt): void => {

@@ -13,6 +13,8 @@ import type { ClassicMessage } from "../core/classic.js";
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
 import type { Message } from "../core/message.js";
 import { onBytes } from "./direct-reads.js";
+import { isDenial } from "./permissions.js";
+import { warnOnce } from "./process-warning.js";
 import type { Turned } from "./refusals.js";
 import type { Proof } from "./security/security.js";
 import { downReasonOf } from "./socket-address.js";
@@ -68,6 +70,7 @@ export abstract class Connection {
     socket.on("end", () => this.remoteEnded());
     socket.on("error", (error) => {
       this.#failure ??= downReasonOf(error);
+      if (isDenial(error)) warnOnce("the runtime denied a connection: --allow-net must cover all peers and seeds");
     });
     socket.on("close", () => {
       const tell = () => {

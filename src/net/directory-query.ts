@@ -86,7 +86,7 @@ function readPages(
   let theirs: Hello | undefined;
   let isSettled = false;
   return abortable(signal, ({ resolve, reject }) => {
-    const to = { host: ip, port, lookup: sharedLookup(), noDelay: true };
+    const to = { host: ip, port, lookup: sharedLookup(port), noDelay: true };
     const marks = security?.marks ?? [];
     const socket = security?.dial(to) ?? connect(to);
     let isDistrusted = false;

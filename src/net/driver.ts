@@ -21,12 +21,14 @@ import { now } from "./clock.js";
 import type { AnyMessage, Connection } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
+import { warnOfFakeTimers } from "./fake-timers.js";
 import { HandshakeDeadlines, Overload } from "./handshake-deadlines.js";
 import { endWith } from "./last-words.js";
 import { listen } from "./listen.js";
 import { lookupOthers } from "./lookup-others.js";
 import { Meetings } from "./meetings.js";
 import { NativeConnection, type NativeLimits, type NativeOwner } from "./native-connection.js";
+import { inNextTurn } from "./next-turn.js";
 import { OwnIp } from "./own-ip.js";
 import { type DetectionOwner, ProtocolDetection } from "./protocol-detection.js";
 import { systemRandom } from "./random.js";
@@ -204,6 +206,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** Gives the core an input from the application: start, publish, leave. Must not be called within an effect. */
   call<T>(input: (core: C, now: number) => T): T {
+    warnOfFakeTimers();
     const result = input(this.#core, this.#inputTime());
     if (this.#changed.length > 0) this.#tellCongestion();
     // Applications often publish in a loop. All messages of a loop are written together, after it.
@@ -214,7 +217,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** Like {@link call}, after the sockets and timers of the process have had their turn. Effects may call it. */
   callLater(input: (core: C, now: number) => void): void {
-    setImmediate(() => {
+    inNextTurn(() => {
       if (this.#held !== undefined) this.#held.push(() => this.callLater(input));
       else if (!this.#isClosed) this.call(input);
     });
@@ -402,6 +405,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (security !== undefined && met === undefined && this.#handshakes.queue(address, link)) return;
     const { ip, port } = splitAddress(address);
     const lookup = lookupOthers(
+      port,
       this.#random,
       (found) => leadsBack(this.#server.address(), found, port),
       (ips) => this.#resolved(address, ips),

@@ -1,7 +1,10 @@
 /** Listens on a port. */
+
+import { once } from "node:events";
 import type { Server } from "node:net";
 import type { DialectOptions } from "./dialect-options.js";
 import { ListenError } from "./errors.js";
+import { checkListenPermission } from "./permissions.js";
 
 /** Resolves when the server listens, on the first free port of the range. Rejects with a {@link ListenError} if it can't. */
 export async function listen(
@@ -23,18 +26,15 @@ export async function listen(
   );
 }
 
-function listenOn(server: Server, host: string | undefined, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: NodeJS.ErrnoException) => {
-      server.off("listening", listening);
-      reject(ListenError.from(error, host, port));
-    };
-    const listening = () => {
-      server.off("error", failed);
-      resolve();
-    };
-    server.once("error", failed).once("listening", listening);
+async function listenOn(server: Server, host: string | undefined, port: number): Promise<void> {
+  try {
+    await checkListenPermission(host, port);
     // Without `exclusive`, workers of a `node:cluster` share one socket, and connections may reach the wrong worker.
     server.listen({ port, ...(host === undefined ? {} : { host }), backlog: 1_024, exclusive: true });
-  });
+    await once(server, "listening");
+  } catch (error) {
+    // These two are about the arguments.
+    if (error instanceof RangeError || error instanceof TypeError) throw error;
+    throw ListenError.from(error as Error, host, port);
+  }
 }

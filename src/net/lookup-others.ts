@@ -16,11 +16,12 @@ import { sharedLookup } from "./shared-lookup.js";
  * @param found - called with all IPs, if there are several
  */
 export function lookupOthers(
+  port: number,
   random: Random,
   isOwn: (ip: string) => boolean,
   found: (ips: readonly string[]) => void,
 ): LookupFunction {
-  return sharedLookup((all, name) => {
+  return sharedLookup(port, (all, name) => {
     const others = sample(random, all, all.length).filter(({ address }) => !isOwn(address));
     if (others.length === 0) {
       throw Object.assign(new Error(`${name} resolves only to this process`), { code: "ENOTFOUND" });

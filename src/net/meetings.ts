@@ -75,7 +75,7 @@ export class Meetings {
    * @param done - gets the socket, which the caller then owns, or the error
    */
   visit(relay: TcpNetConnectOpts, name: string, speaksFirst: boolean, done: (result: Socket | Error) => void): void {
-    const socket = connect({ ...relay, lookup: sharedLookup(), allowHalfOpen: true }).setNoDelay(true);
+    const socket = connect({ ...relay, lookup: sharedLookup(relay.port), allowHalfOpen: true }).setNoDelay(true);
     let failure: Error = Object.assign(new Error("nobody came to the meeting"), { code: "ETIMEDOUT" });
     const timer = setTimeout(() => socket.destroy(), waitMs).unref();
     const ended = () => socket.destroy();

@@ -10,6 +10,8 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { canonicalIp, isLoopback } from "../core/address.js";
 import { isolated } from "./async-context.js";
+import { knownInterfaces } from "./interfaces.js";
+import { netDenial } from "./permissions.js";
 import { isBridgeIp, isEverywhere, isLocalIp, likelyIp } from "./socket-address.js";
 
 const discardPort = 9;
@@ -75,7 +77,7 @@ export class OwnIp {
         if (reference !== this.#reference) return;
         const isKnown = local !== undefined && this.#isOfUse(local);
         // Without an answer, the next connection decides once the IP is gone.
-        this.#hasRoute = isKnown || isLocalIp(this.#ip);
+        this.#hasRoute = isKnown || isLocalIp(this.#ip) || knownInterfaces() === undefined;
         this.#isUsed &&= this.#hasRoute;
         if (isKnown) this.#take(local);
       });
@@ -106,6 +108,8 @@ export class OwnIp {
 async function routeTo(ip: string): Promise<string | undefined> {
   let socket: Socket | undefined;
   try {
+    if (netDenial(isIP(ip) === 6 ? "::" : "0.0.0.0", 0, "optional") ?? netDenial(ip, discardPort, "optional"))
+      return undefined;
     socket = createSocket(isIP(ip) === 6 ? "udp6" : "udp4").unref();
     // Without `exclusive`, a worker of `node:cluster` would ask its primary for a shared socket.
     await Promise.all([once(socket, "listening"), socket.bind({ port: 0, exclusive: true })]);

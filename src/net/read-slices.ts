@@ -7,6 +7,7 @@
  * Only `setImmediate` can tell that the loop has turned, and a single large message should not pay for one. So the time
  * of bulk reads is summed up first, and a slice begins when that sum is large enough to matter.
  */
+import { inNextTurn } from "./next-turn.js";
 
 /** Bulk reads take about this long in one turn. */
 const sliceMs = 10;
@@ -43,7 +44,7 @@ export class ReadSlices {
   #beginSlice(at: number): void {
     this.#untimedSumMs = 0;
     this.#sliceEndsAt = at + sliceMs;
-    setImmediate(() => this.#nextTurn());
+    inNextTurn(() => this.#nextTurn());
   }
 
   /** One connection in each turn: each handles at least one read before it can be paused again. */

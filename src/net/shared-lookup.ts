@@ -6,6 +6,7 @@
  */
 import { type LookupAddress, type LookupOptions, lookup } from "node:dns";
 import type { LookupFunction } from "node:net";
+import { netDenial } from "./permissions.js";
 
 /** For all peers of the process, as they share those threads. No answer is kept: the next dial asks again. */
 const underWay = new Map<string, Promise<readonly LookupAddress[]>>();
@@ -29,17 +30,26 @@ export function lookupAll(
 /**
  * A `lookup` for `socket.connect`, by {@link lookupAll}.
  *
+ * @param port - the port that the socket dials
  * @param choose - picks the addresses to dial, in their order. It returns at least one, or throws
  */
 export function sharedLookup(
+  port: number,
   choose: (all: readonly LookupAddress[], name: string) => LookupAddress[] = (all) => [...all],
 ): LookupFunction {
   return (name, options, callback) => {
     lookupAll(name, options)
-      .then((all) => choose(all, name))
+      .then((all) => permitted(choose(all, name), port))
       .then(
         (chosen) => (options.all ? callback(null, chosen) : callback(null, chosen[0]!.address, chosen[0]!.family)),
         (error: NodeJS.ErrnoException) => callback(error, ""),
       );
   };
+}
+
+/** The addresses that the runtime lets this process dial. Throws if there is none. */
+function permitted(all: readonly LookupAddress[], port: number): LookupAddress[] {
+  const denials = all.map(({ address }) => netDenial(address, port, "required"));
+  if (denials.length > 0 && !denials.includes(undefined)) throw denials[0];
+  return all.filter((_, index) => denials[index] === undefined);
 }

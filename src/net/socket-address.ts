@@ -1,8 +1,9 @@
 /** Translates between sockets and the core: addresses and errors. */
 import { isIP, type Server } from "node:net";
-import { networkInterfaces } from "node:os";
 import { type Address, canonicalIp, isWildcard, joinAddress } from "../core/address.js";
 import type { DownReason } from "../core/effects.js";
+import { knownInterfaces } from "./interfaces.js";
+import { isDenial } from "./permissions.js";
 
 /** Address of the other side; undefined if the socket is closed already. */
 export function remoteAddress(socket: {
@@ -21,7 +22,7 @@ export function remoteAddress(socket: {
  * Bridges to containers come last.
  */
 export function likelyIp(): string {
-  const interfaces = networkInterfaces();
+  const interfaces = knownInterfaces() ?? {};
   const addresses = Object.values(interfaces).flatMap((all) => all ?? []);
   const outer = addresses.filter(({ internal, address }) => !internal && !/^(169\.254\.|fe[89ab])/i.test(address));
   const real = outer.filter(({ address }) => !isBridgeIp(address, interfaces));
@@ -33,7 +34,7 @@ export function likelyIp(): string {
 const bridgeName = /^(docker|br-[0-9a-f]{12}$|podman|cni|virbr|lx[cd]br|kube-)/;
 
 /** Whether an IP of this machine is on such a bridge. Many machines have the same one there. */
-export function isBridgeIp(ip: string, interfaces = networkInterfaces()): boolean {
+export function isBridgeIp(ip: string, interfaces = knownInterfaces() ?? {}): boolean {
   return Object.entries(interfaces).some(
     ([name, all]) => bridgeName.test(name) && all?.some((one) => one.address === ip),
   );
@@ -47,7 +48,7 @@ export function isEverywhere(host: string | undefined): boolean {
 /** Whether the IP belongs to this machine, so that connections can be made from it. */
 export function isLocalIp(ip: string): boolean {
   const wanted = canonicalIp(ip);
-  for (const addresses of Object.values(networkInterfaces())) {
+  for (const addresses of Object.values(knownInterfaces() ?? {})) {
     for (const { address } of addresses ?? []) if (canonicalIp(address.replace(/%.*$/, "")) === wanted) return true;
   }
   return wanted?.startsWith("127.") ?? false;
@@ -62,6 +63,7 @@ export function leadsBack(bound: ReturnType<Server["address"]>, ip: string, port
 
 /** The core's reason for an error of the system. `local`: the problem is on this machine, not on the other side. */
 export function downReasonOf(error: NodeJS.ErrnoException): DownReason {
+  if (isDenial(error)) return "local";
   switch (error.code) {
     case "ECONNREFUSED":
       return "refused";

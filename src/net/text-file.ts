@@ -1,5 +1,7 @@
 /** Reads text files that people write: secrets, certificates, seeds, tokens, scenarios. */
 import { createReadStream } from "node:fs";
+import { whenUnlocked } from "./file-locks.js";
+import { isDenial } from "./permissions.js";
 
 /** Default limit. A bundle of all public authorities has about 200 KB. */
 const defaultMaxBytes = 16_777_216;
@@ -31,13 +33,13 @@ export async function readTextFile(path: string, maxBytes: number = defaultMaxBy
  * @throws {@link TextFileError}
  */
 export async function readFileBytes(path: string, maxBytes: number = defaultMaxBytes): Promise<Buffer> {
-  const pieces: Buffer[] = [];
+  let pieces: Buffer[];
   try {
     // One byte more than allowed shows that the file is too large. A pipe or a device has no size, and may never end.
-    for await (const piece of createReadStream(path, { end: maxBytes })) pieces.push(piece as Buffer);
+    pieces = await whenUnlocked(() => createReadStream(path, { end: maxBytes }).toArray());
   } catch (error) {
     // The system's error is not kept as the cause: it contains the path.
-    const { code = "unknown error" } = error as NodeJS.ErrnoException;
+    const code = isDenial(error) ? "ERR_ACCESS_DENIED" : ((error as NodeJS.ErrnoException).code ?? "unknown error");
     throw new TextFileError(code, reasons[code] ?? code);
   }
   const bytes = Buffer.concat(pieces);
@@ -77,6 +79,9 @@ const reasons: Readonly<Record<string, string>> = {
   ENAMETOOLONG: "the name is too long for a file",
   EACCES: "not allowed to read it",
   EPERM: "not allowed to read it",
+  ERR_ACCESS_DENIED: "the runtime denies access: add it to --allow-fs-read (Node.js) or --allow-read (Deno)",
+  EMFILE: "this process has too many open files",
+  EBUSY: "another program has locked it",
   EISDIR: "is a folder, not a file",
   ERR_INVALID_ARG_TYPE: "the name is not a text",
 };

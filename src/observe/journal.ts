@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import type { DriverOwner } from "../net/driver.js";
+import { guarded } from "../net/process-warning.js";
 import type { Turned } from "../net/refusals.js";
 import type { JournalOptions } from "./journal-options.js";
 import { LogFile } from "./log-file.js";
@@ -26,12 +27,17 @@ export class Journal<Event> implements DriverOwner<Event> {
   #signature = "";
 
   constructor(options: JournalOptions<Event>, words: JournalWords<Event>) {
-    this.#options = options;
+    this.#options = {
+      ...options,
+      onEvent: guarded("onEvent", (event, level) => options.onEvent?.(event, level)),
+      onLine: guarded("onLine", (line) => options.onLine?.(line)),
+      onWarning: guarded("onWarning", (line) => options.onWarning?.(line)),
+    };
     this.#words = words;
     this.#warnings = new Warnings((text) => {
       const line = printable(text);
       this.#log?.line(line + this.#signature);
-      options.onWarning?.(line);
+      this.#options.onWarning?.(line);
     });
   }
 

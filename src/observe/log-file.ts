@@ -4,7 +4,7 @@
  * renamed to `<name>.1`, and replaces the earlier one.
  */
 
-import { createWriteStream, existsSync, fstatSync, renameSync, type WriteStream } from "node:fs";
+import { copyFileSync, createWriteStream, existsSync, fstatSync, renameSync, type WriteStream } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { now } from "../net/clock.js";
@@ -78,13 +78,18 @@ export class LogFile {
     });
   }
 
-  /** Starts a new file. If the full one can't be renamed, it is emptied: a full disk would be worse. */
+  /** Starts a new file. If the full one can't be renamed, as on Windows while it is open, it is copied and emptied. */
   #rotate(full: WriteStream): void {
     full.end();
     try {
       renameSync(this.path, `${this.path}.1`);
       this.#use("a");
     } catch {
+      try {
+        copyFileSync(this.path, `${this.path}.1`);
+      } catch {
+        // The old lines are lost: a log without a limit would be worse.
+      }
       this.#use("w");
     }
   }
@@ -125,7 +130,11 @@ export class LogFile {
     this.#stream = stream;
     this.#bytes = 0;
     stream.once("open", (file) => {
-      if (this.#stream === stream) this.#bytes += fstatSync(file).size;
+      try {
+        if (this.#stream === stream) this.#bytes += fstatSync(file).size;
+      } catch (error) {
+        stream.destroy(error as Error);
+      }
     });
     stream.on("error", (error) => {
       // `close` has let go of the stream, but still waits for its last lines.

@@ -1,5 +1,6 @@
 /** One connection of a Redis client: reads its requests, runs them in order, and ends it. */
 import type { Socket } from "node:net";
+import { inNextTurn } from "../net/next-turn.js";
 import type { Piece } from "./backlog.js";
 import { dispatch } from "./commands/dispatch.js";
 import type { Host, Session, Transaction } from "./commands/session.js";
@@ -131,7 +132,7 @@ export class Client implements Session {
     // Node.js would read up to 2 MiB in a row. Meanwhile the peer's links would fill, because their writes can't end.
     if (chunk.length < fullChunkBytes || !this.#hasPublished || this.#isPaused || this.#isEnding) return;
     this.#pause();
-    setImmediate(() => this.#resume());
+    inNextTurn(() => this.#resume());
   }
 
   #work(): void {

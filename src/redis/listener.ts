@@ -4,6 +4,7 @@ import { lstat, unlink } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
 import { ListenError } from "../index.js";
+import { checkListenPermission } from "../net/permissions.js";
 import { addressOf } from "./client.js";
 import type { RedisTlsOptions } from "./options.js";
 import { readCertificate, type Settings } from "./settings.js";
@@ -41,6 +42,7 @@ export async function openListener({ place, tls, maxClients }: Settings, owner: 
   server.on("drop", () => owner.warn(`refused a Redis client: ${server.maxConnections} connections are open`));
   if ("path" in place) await removeAbandoned(place.path);
   try {
+    if ("host" in place) await checkListenPermission(place.host, place.port);
     // Without `exclusive`, the workers of a `node:cluster` would share one port.
     await once(server.listen({ ...place, backlog: 1_024, exclusive: true }), "listening");
   } catch (error) {

@@ -3,6 +3,8 @@ import { readFile, stat } from "node:fs/promises";
 import { BlockList, isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { HearsayError } from "../index.js";
+import { isDenial } from "../net/permissions.js";
+import { guarded } from "../net/process-warning.js";
 import { checkCredential } from "../net/security/credential.js";
 import type { RedisOptions, RedisTlsOptions } from "./options.js";
 
@@ -54,7 +56,7 @@ export async function settingsOf(options: RedisOptions): Promise<Settings> {
     const danger = `other machines can reach the Redis port on ${place.host}, so it needs ${lacks.join(" and ")}`;
     throw new HearsayError("bad-option", `${danger}: pass password and tls, or insecure: true`, { cause: { danger } });
   }
-  return { place, password, tls, maxClients, publishCount, onWarning };
+  return { place, password, tls, maxClients, publishCount, onWarning: guarded("onWarning", onWarning) };
 }
 
 function checkTypes(options: RedisOptions): void {
@@ -93,6 +95,8 @@ function placeOf({ path, host, port }: RedisOptions): Settings["place"] {
     throw badOption(`port must be an integer from 0 to 65535, not ${port}`);
   }
   if (host === "") throw badOption("host is empty: write an IP or a name");
+  // A Redis URL may hold a password, which later errors would repeat.
+  if (/[@/]/.test(host ?? "")) throw badOption("host must be an IP or a name, not a URL");
   // Node.js would take only one of the IPs of localhost, and some clients try only IPv4.
   return { host: host === undefined || host === "localhost" ? "127.0.0.1" : host, port: port ?? 6379 };
 }
@@ -138,8 +142,8 @@ async function readText(what: string, path: string): Promise<string> {
   if (typeof path !== "string") throw badOption(`the file of the Redis ${what} must be given as a string`);
   try {
     const file = await stat(path);
-    if (!file.isFile() && !file.isFIFO()) throw new Error("it is not a file");
-    if (file.size > fileMaxBytes) throw new Error("it is larger than 1 MiB");
+    if (!file.isFile() && !file.isFIFO()) throw badOption("it is not a file");
+    if (file.size > fileMaxBytes) throw badOption("it is larger than 1 MiB");
     const bytes = await readFile(path);
     // Windows PowerShell writes UTF-16, whose first character has a zero byte. The decoder drops a byte order mark.
     const zeroAt = bytes.subarray(0, 4).indexOf(0);
@@ -147,7 +151,14 @@ async function readText(what: string, path: string): Promise<string> {
     return decoder.decode(bytes).replace(/\r\n?/g, "\n");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const why = code === "ENOENT" ? "no such file" : code === "EACCES" ? "not allowed to read it" : (code ?? message);
+    const why =
+      error instanceof HearsayError
+        ? message
+        : code === "ENOENT"
+          ? "no such file"
+          : code === "EACCES" || isDenial(error)
+            ? "not allowed to read it"
+            : (code ?? "unknown error");
     throw badOption(`cannot read the file of the Redis ${what}: ${why}`);
   }
 }

@@ -1,7 +1,7 @@
 /** Starts a peer of the native protocol on a real port. */
 
 import { createHash } from "node:crypto";
-import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
+import { setTimeout as pause } from "node:timers/promises";
 import { Emitter } from "../api/emitter.js";
 import { HearsayError } from "../api/errors.js";
 import { type PeerEventMap, PeerInbox } from "../api/inbox.js";
@@ -16,6 +16,8 @@ import { isolated } from "../net/async-context.js";
 import { batchPace } from "../net/batch-pace.js";
 import { now } from "../net/clock.js";
 import { Driver } from "../net/driver.js";
+import { warnOfFakeTimers } from "../net/fake-timers.js";
+import { nextTurn } from "../net/next-turn.js";
 import { systemRandom } from "../net/random.js";
 import { causeOf, Refusals, reasonOf, type Turned } from "../net/refusals.js";
 import { isConfined } from "../net/security/exposure.js";
@@ -89,6 +91,7 @@ export interface StartedPeer {
 export async function startPeer(options: PeerOptions = {}, watching: WatchOptions = {}): Promise<StartedPeer> {
   const { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal } =
     settingsOf(options);
+  warnOfFakeTimers();
   const others = [...seeds, ...peers];
   const { maxPayloadBytes } = config;
   const identity = await identityOf(options.identity);

@@ -13,6 +13,7 @@ import { now } from "../net/clock.js";
 import type { AnyMessage } from "../net/connection.js";
 import { Driver } from "../net/driver.js";
 import type { DriverOptions } from "../net/driver-options.js";
+import { warnOfFakeTimers } from "../net/fake-timers.js";
 import { systemRandom } from "../net/random.js";
 import { Refusals, reasonOf } from "../net/refusals.js";
 import { interfaceFor, isConfined } from "../net/security/exposure.js";
@@ -129,6 +130,7 @@ export class Seed {
   static async start(options: SeedOptions): Promise<Seed> {
     const { network = environment.network, randomSeed } = options;
     warnOfUnknown("Seed.start", options, startNames, options.onWarning);
+    warnOfFakeTimers();
     checkNetwork(network);
     checkPort(options.port);
     const host = interfaceFor(options, { host: options.host });

@@ -7,6 +7,7 @@
 import { HearsayError } from "../api/errors.js";
 import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress, parseWireAddress } from "../core/address.js";
 import { maxPauseLimitMs } from "../core/max-pause.js";
+import { readVariable } from "../net/permissions.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 import { warnOfQuotes } from "../net/security/quotes.js";
 
@@ -56,7 +57,7 @@ export const environment = {
   /** `HEARSAY_NETWORK`: the network's name. Without the variable, the default name. */
   get network(): string {
     // Any text is a name, so nothing else would notice them.
-    warnOfQuotes(process.env.HEARSAY_NETWORK ?? "", "HEARSAY_NETWORK");
+    warnOfQuotes(readVariable("HEARSAY_NETWORK") ?? "", "HEARSAY_NETWORK");
     const read = (text: string) => (Buffer.byteLength(text) <= maxNetworkBytes ? text : undefined);
     return variable("HEARSAY_NETWORK", read, `a name of at most ${maxNetworkBytes} bytes`) ?? defaultNetwork;
   },
@@ -112,7 +113,7 @@ function readAddresses(text: string): readonly Address[] | undefined {
 }
 
 function variable<Value>(name: string, read: (text: string) => Value | undefined, expected: string): Value | undefined {
-  const text = process.env[name]?.trim() ?? "";
+  const text = readVariable(name)?.trim() ?? "";
   if (text === "") return undefined;
   const value = read(text);
   if (value !== undefined) return value;

@@ -1,5 +1,6 @@
 /** Checks of options that peers and seeds have in common, before anything is open. */
 import { HearsayError } from "../api/errors.js";
+import { quotedUnlessKey } from "../net/security/key-text.js";
 import { maxNetworkBytes } from "./environment.js";
 
 /** @throws HearsayError `bad-option` for an invalid port. 0 is valid: it means any free port */
@@ -15,8 +16,15 @@ export function checkListen(listen: unknown, known: readonly string[] = ["port",
   if (names.every((name) => known.includes(name))) return;
   throw new HearsayError(
     "bad-option",
-    `listen must be an object, as { port: 7946, host: "0.0.0.0" }; not ${JSON.stringify(listen)}`,
+    `listen must be an object, as { port: 7946, host: "0.0.0.0" }; not ${shapeOf(listen)}`,
   );
+}
+
+/** The values of an object are left out: a misplaced option may be the secret. */
+function shapeOf(value: unknown): string {
+  if (typeof value === "string") return quotedUnlessKey(value);
+  if (Array.isArray(value)) return "an array";
+  return typeof value === "object" && value !== null ? `{ ${Object.keys(value).join(", ")} }` : String(value);
 }
 
 /** @throws HearsayError `bad-option` for an invalid network name */

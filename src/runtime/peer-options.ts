@@ -7,6 +7,7 @@ import { type Address, parseAddress } from "../core/address.js";
 import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
 import type { Tags } from "../core/record.js";
 import { interfaceFor } from "../net/security/exposure.js";
+import { quotedUnlessKey } from "../net/security/key-text.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
 import type { Logger } from "../observe/logger.js";
 import { checkLogger } from "../observe/peer-logger.js";
@@ -136,7 +137,10 @@ export function withEnvironment(options: PeerOptions): PeerOptions {
 function listenOf({ listen = {} }: PeerOptions): ListenPlace {
   const place = typeof listen === "string" ? readListenPlace(listen) : listen;
   if (place === undefined) {
-    throw new HearsayError("bad-option", `listen is "${listen}"; expected a port, an IP, ip:port, or ip:first-last`);
+    throw new HearsayError(
+      "bad-option",
+      `listen is ${quotedUnlessKey(String(listen))}; expected a port, an IP, ip:port, or ip:first-last`,
+    );
   }
   checkListen(place, ["port", "lastPort", "host"]);
   return place;
@@ -202,14 +206,14 @@ function addressesOf(name: string, texts: readonly string[] = []): Address[] {
 function addressOf(text: string): Address {
   const address = typeof text === "string" ? parseAddress(text) : undefined;
   if (address !== undefined) return address;
-  throw new HearsayError("bad-option", `"${text}" is no address: write ip:port or name:port`);
+  throw new HearsayError("bad-option", `${quotedUnlessKey(String(text))} is no address: write ip:port or name:port`);
 }
 
 /** The address of the option `advertise`, with this port if it has none. @throws HearsayError `bad-option` */
 export function advertised({ advertise }: PeerOptions, port: number): Address | undefined {
   const address = typeof advertise === "string" ? reachableAddress(advertise, port) : undefined;
   if (advertise === undefined || address !== undefined) return address;
-  const given = typeof advertise === "string" ? `"${advertise}"` : "advertise";
+  const given = typeof advertise === "string" ? quotedUnlessKey(advertise) : "advertise";
   throw new HearsayError(
     "bad-option",
     `${given} is no address that others could reach: write an IP, a name, or either with a port`,

@@ -9,6 +9,7 @@ import type { PeerId } from "../core/identity.js";
 import { canBeOutdone } from "../core/record.js";
 import { now } from "../net/clock.js";
 import { queryDirectory } from "../net/directory-query.js";
+import { whenUnlocked } from "../net/file-locks.js";
 import type { Security } from "../net/security/security.js";
 import { writeWhole } from "./whole-file.js";
 
@@ -28,21 +29,24 @@ export interface EpochWitnesses {
 
 /**
  * The epoch for this start: the current time, or one more than the last epoch if that is higher. It is stored in
- * `<identity>.epoch`. If this file can't be written, as in a read-only folder, the seeds and peers are asked for the
+ * `<identity>.epoch`. If this file can't be read or written, the seeds and peers are asked for the
  * last epoch. They forget it ten minutes after the peer was last there.
  *
  * @param identity - path of the identity file
  */
 export async function nextEpoch(identity: string, witnesses: EpochWitnesses): Promise<number> {
   const path = `${identity}.epoch`;
-  const kept = epochIn(await readFile(path, "utf8").catch(() => ""));
-  const epoch = Math.max(now(), kept + 1);
+  const stored = await whenUnlocked(() => readFile(path, "utf8")).then(epochIn, ({ code }: NodeJS.ErrnoException) =>
+    code === "ENOENT" ? 0 : undefined,
+  );
+  const witnessed = async (): Promise<number> =>
+    Math.max(0, ...(await Promise.all(witnesses.addresses.map((address) => epochAt(address, witnesses)))));
+  const epoch = Math.max(now(), (stored ?? (await witnessed())) + 1);
   try {
     await writeWhole(path, `${epoch}\n`, (draft) => rename(draft, path));
     return epoch;
   } catch {
-    const known = await Promise.all(witnesses.addresses.map((address) => epochAt(address, witnesses)));
-    return Math.max(epoch, ...known.map((last) => last + 1));
+    return stored === undefined ? epoch : Math.max(epoch, (await witnessed()) + 1);
   }
 }
 

@@ -12,5 +12,7 @@ const fileTroubles: Readonly<Record<string, string>> = {
   EISDIR: "there is a folder of that name",
   EEXIST: "there is a file where its folder should be",
   ENOTDIR: "there is a file where its folder should be",
+  EMFILE: "this process has too many open files",
+  EBUSY: "another program has locked it",
   ENOSPC: "the disk is full",
 };

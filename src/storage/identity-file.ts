@@ -34,9 +34,9 @@ export async function loadIdentity(path: string): Promise<Identity> {
 }
 
 async function read(path: string): Promise<Identity | undefined> {
-  const text = await readText(path);
-  if (text === undefined) return undefined;
-  const { mode } = await stat(path);
+  const file = await readWithMode(path);
+  if (file === undefined) return undefined;
+  const { text, mode } = file;
   // Access for a group is fine: with `fsGroup`, Kubernetes adds it at each mount.
   if (process.platform !== "win32" && (mode & 0o007) !== 0) {
     throw new IdentityError(
@@ -59,9 +59,9 @@ async function read(path: string): Promise<Identity | undefined> {
   }
 }
 
-async function readText(path: string): Promise<string | undefined> {
+async function readWithMode(path: string): Promise<{ readonly text: string; readonly mode: number } | undefined> {
   try {
-    return await readTextFile(path);
+    return { text: await readTextFile(path), mode: (await stat(path)).mode };
   } catch (error) {
     if ((error as TextFileError).code === "ENOENT") return undefined;
     throw new IdentityError(

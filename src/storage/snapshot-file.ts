@@ -7,11 +7,12 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { type FileHandle, open, readFile, rename, stat } from "node:fs/promises";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { HearsayError } from "../api/errors.js";
 import type { SavedMap, Snapshot } from "../api/runner.js";
 import type { Entry } from "../core/message.js";
 import { pagesOf } from "../core/state/entry.js";
+import { whenUnlocked } from "../net/file-locks.js";
+import { nextTurn } from "../net/next-turn.js";
 import { fileTrouble } from "./file-trouble.js";
 import { type Body, frameOf, headOf, newBody, readSnapshot, writerBytes } from "./snapshot-format.js";
 import { removeDrafts, targetOf, writeWhole } from "./whole-file.js";
@@ -173,7 +174,7 @@ export class SnapshotFile implements Snapshot {
     try {
       // A device or a pipe must be neither read nor replaced.
       if (!(await stat(this.place)).isFile()) throw new Error("it is not a regular file");
-      return await readFile(this.place);
+      return await whenUnlocked(() => readFile(this.place));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       throw this.#failure("read", error as Error);
@@ -183,7 +184,7 @@ export class SnapshotFile implements Snapshot {
   async #setAside(): Promise<void> {
     let aside = `${this.place}.damaged`;
     for (let number = 2; existsSync(aside); number++) aside = `${this.place}.damaged.${number}`;
-    await rename(this.place, aside);
+    await whenUnlocked(() => rename(this.place, aside));
     this.#map.report(`${this.#path} is damaged, or not a snapshot: it was renamed to ${aside}, and not used`);
   }
 

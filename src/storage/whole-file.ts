@@ -3,6 +3,8 @@ import { randomBytes } from "node:crypto";
 import { readlinkSync, realpathSync } from "node:fs";
 import { type FileHandle, open, readdir, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { whenUnlocked } from "../net/file-locks.js";
+import { isDenial } from "../net/permissions.js";
 
 /** Twelve digits without a letter are more likely the date and time of a backup. */
 const draftSuffix = /^\.(?!\d+$)[0-9a-f]{12}$/;
@@ -32,7 +34,7 @@ export async function writeWhole(
     } finally {
       await file.close();
     }
-    await place(draft);
+    await whenUnlocked(() => place(draft));
   } finally {
     await removeIfPossible(draft);
   }
@@ -77,6 +79,6 @@ async function syncFolder(path: string): Promise<void> {
     const folder = await open(path, "r");
     await folder.sync().finally(() => folder.close());
   } catch (error) {
-    if (!unsupported.includes((error as NodeJS.ErrnoException).code)) throw error;
+    if (!isDenial(error) && !unsupported.includes((error as NodeJS.ErrnoException).code)) throw error;
   }
 }

@@ -4,8 +4,12 @@ const generatedSecret = /hs1_[\w-]{16,}/g;
 const pemBlock = /-----BEGIN .*?(?:-----END [A-Z\d ]+-----|$)/gs;
 /** PEM in base64, as Kubernetes keeps it. */
 const encodedPem = /LS0tLS1CRUdJTi[A-Za-z\d+/=\s]*/g;
+const keys: readonly RegExp[] = [generatedSecret, pemBlock, encodedPem];
 /** The lines of a PEM key without the first and the last one. */
 const bareKey = /^M[A-Za-z\d+/\s]{63,}=*$/;
+/** The user and password of a URL or of `user:password@host`, and credentials in a query or fragment. */
+const urlCredential =
+  /(?<=:\/\/)[^\s/]\S*(?=@)|(?<=(?:^|[\s"',])[\w.-]*:)[^\s/\\]+(?=@)|(?<=[?&#](?:\w*token|password|secret)=)[^\s&"']+/gi;
 
 const paths: readonly RegExp[] = [
   /^(?:\.{1,2}[/\\]|~\/|[A-Za-z]:[/\\]|\\\\|file:\/*|\$\{?[A-Z_]{3,}\}?\/|%[A-Za-z]+%[/\\])[\w./\\ -]+$/,
@@ -26,21 +30,22 @@ export function pemIn(text: string): string | undefined {
   return text.trim().search(encodedPem) === 0 ? Buffer.from(text, "base64").toString() : undefined;
 }
 
-/** Replaces generated secrets and PEM in a message. */
+/** Replaces generated secrets, PEM and the credentials of URLs in a message. */
 export function withoutKeys(message: string): string {
-  return [generatedSecret, pemBlock, encodedPem].reduce((text, key) => text.replace(key, "(not shown)"), message);
+  return [...keys, urlCredential].reduce((text, key) => text.replace(key, "(not shown)"), message);
 }
 
 /** Whether a text certainly has a key or secret. */
 export function hasKey(text: string): boolean {
-  return withoutKeys(text) !== text || bareKey.test(text.trim());
+  return keys.some((key) => text.search(key) >= 0) || bareKey.test(text.trim());
 }
 
 /** An invalid value in quotation marks, unless it looks like a key, or like a random secret in hex or base64. */
 export function quotedUnlessKey(text: string, maxLength: number = Number.POSITIVE_INFINITY): string {
   const isRandom = /^[\da-f]{16,}$|^(?=.*[a-z])(?=.*[A-Z])[\w+/-]{16,}=*$/.test(text);
   if (isRandom || hasKey(text)) return "a text that looks like a key or secret";
-  return JSON.stringify(text.length > maxLength ? `${text.slice(0, maxLength)}…` : text);
+  const shown = withoutKeys(text);
+  return JSON.stringify(shown.length > maxLength ? `${shown.slice(0, maxLength)}…` : shown);
 }
 
 /** For messages: the name of a file that should hold a secret. It is left out if it may be the secret itself. */

@@ -4,11 +4,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../api/errors.js";
 import { checkNames } from "../../api/option-names.js";
 import { warnOfUnknown } from "../../api/unknown-options.js";
+import { readVariable } from "../permissions.js";
 import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
 import type { Identity } from "./keys.js";
 import { lookAgain } from "./look-again.js";
 import type { Warn } from "./quotes.js";
+import { checkRuntime } from "./runtime-support.js";
 import { authorityOf } from "./secret.js";
 import { readSecrets, secretIn } from "./secret-texts.js";
 import { trustSecrets } from "./secret-trust.js";
@@ -35,16 +37,18 @@ export function isEncrypted(options: SecurityOptions): boolean {
 }
 
 /** The variables `HEARSAY_TLS_CERT`, `HEARSAY_TLS_KEY` and `HEARSAY_TLS_CA`. Empty ones are ignored. */
-export function tlsVariables(): Partial<TlsOptions> {
-  const { HEARSAY_TLS_CERT: cert, HEARSAY_TLS_KEY: key, HEARSAY_TLS_CA: ca } = process.env;
+export function tlsVariables(read: typeof readVariable = readVariable): Partial<TlsOptions> {
+  const [cert, key, ca] = ["HEARSAY_TLS_CERT", "HEARSAY_TLS_KEY", "HEARSAY_TLS_CA"].map(read);
   return { ...(cert ? { cert } : {}), ...(key ? { key } : {}), ...(ca ? { ca } : {}) };
 }
 
 /** Adds the secret or `tls` from the environment, if neither is given. */
 function withVariables(options: SecurityOptions): SecurityOptions {
   if ("tls" in options || "secret" in options) return options;
-  const secret = process.env.HEARSAY_SECRET || undefined;
-  const { cert, key, ca } = tlsVariables();
+  // With `insecure`, an ignored secret would send plain text to other machines. So Deno's denial must end the start.
+  const read = options.insecure ? (name: string) => process.env[name] : readVariable;
+  const secret = read("HEARSAY_SECRET") || undefined;
+  const { cert, key, ca } = tlsVariables(read);
   if (cert === undefined && key === undefined && ca === undefined) {
     return secret === undefined ? options : { ...options, secret };
   }
@@ -72,6 +76,7 @@ export async function securityOf(
   if ("tls" in options) return certifiedSecurity(options, identity, role);
   const secrets = await secretsOf(options, "secret" in given ? "the secret" : "HEARSAY_SECRET", warn);
   if (secrets === undefined) return undefined;
+  checkRuntime("secret");
   const trustOf = async (texts: readonly string[]) => trustSecrets(identity, await Promise.all(texts.map(authorityOf)));
   const security = new Security(await trustOf(secrets));
   const { secret } = options;
@@ -89,6 +94,7 @@ async function certifiedSecurity(
   if (secret !== undefined) throw new HearsayError("bad-option", "secret and tls are both set: choose one");
   if (typeof tls !== "object" || tls === null) throw new HearsayError("bad-option", "tls must be { cert, key, ca }");
   checkNames(tls, { cert: true, key: true, ca: true });
+  checkRuntime("tls");
   const certificates = await readCertificates(tls);
   if (isOver(certificates.expiresAt)) {
     const end = new Date(certificates.expiresAt).toISOString();

@@ -2,7 +2,8 @@
  * Recognizes public text in the place of a secret. Everything would work with it, but anybody could get in. The patterns
  * are narrow, because a random secret must never match: one of 64 secrets in base64 begins with a slash.
  */
-import { existsSync } from "node:fs";
+
+import { isVisibleFile } from "../permissions.js";
 import { hasKey, isPathLike, pemIn } from "./key-text.js";
 
 /** The note that `hearsay secret` prints on stderr. */
@@ -70,7 +71,7 @@ export function publicTextFault(given: string, remedies: Remedies): string | und
   if (messages.some(matches)) return "is a message of a program: remove it, and leave out 2>&1";
   // A short word may be both a Redis password and, by chance, the name of a folder here.
   const mayBeFile = !hasKey(text) && !/^[\w-]{1,15}$/.test(text);
-  if (isPathLike(text) || (mayBeFile && existsSync(text))) return `is the name of a file: ${remedies.path}`;
+  if (isPathLike(text) || (mayBeFile && isVisibleFile(text))) return `is the name of a file: ${remedies.path}`;
   return undefined;
 }
 

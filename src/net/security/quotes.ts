@@ -1,17 +1,8 @@
 /** Warns of the quotation marks that an env file leaves around a value. */
+import { warnOnce } from "../process-warning.js";
 
 /** Gets a warning as a sentence. */
 export type Warn = (message: string) => void;
-
-/** Files are read again every few seconds, and a process may start many peers. */
-const warned = new Set<string>();
-
-/** Emits a process warning, once for each message. */
-function warnOnce(message: string): void {
-  if (warned.has(message)) return;
-  warned.add(message);
-  process.emitWarning(message, "HearsayWarning");
-}
 
 /**
  * Warns of quotation marks around a value. Shells, systemd and Node.js remove them from a line of an env file, but

@@ -6,6 +6,7 @@ import { distrustNotice } from "../../wire/native.js";
 import { now } from "../clock.js";
 import { HandshakeDeadlines, type Overload } from "../handshake-deadlines.js";
 import { endWith } from "../last-words.js";
+import { inNextTurn } from "../next-turn.js";
 import type { Turned } from "../refusals.js";
 import { remoteAddress } from "../socket-address.js";
 import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.js";
@@ -117,7 +118,7 @@ export class TlsAcceptor {
       if (socket.destroyed) continue;
       this.#server.emit("connection", socket);
       if (this.#begunInTurn++ > 0) continue;
-      setImmediate(() => {
+      inNextTurn(() => {
         this.#begunInTurn = 0;
         this.#answerSome();
       });

@@ -25,7 +25,7 @@ const sections: Readonly<Record<string, (host: Host) => Fields>> = {
     pubsub_clients: [...host.clients].filter(isSubscribed).length,
   }),
   Memory() {
-    const rss = process.memoryUsage.rss();
+    const rss = residentBytes();
     return {
       used_memory: rss,
       used_memory_human: `${(rss / 2 ** 20).toFixed(2)}M`,
@@ -75,6 +75,15 @@ const sections: Readonly<Record<string, (host: Host) => Fields>> = {
   },
   Keyspace: () => ({}),
 };
+
+/** 0 if unknown: Linux reads it from /proc, which fails at the limit of open files. */
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return 0;
+  }
+}
 
 /** Runs `INFO`. As in Redis, the default sections are all but `Commandstats`. */
 export function info({ host, protocol }: Session, words: readonly Binary[]): Binary {

@@ -1,9 +1,9 @@
 /** Finds out for `hearsay doctor` whether other machines can dial the service, and why not. */
-import { networkInterfaces } from "node:os";
 import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../core/address.js";
 import type { DialOutcome } from "../../../core/message.js";
 import { isUndialable } from "../../../core/undialable.js";
 import { askToDial, resolveName } from "../../../net/address-probe.js";
+import { knownInterfaces } from "../../../net/interfaces.js";
 import { reachableAddress } from "../../../runtime/environment.js";
 import type { Fault, Findings } from "./findings.js";
 import { viewOf } from "./members.js";
@@ -199,7 +199,7 @@ function useRoute({ localIp }: Answer): string {
 }
 
 function interfaceOf(ip: string): string | undefined {
-  return Object.entries(networkInterfaces()).find(([, all]) =>
+  return Object.entries(knownInterfaces() ?? {}).find(([, all]) =>
     all?.some(({ address }) => canonicalIp(address) === ip),
   )?.[0];
 }

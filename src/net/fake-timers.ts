@@ -1,0 +1,27 @@
+/** Detects the fake timers of test runners. A peer on real sockets hangs while its timers stand still. */
+import { warnOnce } from "./process-warning.js";
+
+let checkedTimeout: unknown;
+let checkedImmediate: unknown;
+
+/** Warns once if the global timers are fake. Cheap enough for every call, since tests install them at any time. */
+export function warnOfFakeTimers(): void {
+  if (setTimeout === checkedTimeout && globalThis.setImmediate === checkedImmediate) return;
+  checkedTimeout = setTimeout;
+  checkedImmediate = globalThis.setImmediate;
+  if (!isFake(checkedTimeout) && !isFake(checkedImmediate)) return;
+  warnOnce(
+    "fake timers are installed, so calls of a real peer or seed may hang until the fake clock advances. " +
+      "Use createTestNetwork(), which runs peers in virtual time, or fake only Date",
+  );
+}
+
+/**
+ * Vitest, Jest, Sinon and Bun give their fakes the property `clock`. Those of `node:test` are bound private methods.
+ * Other replacements, such as spies and the wrappers of tracers, still run in real time.
+ */
+function isFake(timer: unknown): boolean {
+  return (
+    typeof timer === "function" && ("clock" in timer || /^bound .*#(?:createTimer|setImmediate)$/.test(timer.name))
+  );
+}

@@ -1,0 +1,60 @@
+/**
+ * The permission models of Node.js and Deno. Deno throws some denials from its own callbacks, where nobody can catch
+ * them, so those permissions are checked in advance.
+ */
+import dns from "node:dns";
+import { existsSync } from "node:fs";
+import { isIP } from "node:net";
+import { warnOnce } from "./process-warning.js";
+
+type Permission = { readonly name: "net"; readonly host: string } | { readonly name: "read"; readonly path: string };
+type DenoPermissions = Record<"querySync" | "requestSync", (permission: Permission) => { readonly state: string }>;
+
+const deno = (globalThis as { Deno?: { readonly permissions: DenoPermissions } }).Deno?.permissions;
+
+/** Whether the runtime's permission model caused an error, rather than the operating system. */
+export function isDenial(error: unknown): boolean {
+  const { code, name } = error as NodeJS.ErrnoException;
+  return code === "ERR_ACCESS_DENIED" || name === "NotCapable";
+}
+
+/**
+ * The error for an address that Deno does not let this process use; otherwise undefined.
+ *
+ * @param need - for a `required` address, Deno may prompt at a terminal, as it would for the socket itself
+ */
+export function netDenial(ip: string, port: number, need: "required" | "optional"): Error | undefined {
+  // Deno's permissions have no syntax for the zone of a link-local address.
+  if (deno === undefined || ip.includes("%")) return undefined;
+  const host = ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`;
+  if (deno[need === "required" ? "requestSync" : "querySync"]({ name: "net", host }).state === "granted")
+    return undefined;
+  return Object.assign(new Error(`Deno needs --allow-net for ${host}`), { code: "ERR_ACCESS_DENIED" });
+}
+
+/** Whether a file exists that this process may see. Never throws or prompts: both would show a path that may be a secret. */
+export function isVisibleFile(path: string): boolean {
+  try {
+    return (deno === undefined || deno.querySync({ name: "read", path }).state === "granted") && existsSync(path);
+  } catch {
+    return false;
+  }
+}
+
+/** An environment variable. One that Deno does not let this process read counts as unset, with a warning. */
+export function readVariable(name: string): string | undefined {
+  try {
+    return process.env[name];
+  } catch {
+    warnOnce('HEARSAY_ variables that this process may not read are ignored: run Deno with --allow-env="HEARSAY_*"');
+    return undefined;
+  }
+}
+
+/** Rejects if Deno does not let this process listen there. Without a host, `listen` itself throws. */
+export async function checkListenPermission(host: string | undefined, port: number): Promise<void> {
+  if (deno === undefined || !host) return;
+  const ip = isIP(host) === 0 ? (await dns.promises.lookup(host)).address : host;
+  const denial = netDenial(ip, port, "required");
+  if (denial !== undefined) throw denial;
+}
