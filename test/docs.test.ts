@@ -61,7 +61,7 @@ describe("docs/api", () => {
     expect(states).toContain("left");
     expect(fields).toContain("isSelf");
     expect(traits).toContain("tags");
-    const who = page("api/directory");
+    const who = page("guides/membership");
     expect([...states, ...fields, ...traits].filter((name) => !who.includes(`\`${name}\``))).toEqual([]);
     const classes = page("api/errors");
     const codes = namesIn("src/net/errors.ts", /^ {3}\* - `([a-z-]+)`:/gm, "export class IdentityError");

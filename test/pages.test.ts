@@ -38,9 +38,14 @@ describe("the programs on each page run, and print what the page says", () => {
     .filter((name) => name.endsWith(".md"))
     .sort()
     .map((name) => `docs/${name}`)
-    // Its programs are those of the README, and need each other: readme.test.ts runs them.
+    // Its programs need each other: readme.test.ts runs them.
     .filter((path) => path !== "docs/start.md")
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
+    // Its second program runs until SIGTERM, which readme.test.ts sends.
+    .map(({ path, programs }) => ({
+      path,
+      programs: programs.filter((_, index) => path !== "docs/guides/migrating-from-redis.md" || index !== 1),
+    }))
     .filter(({ programs }) => programs.length > 0);
 
   test("each guide has a program with its output", () => {

@@ -1,4 +1,4 @@
-/** Follows the README as a reader does: installs the package in a new project, and runs the programs there. */
+/** Installs the package in a new project as the README says, and runs the introductory programs there. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
@@ -22,12 +22,15 @@ function blocksOf(page: string, language: string): string[] {
   );
 }
 
-const [glance, listen, tell, calls, service] = blocksOf(readme, "js");
+const gettingStarted = readFileSync("docs/start.md", "utf8");
+const redisGuide = readFileSync("docs/guides/migrating-from-redis.md", "utf8");
+const [glance] = blocksOf(readme, "js");
+const [listen, tell] = blocksOf(gettingStarted, "js");
+const [, service] = blocksOf(redisGuide, "js");
+const [calls] = blocksOf(readFileSync("docs/guides/choosing.md", "utf8"), "js");
 
-test("docs/start.md has the same installation, and the same two processes", () => {
-  const start = readFileSync("docs/start.md", "utf8");
-  expect(blocksOf(start, "sh")[0]).toBe(blocksOf(readme, "sh")[0]);
-  expect(blocksOf(start, "js").slice(0, 2)).toEqual([listen, tell]);
+test("docs/start.md has the same installation commands", () => {
+  expect(blocksOf(gettingStarted, "sh")[0]).toBe(blocksOf(readme, "sh")[0]);
 });
 
 test("the two commands for a fresh machine are the package's scripts", () => {
@@ -37,8 +40,8 @@ test("the two commands for a fresh machine are the package's scripts", () => {
   expect(scripts.prepare).toContain("build");
 });
 
-test("the README has no program but the five that run here", () => {
-  expect(readme.match(/^```(?!sh$)\w+/gm)).toEqual(Array(5).fill("```js"));
+test("the README has no program but the one that runs here", () => {
+  expect(readme.match(/^```(?!sh$)\w+/gm)).toEqual(["```js"]);
 });
 
 describe("in the project that the first lines make", () => {
@@ -83,7 +86,7 @@ describe("in the project that the first lines make", () => {
   test("the first program, and that with requests and jobs, run alone", async () => {
     await savePrograms();
     expect(await outputOf("glance.mjs")).toBe("new order: tea\n");
-    expect(await outputOf("calls.mjs")).toBe("{ item: 'tea', cents: 300 }\nsmall-cat.png\n");
+    expect(await outputOf("calls.mjs")).toBe("tea\ntea costs 3\nmail sent to ann\n");
   });
 
   test("two programs hear each other", async () => {
@@ -94,9 +97,9 @@ describe("in the project that the first lines make", () => {
     await expect.poll(printed).toBe("forget user:42\n");
   });
 
-  test("the service that replaces Redis hears itself and another program, and ends in good order", async () => {
+  test("the service that replaces Redis hears itself and another program, and shuts down gracefully", async () => {
     const port = await savePrograms();
-    expect(blocksOf(readme, "sh")).toContain("HEARSAY_LISTEN=7946 node service.mjs\n");
+    expect(blocksOf(redisGuide, "sh")).toContain("HEARSAY_LISTEN=7946 node service.mjs\n");
     const { child, printed } = start("service.mjs", { HEARSAY_LISTEN: String(port) });
     await expect.poll(printed).toBe("forget user:7\n");
     await outputOf("tell.mjs");

@@ -4,7 +4,7 @@ import { anchorOf } from "../../build/anchors.ts";
 
 export default defineConfig({
   title: "Hearsay",
-  description: "Processes on many machines find each other, know who is alive, and tell everyone. No broker.",
+  description: "Pub/sub, request-reply, work queues and membership for Node.js, without a broker.",
   srcDir: "pages",
   outDir: "dist",
   transformHead: (page) => [["link", { rel: "icon", href: `${page.siteData.base}icon.svg`, type: "image/svg+xml" }]],
@@ -14,7 +14,7 @@ export default defineConfig({
   themeConfig: {
     logo: "/icon.svg",
     nav: [
-      { text: "Start", link: "/start" },
+      { text: "Getting started", link: "/start" },
       { text: "Guides", link: "/guides/publish-subscribe" },
       { text: "API", link: "/api/" },
       { text: "Command line", link: "/cli/" },
@@ -23,7 +23,7 @@ export default defineConfig({
     ],
     sidebar: [
       ...sidebarOf(readFileSync(new URL("../../docs/README.md", import.meta.url), "utf8")),
-      { text: "Types", items: [{ text: "All types, from the source", link: "/reference/" }] },
+      { text: "Types", items: [{ text: "Type reference", link: "/reference/" }] },
     ],
     outline: [2, 3],
     search: {

@@ -34,7 +34,7 @@ async function run(line: string, port: number): Promise<void> {
 }
 
 test("the README's lines start a network in a clone, as they stand but for the ports", async () => {
-  const [block] = /(?<=## The original's way\n[^#]*```sh\n)[^`]*/.exec(readFileSync("README.md", "utf8"))!;
+  const [block] = /(?<=## Classic seeds and peers\n[^#]*```sh\n)[^`]*/.exec(readFileSync("README.md", "utf8"))!;
   const config = readFileSync("config.txt", "utf8");
   const shownPort = /(?<!\d)[56]\d{3}(?!\d)/g;
   const shown = [...new Set(`${config}${block}`.match(shownPort))];
