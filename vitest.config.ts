@@ -55,7 +55,7 @@ const computing = [
   ...under("core/hostile-neighbor", "core/overlay", "core/peer.", "core/reconcile"),
   ...under("sim/maps/first-copy", "sim/maps/model", "sim/requests", "sim/scenario-", "sim/shared-maps"),
   ...under("sim/calls/messages", "sim/calls/promises", "sim/calls/work-model", "sim/undialable"),
-  ...under("sim/calls/swarm"),
+  ...under("sim/checker/"),
   ...under("sim/test-network", "wire/classic.fuzz", "wire/native.fuzz"),
 ];
 

@@ -106,6 +106,11 @@ export class Inspection {
     return this.#parts.state.size;
   }
 
+  /** Number of timeouts that the API has set. An idle peer has none. */
+  get alarms(): number {
+    return this.#parts.alarms.size;
+  }
+
   /** Number of sessions that still send, dial or wait for an acknowledgement. An idle peer has none. */
   get activeSessions(): number {
     const sessions = [...this.#parts.sessions.table.all];

@@ -412,7 +412,8 @@ function addressOf(part: number, index: number): Address {
   return joinAddress(`10.${part}.${number >> 8}.${number & 255}`, 5000)!;
 }
 
-function peerIdOf(random: Random): PeerId {
+/** Draws the id of a virtual peer. */
+export function peerIdOf(random: Random): PeerId {
   const words = Array.from({ length: 4 }, () => random.below(0x1_0000_0000).toString(16).padStart(8, "0"));
   return parsePeerId(words.join(""))!;
 }

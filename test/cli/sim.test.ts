@@ -147,6 +147,8 @@ describe("hearsay sim", () => {
       { event: "run", name: "calls 8", violations: [], outcomes: { resolved: expect.any(Number) } },
       { event: "swarm", runs: 1, failed: 0, withCalls: 1 },
     ]);
+    const fieldsOfEveryRun = ["peers", "events", "flooded", "delivered", "duplicates", "coverage", "hash", "lastedMs"];
+    expect(Object.keys(run.events()[0]!)).toEqual(expect.arrayContaining(fieldsOfEveryRun));
     const replay = workshop.run(["sim", "replay", "calls.ndjson", "--json"]);
     expect(await replay.exit()).toBe(0);
     expect(replay.events().map(({ event }) => event)).toContain("settled");

@@ -3,14 +3,18 @@ import { expect } from "vitest";
 import type { Job } from "../../../src/api/calls/question.js";
 import { AnswerError } from "../../../src/api/errors.js";
 import { type Random, seededRandom } from "../../../src/core/random.js";
-import { modelOf, type Script } from "../../../src/sim/calls/script.js";
+import { modelOf } from "../../../src/sim/checker/plan.js";
 import { seededRuns } from "../../seeded.js";
 import { codeOf, pause, peersOf } from "./scene.js";
 
 const dispatchers = [0, 1, 2];
 const workers = [3, 4, 5];
 
-interface TimedScript extends Script {
+interface TimedScript {
+  readonly takesMs: number;
+  readonly attempts: number;
+  readonly throws: number;
+  readonly refuses: boolean;
   readonly atMs: number;
   readonly by: number;
 }
@@ -26,7 +30,7 @@ function scriptsOf(random: Random, hasErrors: boolean): TimedScript[] {
       takesMs: random.below(10) === 0 ? 1_500 : random.below(300),
       attempts: 1 + random.below(3),
       throws: hasErrors && random.below(4) === 0 ? 1 + random.below(3) : 0,
-      isRefused: hasErrors && random.below(10) === 0,
+      refuses: hasErrors && random.below(10) === 0,
     };
   });
 }
@@ -53,7 +57,7 @@ async function play(randomSeed: number, hasErrors: boolean, attempts?: number) {
     state.slots.push(slots);
     const work = async (job: Job) => {
       const id = Number(job.text());
-      const { takesMs, throws, isRefused } = scripts[id]!;
+      const { takesMs, throws, refuses } = scripts[id]!;
       const run = ++runs[id]!;
       look();
       state.waiting.delete(id);
@@ -63,7 +67,7 @@ async function play(randomSeed: number, hasErrors: boolean, attempts?: number) {
       look();
       if (slots.used-- === slots.size) slots.at = world.network.now;
       if (run <= throws) throw new Error("not yet");
-      if (isRefused) throw new AnswerError("refused");
+      if (refuses) throw new AnswerError("refused");
       return job.payload;
     };
     member.peer.work("t", work, { concurrency: slots.size });
@@ -118,7 +122,7 @@ seededRuns("through kills, drains and pauses each job ends as in the model, and 
   expect(runs.filter((count, id) => count < wanted[id]!.runs)).toEqual([]);
   await world.run(5_000);
   for (const by of dispatchers) {
-    const long = `${scripts.findIndex(({ takesMs, isRefused }) => takesMs === 1_500 && !isRefused)}`;
+    const long = `${scripts.findIndex(({ takesMs, refuses }) => takesMs === 1_500 && !refuses)}`;
     const answers = await world.until(
       Promise.all(Array.from({ length: 9 }, () => world.peers[by]!.dispatch("t", long))),
     );

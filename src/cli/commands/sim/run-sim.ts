@@ -3,8 +3,8 @@
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
 import type { PeerTuning } from "../../../core/config.js";
-import { callPlan, isCallRun } from "../../../sim/calls/plan.js";
-import { type CallReport, runCalls } from "../../../sim/calls/run.js";
+import { drawPlan, isCheckerRun } from "../../../sim/checker/draw-plan.js";
+import { type SimulatedReport, simulate } from "../../../sim/checker/virtual-cluster.js";
 import type { ProcessorModel } from "../../../sim/processors/model.js";
 import { randomSeedMax } from "../../../sim/scenario/checks.js";
 import { type ScenarioReport, ScenarioRun } from "../../../sim/scenario/run.js";
@@ -21,7 +21,7 @@ import { takeTerminal } from "../../terminal/departure.js";
 import { type Output, type OutputOptions, writeWhole } from "../../terminal/output.js";
 import { type FaultOptions, faultValues } from "./fault-options.js";
 import { checkMemory } from "./memory.js";
-import { printReport, printViolations, reportFields } from "./report.js";
+import { checkerFields, printReport, printViolations, reportFields } from "./report.js";
 import { rangeChecked, readScenario } from "./scenario-file.js";
 
 /** The options of `hearsay sim`. Times are virtual milliseconds. */
@@ -112,7 +112,7 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
   const left = without.map((name) => ` --without ${name}`).join("");
   for (let number = randomSeed; number < end; number++) {
     if (performance.now() >= endAt) break;
-    const report = isCallRun(number, without)
+    const report = isCheckerRun(number, without)
       ? await runOneOfCalls(number, options, isStopped)
       : await runOne(
           swarmScenario(number, { without }),
@@ -127,14 +127,15 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
     if (!isScenario) withCalls++;
     else if (report.work !== undefined) overloaded++;
     const { violations, hash } = report;
-    const fields = isScenario ? reportFields(report) : { name: `calls ${number}`, randomSeed: number, ...report };
+    const fields = isScenario ? reportFields(report) : checkerFields(report);
     output.event("run", { number, ...fields });
     if (violations.length === 0) continue;
     failed++;
     output.line(`number ${number} (hash ${hash}):`);
     printViolations(report, output, `hearsay sim --swarm 1 --random-seed ${number}${left}`);
     if (options.shrink !== true) continue;
-    if (!isScenario) output.note("a run of calls can't be shrunk: try --without crash, leave or freeze, and --trace");
+    if (!isScenario)
+      output.note(`to shrink this run, use a clone: npm run checker -- --runs 1 --random-seed ${number} --shrink`);
     else if (!(await shrink(report, output, isStopped))) break;
   }
   if (overloaded > 0) output.line(`in ${overloaded} of ${runs} runs, work took processor time`);
@@ -145,17 +146,16 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
   return failed > 0 ? exitFailed : exitFine;
 }
 
-/** Runs the requests and jobs of a number. Returns undefined if the user has stopped the swarm. */
+/** Runs the API checker with this random seed. Returns undefined if the user has stopped the swarm. */
 async function runOneOfCalls(
   number: number,
   options: SimCommandOptions,
   isStopped: () => boolean,
-): Promise<CallReport | undefined> {
+): Promise<SimulatedReport | undefined> {
   const trace = options.trace === undefined ? undefined : new TraceFile(options.trace);
   try {
-    const report = await runCalls(callPlan(number, options.without), (line) => trace?.write(line));
-    // The run is short, and has only microtasks. Signals are handled here.
-    await new Promise((resolve) => setImmediate(resolve));
+    const report = await simulate(drawPlan(number, options.without));
+    for (const line of report.history.lines) trace?.write({ ...line });
     return isStopped() ? undefined : report;
   } finally {
     trace?.close();

@@ -1,0 +1,32 @@
+/** The output that `npm run checker` and `npm run soak` share. */
+import { writeFileSync } from "node:fs";
+import type { Violation } from "../src/sim/checker/checks/violation.js";
+import type { History } from "../src/sim/checker/history.js";
+import type { Plan } from "../src/sim/checker/plan.js";
+
+/** The result of one run. A run that has hung has no lines to show. */
+export interface Outcome {
+  readonly violations: readonly (Omit<Violation, "lines"> & { readonly lines: readonly object[] })[];
+  readonly calls: number;
+  /** The names of the rate limits that it has exhausted. */
+  readonly exhausted: readonly string[];
+}
+
+/** Prints the first violation of each guarantee. */
+export function printViolations(randomSeed: number, violations: Outcome["violations"]): void {
+  for (const guarantee of new Set(violations.map(({ promise }) => promise))) {
+    const { message, lines } = violations.find(({ promise }) => promise === guarantee)!;
+    console.log(`random seed ${randomSeed} violates "${guarantee}": ${message}`);
+    for (const line of lines) console.log(`    ${JSON.stringify(line)}`);
+  }
+}
+
+/** A plan as JSON, with one step per line. */
+export function formatPlan({ steps, ...rest }: Plan): string {
+  return `${JSON.stringify(rest).slice(0, -1)},"steps":[\n${steps.map((step) => `  ${JSON.stringify(step)}`).join(",\n")}\n]}`;
+}
+
+/** Writes a history as a trace file. */
+export function writeHistory(path: string, { lines }: History): void {
+  writeFileSync(path, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
+}

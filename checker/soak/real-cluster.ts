@@ -1,0 +1,162 @@
+/** Real processes on loopback as a back end of the checker. */
+import { type ChildProcess, fork } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Cluster } from "../../src/sim/checker/cluster.js";
+import { History } from "../../src/sim/checker/history.js";
+import type { Command } from "../../src/sim/checker/host.js";
+import type { Entry } from "../../src/sim/checker/lines.js";
+import { keepsAddress, type Outage, type Plan, type Step } from "../../src/sim/checker/plan.js";
+import { type CheckReport, runPlan } from "../../src/sim/checker/run.js";
+import { freePorts } from "../../test/support/ports.js";
+import { HistoryFile, monotonicMs } from "./history-file.js";
+import type { ProcessSettings } from "./process.js";
+
+const host = "127.0.0.1";
+
+/** What the processes run. */
+export interface Programs {
+  /** The bundle of `process.ts`, in a project that has the package installed. */
+  readonly script: string;
+  /** Every second process runs one of these. */
+  readonly releases: readonly { readonly version: string; readonly library: string }[];
+}
+
+/** Runs a plan in real processes, with a secret. Loopback has no faults, so a machine that is cut off is frozen instead. */
+export async function runInProcesses(plan: Plan, programs: Programs): Promise<CheckReport> {
+  const onLoopback = (step: Step): Step[] => {
+    if (!("forMs" in step)) return [step];
+    const { atMs, slot, forMs } = step;
+    return ["freeze", "suspend", "partition"].includes(step.do) ? [{ atMs, slot, do: "freeze", forMs }] : [];
+  };
+  const slots = plan.slots.map((slot) => ({ ...slot, isBehindNat: false }));
+  const ports = await freePorts(slots.length + plan.seeds);
+  const cluster = new RealCluster({ ...plan, slots, steps: plan.steps.flatMap(onLoopback) }, programs, ports);
+  // A stopped process would not notice that its parent has gone.
+  process.on("exit", cluster.close);
+  try {
+    await cluster.startSeeds();
+    return await runPlan(cluster);
+  } finally {
+    process.off("exit", cluster.close);
+    cluster.close();
+  }
+}
+
+class RealCluster implements Cluster {
+  readonly history: History;
+  readonly #programs: Programs;
+  /** One for each slot, then one for each seed. */
+  readonly #addresses: readonly string[];
+  readonly #folder: string;
+  readonly #file: HistoryFile;
+  readonly #startedAt = monotonicMs();
+  readonly #shared = { network: `soak-${randomBytes(6).toString("hex")}`, secret: randomBytes(24).toString("hex") };
+  readonly #peers: ChildProcess[] = [];
+  #seeds: ChildProcess[] = [];
+
+  constructor(plan: Plan, programs: Programs, ports: readonly number[]) {
+    this.history = new History(plan);
+    this.#programs = programs;
+    this.#addresses = ports.map((port) => `${host}:${port}`);
+    this.#folder = mkdtempSync(join(dirname(programs.script), "run-"));
+    this.#file = new HistoryFile(join(this.#folder, "history"), this.#startedAt);
+  }
+
+  get now(): number {
+    return monotonicMs() - this.#startedAt;
+  }
+
+  async startSeeds(): Promise<void> {
+    const addresses = this.#addresses.slice(this.history.plan.slots.length);
+    this.#seeds = addresses.map((address) =>
+      this.#fork(0, { library: "hearsay", seed: { ...this.#shared, listen: listenOn(address) } }),
+    );
+    await Promise.all(this.#seeds.map((seed) => Promise.race([once(seed, "message"), once(seed, "close")])));
+  }
+
+  record(process: number, entry: Entry): void {
+    this.#file.append(process, entry);
+    this.#read();
+  }
+
+  spawn(slot: number): void {
+    const { plan } = this.history;
+    const { concurrency, keepsIdentity } = plan.slots[slot]!;
+    const { releases } = this.#programs;
+    const number = this.#peers.length + 1;
+    const release = number % 2 === 0 ? releases[(number / 2 + plan.randomSeed) % releases.length] : undefined;
+    const peer = {
+      ...this.#shared,
+      listen: keepsAddress(plan, slot) ? listenOn(this.#addresses[slot]!) : { host },
+      peers: this.#addresses.slice(0, plan.contacts),
+      seeds: this.#addresses.slice(plan.slots.length),
+      tags: { slot: `${slot}` },
+      ...(keepsIdentity && { identity: join(this.#folder, `identity-${slot}.pem`) }),
+    };
+    const [library, history] = [release?.library ?? "hearsay", join(this.#folder, "history")];
+    this.record(number, { event: "spawned", slot, release: release?.version });
+    this.#peers.push(this.#fork(number, { library, peer, number, concurrency, history, startedAt: this.#startedAt }));
+  }
+
+  tell(process: number, command: Command): void {
+    // It fails if the process has just ended, which is recorded elsewhere.
+    this.#peers[process - 1]!.send(command, () => {});
+  }
+
+  kill(process: number): void {
+    this.#peers[process - 1]!.kill("SIGKILL");
+  }
+
+  setOutages(outages: readonly Outage[]): void {
+    for (const { number, spawned } of this.history.processes) {
+      this.#peers[number - 1]!.kill(outages.some(({ slot }) => slot === spawned.slot) ? "SIGSTOP" : "SIGCONT");
+    }
+  }
+
+  async advance(forMs: number): Promise<void> {
+    await sleep(forMs);
+    this.#read();
+  }
+
+  readonly close = (): void => {
+    for (const child of [...this.#peers, ...this.#seeds]) child.removeAllListeners("close").kill("SIGKILL");
+    this.#file.close();
+  };
+
+  #read(): void {
+    for (const line of this.#file.read()) this.history.add(line);
+  }
+
+  /** @param number - 0 for a seed */
+  #fork(number: number, settings: ProcessSettings): ChildProcess {
+    const child = fork(this.#programs.script, [JSON.stringify(settings)], {
+      execArgv: [],
+      env: {},
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
+    let errors = "";
+    child.stderr!.on("data", (text) => {
+      errors = (errors + text).slice(-2_000);
+    });
+    child.on("close", (code, signal) => {
+      this.#read();
+      const { killed, closed } = this.history.processes[number - 1] ?? {};
+      const isExpected = (killed && signal === "SIGKILL") || (closed && code === 0);
+      this.record(
+        number,
+        isExpected
+          ? { event: "exited" }
+          : { event: "failure", text: `a process ended with ${signal ?? code}: ${errors}` },
+      );
+    });
+    return child;
+  }
+}
+
+function listenOn(address: string): { host: string; port: number } {
+  return { host, port: Number(address.split(":")[1]) };
+}

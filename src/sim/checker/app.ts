@@ -1,0 +1,180 @@
+/** The application that each process of the checker runs, on both back ends. It uses only the public API. */
+import type { Peer } from "../../api/peer.js";
+import type { ReceivedMessage } from "../../api/received-message.js";
+import { Client } from "./client.js";
+import { type Command, type Host, labelOf, nameOf, rejectionOf } from "./host.js";
+import type { ProcessName, Reader, Snapshot } from "./lines.js";
+import { encode, type Label, type Labelled } from "./payloads.js";
+
+/** Receives in every way, and follows the script that each payload carries. */
+export class App {
+  readonly #peer: Peer;
+  readonly #host: Host;
+  readonly #concurrency: number;
+  readonly #client: Client;
+  readonly #subscriber: Promise<void>;
+  readonly #presence = new Map<string, string>();
+  #stopWorker: (() => void) | undefined;
+  #runs = 0;
+  #reloads = 0;
+
+  /** Call it when the peer has joined. With a concurrency of 0 it neither works nor answers. */
+  constructor(peer: Peer, host: Host, concurrency: number) {
+    this.#peer = peer;
+    this.#host = host;
+    this.#concurrency = concurrency;
+    this.#client = new Client(peer, host, () => this.#reload());
+    host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
+    for (const event of ["join", "alive", "dead", "leave"] as const) {
+      peer.on(event, (told) => host.record({ event, subject: nameOf(told.peer) }));
+    }
+    peer.on("gap", ({ origin: id, epoch, first, last, count }) => {
+      host.record({ event: "gap", subject: nameOf({ id, epoch }), first, last, count });
+    });
+    this.#subscriber = this.#subscribe();
+    void this.#watchPresence();
+    this.#listen();
+    if (concurrency > 0) peer.answer("question", (question) => this.#answer(question));
+    this.#startWorker();
+  }
+
+  execute(command: Command): void {
+    if (command.do === "calls") void this.#client.run(command.stages);
+    else if (command.do === "report") this.#host.record({ event: "state", ...this.#snapshot() });
+    else void this.#shutDown(command.do);
+  }
+
+  async #shutDown(how: "drain" | "close"): Promise<void> {
+    this.#client.isStopped = true;
+    const outcome = await this.#peer[how]().then(() => ({ code: "resolved" }), rejectionOf);
+    this.#host.record({ event: "closed", ...outcome });
+    await this.#subscriber;
+    this.#host.exit();
+  }
+
+  #listen(): void {
+    const handle = (message: ReceivedMessage): unknown => {
+      const label = labelOf(this.#host, message);
+      if (label.waitMs) return this.#handle("listener", message, label);
+      // Slices treat a handler that returns no promise differently.
+      const run = this.#begin("listener", label);
+      this.#host.compute(label.computeMs ?? 0);
+      return void this.#finish(run, label, 1);
+    };
+    // The script's errors are expected, and are in the history already.
+    const listening = this.#peer.listen("message/*", handle, { onError() {} });
+    listening.ready().then(
+      () => this.#host.record({ event: "ready", members: this.#members() }),
+      (error) => this.#client.isStopped || this.#host.record({ event: "failure", text: `ready() failed: ${error}` }),
+    );
+  }
+
+  async #subscribe(): Promise<void> {
+    for await (const message of this.#peer.subscribe("message/*", { bufferMaxBytes: Number.POSITIVE_INFINITY })) {
+      const label = labelOf(this.#host, message);
+      this.#begin("subscriber", label);
+      if (label.waitMs) await this.#host.sleep(1);
+    }
+  }
+
+  async #watchPresence(): Promise<void> {
+    const room = this.#peer.presence("room");
+    for (const entry of room.list()) this.#presence.set(`${entry.peer.id} ${entry.key}`, labelOf(this.#host, entry).id);
+    for await (const { key, value, before } of room.changes()) {
+      if (before !== undefined) this.#presence.delete(`${before.peer.id} ${key}`);
+      if (value === undefined) continue;
+      const label = labelOf(this.#host, value);
+      this.#presence.set(`${value.peer.id} ${key}`, label.id);
+      this.#begin("changes", label);
+    }
+  }
+
+  async #reload(): Promise<void> {
+    this.#startWorker();
+    const stop = this.#peer.listen(`temporary/${++this.#reloads}`, () => {});
+    await stop.ready().finally(stop);
+  }
+
+  #startWorker(): void {
+    const concurrency = this.#concurrency;
+    if (concurrency === 0) return;
+    this.#stopWorker?.();
+    this.#stopWorker = this.#peer.work(
+      "job",
+      (job) => this.#handle("worker", job, labelOf(this.#host, job), job.attempt),
+      { concurrency },
+    );
+  }
+
+  #answer(question: ReceivedMessage): Promise<Labelled> | AsyncIterable<Labelled> {
+    const label = labelOf(this.#host, question);
+    return label.isStream ? this.#stream(label) : this.#handle("responder", question, label);
+  }
+
+  async *#stream(label: Label): AsyncGenerator<Labelled> {
+    const run = this.#begin("responder", label);
+    let isCancelled = true;
+    try {
+      this.#host.compute(label.computeMs ?? 0);
+      if (label.waitMs) await this.#host.sleep(label.waitMs);
+      for (let piece = 0; piece !== label.pieces; piece++) yield encode({ id: run, piece }, label.resultBytes);
+      isCancelled = false;
+      this.#finish(run, label, 1);
+    } finally {
+      if (isCancelled) this.#host.record({ event: "returned", run });
+    }
+  }
+
+  async #handle(reader: Reader, { origin, epoch }: ReceivedMessage, label: Label, attempt = 1): Promise<Labelled> {
+    const run = this.#begin(reader, label);
+    this.#host.compute(label.computeMs ?? 0);
+    if (label.waitMs) await this.#host.sleep(label.waitMs);
+    if (label.sendsFirst)
+      await this.#client.call({ kind: "send", times: label.sendsFirst, computeMs: 8 }, { id: origin, epoch });
+    if (!label.crashes) return this.#finish(run, label, attempt);
+    this.#host.record({ event: "ending", how: reader === "worker" ? "poison" : "crash" });
+    this.#host.kill();
+    return new Promise(() => {});
+  }
+
+  /** @returns the id of the handler run */
+  #begin(reader: Reader, { id }: Label): string {
+    const run = `${this.#host.number}/${++this.#runs}`;
+    this.#host.record({ event: "began", call: id, run, reader });
+    return run;
+  }
+
+  #finish(run: string, { throws = 0, refuses, resultBytes }: Label, attempt: number): Labelled {
+    this.#host.record({ event: attempt <= throws || refuses ? "threw" : "returned", run });
+    if (attempt <= throws) throw new Error("scripted error");
+    if (refuses) throw new this.#host.AnswerError("refused");
+    return encode({ id: run }, resultBytes);
+  }
+
+  #members(): ProcessName[] {
+    return this.#peer.peers({ where: { status: ["alive", "suspect"] } }).map(nameOf);
+  }
+
+  #snapshot(): Snapshot {
+    const peer = this.#peer;
+    const idOf = (value: Labelled): string => labelOf(this.#host, value).id;
+    const owner = peer.owner("leader");
+    return {
+      members: this.#members(),
+      owner: owner && nameOf(owner),
+      latest: Object.fromEntries(
+        peer
+          .latest("settings")
+          .entries()
+          .map((value) => [value.key, idOf(value)]),
+      ),
+      presence: peer.presence("room").list().map(idOf),
+      presenceByChanges: [...this.#presence.values()],
+      inUse: {
+        calls: peer.ownTopics().reduce((sum, { running, waitingJobs }) => sum + running + waitingJobs, 0),
+        suspicions: peer.peers({ where: { status: "suspect" } }).length,
+        ...this.#host.inUse(),
+      },
+    };
+  }
+}

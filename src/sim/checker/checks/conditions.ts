@@ -1,0 +1,84 @@
+/** The conditions under which guarantees apply: which faults were in effect, and what a process knew. */
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+
+/** All peers must have noticed a kill after this time. It is several times what a frozen process takes. */
+export const detectionMs = 10_000;
+/** Gossip has reached all connected peers after this time. */
+export const gossipMs = 3_000;
+
+/**
+ * Whether an outage may have had an effect between two times. Retransmissions and redials back off exponentially, so
+ * recovery takes up to as long again as the series of outages before it.
+ */
+export function hadOutage({ outages }: History, fromMs: number, toMs: number): boolean {
+  let [startMs, endMs] = [0, Number.NEGATIVE_INFINITY];
+  for (const { at, outage } of outages) {
+    if (at > toMs) break;
+    if (at > endMs) startMs = at;
+    const healedMs = at + outage.forMs;
+    endMs = Math.max(endMs, healedMs + (healedMs - startMs) + detectionMs);
+  }
+  return fromMs <= endMs;
+}
+
+/** Whether a process that matches has ended, or was ending, in this time or so shortly before that others may not know. */
+export function hadEnding(
+  { processes }: History,
+  fromMs: number,
+  toMs: number,
+  matches: (process: ProcessRecord) => boolean = () => true,
+): boolean {
+  return processes.some((process) => {
+    const { ending, exited } = process;
+    return (
+      ending !== undefined && ending.at <= toMs && (exited?.at ?? toMs) + detectionMs >= fromMs && matches(process)
+    );
+  });
+}
+
+/** Whether running processes may have been unable to reach each other. Those behind a NAT depend on a relay. */
+export function wasDisconnected(history: History, fromMs: number, toMs: number): boolean {
+  if (hadOutage(history, fromMs, toMs)) return true;
+  const { plan, processes } = history;
+  if (!plan.slots.some(({ isBehindNat }) => isBehindNat)) return false;
+  return (
+    !processes.some(
+      ({ slot, spawned, ending }) =>
+        !slot.isBehindNat && spawned.at + detectionMs <= fromMs && (ending?.at ?? Number.POSITIVE_INFINITY) > toMs,
+    ) || hadEnding(history, fromMs, toMs, ({ slot }) => !slot.isBehindNat)
+  );
+}
+
+/** Whether a process has ended in any other way than a successful `drain`. */
+export function endedAbruptly({ ending, killed, closed }: ProcessRecord): boolean {
+  return ending !== undefined && (killed !== undefined || ending.how !== "drain" || closed?.code !== "resolved");
+}
+
+/** Since when the observer had listed the subject as a member, at this line. Undefined if it did not. */
+export function listedSince(observer: ProcessRecord, subject: ProcessRecord, line: LineOf): number | undefined {
+  const { started } = subject;
+  if (observer === subject || started === undefined) return started?.at;
+  const told = observer.memberEvents.findLast((one) => one.subject === started.name && isBefore(one, line));
+  return told?.event === "join" || told?.event === "alive" ? Math.max(told.at, started.at) : undefined;
+}
+
+/** The processes that an observer had known well at one line, and that were still running at another. */
+export function steadyMembers(history: History, observer: ProcessRecord, from: LineOf, to: LineOf): ProcessRecord[] {
+  return history.processes.filter(
+    (one) => (listedSince(observer, one, from) ?? from.at) + gossipMs <= from.at && isBefore(to, one.ending),
+  );
+}
+
+/** How long the handlers of these processes computed between two times. Everything else waits behind them. */
+export function computedMs(processes: readonly ProcessRecord[], fromMs: number, toMs: number): number {
+  const runs = processes.flatMap(({ runs }) => runs.filter(({ began }) => began.at >= fromMs && began.at <= toMs));
+  return runs.reduce(
+    (sum, { began, call }) => sum + (began.reader === "subscriber" ? 0 : (call.plan.computeMs ?? 0)),
+    0,
+  );
+}
+
+/** Whether all of these processes run today's code. An earlier release can't keep a guarantee that was added later. */
+export function areCurrent(...processes: readonly ProcessRecord[]): boolean {
+  return processes.every(({ spawned }) => spawned.release === undefined);
+}

@@ -1,0 +1,125 @@
+/** Checks of messages: order, acknowledgements and losses. */
+import {
+  type CallRecord,
+  type HandlerRun,
+  type History,
+  isBefore,
+  type LineOf,
+  type ProcessRecord,
+} from "../history.js";
+import type { Reader } from "../lines.js";
+import { isKind, messageKinds } from "../plan.js";
+import { areCurrent } from "./conditions.js";
+import { type Violation, violation } from "./violation.js";
+
+const readers: readonly Reader[] = ["listener", "subscriber"];
+
+function runAt(call: CallRecord, process: ProcessRecord, reader: Reader): HandlerRun | undefined {
+  return call.runs.find((run) => run.process === process && run.began.reader === reader);
+}
+
+function isConfirmedSend({ plan, settled }: CallRecord): boolean {
+  return isKind(plan, "send", "enqueue-to") && settled?.code === "resolved";
+}
+
+/** Each reader gets the messages that one process sent in one way at most once, and in the order of the calls. */
+export function* onceInOrder({ processes }: History): Iterable<Violation> {
+  for (const { runs, number } of processes) {
+    const latest = new Map<string, HandlerRun>();
+    for (const run of runs.filter(({ call }) => isKind(call.plan, ...messageKinds))) {
+      const { call, began } = run;
+      const channel = `${call.caller.number} ${call.plan.kind} ${began.reader}`;
+      const before = latest.get(channel);
+      latest.set(channel, run);
+      if (before === undefined || isBefore(before.call.called, call.called)) continue;
+      yield violation(
+        "once, in order",
+        `peer ${number} got ${call.name} after ${before.call.name}`,
+        before.began,
+        began,
+      );
+    }
+  }
+}
+
+/**
+ * An application can't see when a frame arrives, but an acknowledged message has arrived. So whatever its sender does
+ * afterwards must reach the receiver's code after that message.
+ */
+export function* arrivalOrder(history: History): Iterable<Violation> {
+  for (const send of [...history.calls.values()].filter(isConfirmedSend)) {
+    const run = send.runs.find(({ began }) => began.reader === "listener");
+    if (run === undefined || run.process === send.caller || !areCurrent(run.process)) continue;
+    for (const line of history.lines.slice(send.settled!.index, run.began.index)) {
+      const cause = line.peer === run.process.number ? causeOf(history, line) : undefined;
+      if (cause?.peer !== send.caller.number || !isBefore(send.settled, cause)) continue;
+      yield violation("arrival order", `at peer ${line.peer}, a later frame overtook ${send.name}`, line, run.began);
+      break;
+    }
+  }
+}
+
+/** The line of another process that has caused this one. */
+function causeOf({ calls, runs, byName }: History, line: LineOf): LineOf | undefined {
+  if (line.event === "began") return line.reader === "subscriber" ? undefined : calls.get(line.call)?.called;
+  if (line.event === "leave") return byName.get(line.subject)?.closed;
+  if (line.event !== "settled" || line.pieces !== undefined) return undefined;
+  return runs.get(line.runs?.at(-1) ?? "")?.ended;
+}
+
+/** A confirmed direct message reaches its receiver's readers, unless that process is killed. */
+export function* acknowledgedMeansDelivered({ calls, byName, processes }: History): Iterable<Violation> {
+  for (const send of [...calls.values()].filter(isConfirmedSend)) {
+    const named = byName.get(send.called.to);
+    if (named === undefined) continue;
+    // A message is addressed to an id, which the successors of a process may share.
+    const heirs = processes.filter(
+      (one) => named.slot.keepsIdentity && one.slot === named.slot && one.number > named.number,
+    );
+    const receivers = [named, ...heirs.filter(({ spawned }) => isBefore(spawned, send.settled))];
+    if (receivers.some(({ killed, started }) => killed || !isBefore(started, send.called)) || !areCurrent(...receivers))
+      continue;
+    const reader = readers.find((one) => !receivers.some((receiver) => runAt(send, receiver, one)));
+    if (reader === undefined) continue;
+    const message = `${send.name} was confirmed, but never reached the ${reader} of peer ${named.number}`;
+    yield violation("acknowledged means delivered", message, send.called, send.settled!);
+  }
+}
+
+/** A published message reaches each surviving reader, or that reader gets a `gap`. */
+export function* noSilentLoss({ calls, survivors }: History): Iterable<Violation> {
+  for (const call of calls.values()) {
+    const { caller, called, settled } = call;
+    if (settled?.code !== "resolved" || !isKind(call.plan, "publish", "live", "enqueue")) continue;
+    // `enqueue` does not tell the sequence number.
+    const { seq } = settled;
+    const covers = ({ subject, first, last, count }: LineOf<"gap">): boolean =>
+      subject === caller.started!.name && (count === 0 || seq === undefined || (first <= seq && seq <= last));
+    for (const process of survivors) {
+      const isOwed = call.plan.kind === "live" ? owesLive : owesRetained;
+      const reader = readers.find((one) => !runAt(call, process, one) && isOwed(call, process, one));
+      if (reader === undefined || process.gaps.some(covers)) continue;
+      yield violation(
+        "no silent loss",
+        `the ${reader} of peer ${process.number} got neither ${call.name} nor a gap`,
+        called,
+        settled,
+      );
+    }
+  }
+}
+
+/** A retained message needs a surviving witness. Only the subscriber asks for a replay of earlier ones. */
+function owesRetained(call: CallRecord, process: ProcessRecord, reader: Reader): boolean {
+  if (reader === "listener" && !isBefore(process.started, call.called)) return false;
+  return call.caller.ending === undefined || call.runs.some((run) => run.process.ending === undefined);
+}
+
+/** The publisher of a live message must know of the reader, and must reach it again. */
+function owesLive({ caller, called }: CallRecord, process: ProcessRecord): boolean {
+  if (!isBefore(process.ready, called) || !called.known!.includes(process.started!.name)) return false;
+  if (!areCurrent(caller, process)) return false;
+  const isLater = ({ call }: HandlerRun): boolean =>
+    call.caller === caller && call.plan.kind === "live" && isBefore(called, call.called);
+  return caller.ending === undefined || process.runs.some(isLater);
+}

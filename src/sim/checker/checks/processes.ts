@@ -1,0 +1,66 @@
+/** Checks of the process around a peer: it keeps running, shuts down cleanly, and leaks nothing. */
+import { type HandlerRun, type History, isBefore } from "../history.js";
+import { isKind } from "../plan.js";
+import { areCurrent, hadEnding, wasDisconnected } from "./conditions.js";
+import { type Violation, violation } from "./violation.js";
+
+function isHandler({ began }: HandlerRun): boolean {
+  return began.reader !== "subscriber" && began.reader !== "changes";
+}
+
+/** What applications and back ends have seen directly: endless loops, uncaught errors and damaged payloads. */
+export function* recordedFailures({ failures, processes }: History): Iterable<Violation> {
+  for (const line of failures) {
+    const guarantee = line.event === "damage" ? "intact" : "host keeps running";
+    yield violation(guarantee, line.text, processes[line.peer - 1]?.spawned ?? line, line);
+  }
+}
+
+/** A `drain` that resolves has finished all handlers, requests and jobs. One that times out had a reason. */
+export function* gracefulShutdown(history: History): Iterable<Violation> {
+  for (const { number, ending, closed, runs, calls } of history.processes.filter((one) => areCurrent(one))) {
+    if (ending?.how !== "drain" || closed === undefined) continue;
+    // The manual says that `drain` does not wait for `ask`.
+    const running = runs.find((run) => isHandler(run) && run.call.plan.kind !== "ask" && isBefore(closed, run.ended));
+    const failed = calls.find(
+      ({ plan, settled }) => isKind(plan, "request", "job") && (settled?.code ?? "closed") === "closed",
+    );
+    const unfinished = running?.call ?? failed;
+    if (closed.code === "resolved") {
+      if (unfinished)
+        yield violation(
+          "graceful shutdown",
+          `peer ${number} drained before the end of ${unfinished.name}`,
+          unfinished.called,
+          closed,
+        );
+      continue;
+    }
+    const isLate = (line: { readonly at: number } | undefined): boolean =>
+      (line?.at ?? closed.at) > (ending.at + closed.at) / 2;
+    const hadWork =
+      runs.some((run) => isHandler(run) && isLate(run.ended)) || calls.some(({ settled }) => isLate(settled));
+    const hadKill = hadEnding(history, ending.at, closed.at, ({ killed }) => killed !== undefined);
+    if (hadWork || hadKill || wasDisconnected(history, ending.at, closed.at)) continue;
+    yield violation("graceful shutdown", `the drain of peer ${number} failed without a cause`, ending, closed);
+  }
+}
+
+/** No handler, stream, session, connection or timer outlives its purpose, and nothing keeps a closed peer's process running. */
+export function* nothingLeftOver({ processes, last }: History): Iterable<Violation> {
+  for (const { number, runs, state, spawned, closed } of processes.filter((one) => !one.exited && areCurrent(one))) {
+    if (closed !== undefined)
+      yield violation("nothing left over", `peer ${number} is closed, but does not exit`, closed, last);
+    for (const { call, began } of runs.filter((run) => isHandler(run) && run.ended === undefined)) {
+      yield violation(
+        "nothing left over",
+        `the handler of ${call.name} still runs at peer ${number}`,
+        began,
+        call.settled ?? last,
+      );
+    }
+    for (const [name, count] of Object.entries(state?.inUse ?? {})) {
+      if (count > 0) yield violation("nothing left over", `peer ${number} still has ${count} ${name}`, spawned, state!);
+    }
+  }
+}

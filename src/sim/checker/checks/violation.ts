@@ -1,0 +1,43 @@
+/** What a check reports. */
+import type { History, LineOf } from "../history.js";
+
+/** The guarantees that the checker knows. `docs/checker.md` explains each. */
+export const guarantees = [
+  "host keeps running",
+  "intact",
+  "once, in order",
+  "arrival order",
+  "acknowledged means delivered",
+  "no silent loss",
+  "at most once",
+  "result or stated error",
+  "first result counts",
+  "poison fails alone",
+  "bounded concurrency",
+  "no idle worker",
+  "graceful shutdown",
+  "alive means alive",
+  "failures are noticed",
+  "calls settle",
+  "maps converge",
+  "calm again",
+  "nothing left over",
+] as const;
+
+/** One of the {@link guarantees}. */
+export type Guarantee = (typeof guarantees)[number];
+
+/** A violated guarantee, with two lines of the history that show it. The fields are those of a scenario's violation. */
+export interface Violation {
+  readonly promise: Guarantee;
+  readonly message: string;
+  readonly lines: readonly [LineOf, LineOf];
+}
+
+/** Lists the violations in a history. */
+export type Check = (history: History) => Iterable<Violation>;
+
+/** Makes a {@link Violation}. */
+export function violation(promise: Guarantee, message: string, one: LineOf, other: LineOf): Violation {
+  return { promise, message, lines: [one, other] };
+}

@@ -1,0 +1,36 @@
+/** Generates a plan from a random seed. Each plan leaves some features out: swarm testing (Groce et al., ISSTA 2012). */
+import { Dice } from "./dice.js";
+import { drawFaults } from "./draw-faults.js";
+import { drawWorkload } from "./draw-workload.js";
+import type { Plan, Slot, Step } from "./plan.js";
+
+/** Whether `hearsay sim --swarm` gives this random seed to the checker. */
+export function isCheckerRun(randomSeed: number, without: readonly string[] = []): boolean {
+  return randomSeed % 8 === 0 && !without.includes("calls");
+}
+
+/** @param without - faults to remove, by their names in a scenario. `crash` includes handlers that crash */
+export function drawPlan(randomSeed: number, without: readonly string[] = []): Plan {
+  const dice = new Dice(randomSeed * 523 + 17);
+  // Some rules of the core apply only above 13 peers.
+  const count = dice.oneIn(40) ? dice.between(14, 20) : dice.pick([1, 2, 2, 2, 2, 3, 3, 3, 4, 4, 5, 7]);
+  const seeds = dice.oneIn(2) ? 0 : dice.pick([1, 1, 3]);
+  const contacts = seeds > 0 ? 0 : Math.min(count, dice.pick([1, 3]));
+  const hasNat = dice.oneIn(5);
+  const slots = Array.from(
+    { length: count },
+    (_none, slot): Slot => ({
+      concurrency: slot < count - 1 && dice.oneIn(3) ? 0 : dice.pick([1, 1, 2, 4]),
+      startMs: dice.between(0, dice.oneIn(8) ? 20_000 : 500),
+      ...(dice.oneIn(3) && { changesAddress: true }),
+      ...(dice.oneIn(4) && { keepsIdentity: true }),
+      ...(hasNat && slot >= Math.max(1, contacts) && dice.oneIn(2) && { isBehindNat: true }),
+    }),
+  );
+  const latencyMaxMs = dice.pick([1, 1, 2, 2, 5, 10, 40, 150]);
+  const faults = drawFaults(dice, count);
+  const workload = drawWorkload(dice, count, faults, !without.includes("crash"));
+  const isWanted = (step: Step): boolean => !without.includes(["drain", "close"].includes(step.do) ? "leave" : step.do);
+  const steps = [...workload, ...faults.filter(isWanted)].sort((one, other) => one.atMs - other.atMs);
+  return { randomSeed, latencyMaxMs, seeds, contacts, slots, steps };
+}

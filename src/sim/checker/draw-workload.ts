@@ -1,0 +1,150 @@
+/** Generates calls of all kinds, in bursts and sequences. */
+import type { Dice } from "./dice.js";
+import { type Call, type CallKind, messageKinds, questionKinds, type Script, type Step, writeKinds } from "./plan.js";
+
+const payloadMaxBytes = 1_048_576;
+
+/** Half of the steps are placed close to a fault, where races happen. */
+export function drawWorkload(dice: Dice, slots: number, faults: readonly Step[], mayCrash: boolean): Step[] {
+  const calls = new CallGenerator(dice, slots, mayCrash);
+  const edges = faults.flatMap((fault) => [fault.atMs, fault.atMs + ("forMs" in fault ? fault.forMs : 0)]);
+  const endMs = Math.max(10_000, ...edges) + 3_000;
+  const group = (): Step[] => {
+    const spreadMs = dice.pick([10, 200, 2_000]);
+    const isAtFault = edges.length > 0 && dice.oneIn(2);
+    const startMs = isAtFault ? dice.pick(edges) + dice.between(-spreadMs, spreadMs) : dice.between(0, endMs);
+    const slot = dice.between(0, slots - 1);
+    const stages = dice.repeat(1, 2, () => dice.repeat(1, 2, () => calls.next()));
+    // The same calls again, while the first ones are still in transit.
+    const everyMs = dice.between(1, dice.pick([20, 300]));
+    return dice.repeat(1, dice.pick([1, 1, 4]), (index) => ({
+      atMs: startMs + index * everyMs,
+      slot,
+      do: "calls",
+      stages,
+    }));
+  };
+  // Steady traffic that runs through a fault, to or from the affected process.
+  const flow = (): Step[] => {
+    const { atMs, slot: affected } = faults.length > 0 ? dice.pick(faults) : { atMs: dice.between(0, endMs), slot: 0 };
+    const slot = dice.between(0, slots - 1);
+    const call = calls.next(dice.pick(["send", "send", "live", "publish", "request", "stream", "job", "reload"]));
+    const isHeavy = (call.bytes ?? 0) + (call.resultBytes ?? 0) > 100_000 || (call.waitMs ?? 0) > 2_000 || call.crashes;
+    const [count, everyMs] = [isHeavy ? 3 : dice.between(8, 30), dice.pick([2, 20, 100, 500])];
+    const stages = [[{ ...call, times: 1, ...("to" in call && slot !== affected && { to: affected }) }]];
+    const startMs = Math.max(0, atMs - everyMs * dice.between(1, count));
+    return dice.repeat(count, count, (index) => ({ atMs: startMs + index * everyMs, slot, do: "calls", stages }));
+  };
+  return [...dice.repeat(12, 30, group), ...dice.repeat(2, 6, flow)].flat();
+}
+
+class CallGenerator {
+  readonly #dice: Dice;
+  readonly #slots: number;
+  readonly #kinds: readonly CallKind[];
+  readonly #has: Readonly<Record<"large" | "compute" | "throw" | "crash" | "timeout", boolean>>;
+
+  constructor(dice: Dice, slots: number, mayCrash: boolean) {
+    this.#dice = dice;
+    this.#slots = slots;
+    // Each run stresses a few kinds.
+    const weighted = [...messageKinds, ...questionKinds].flatMap((kind) =>
+      dice.repeat(1, dice.pick([2, 2, 12]), () => kind),
+    );
+    this.#kinds = [...weighted, ...writeKinds, "poll", "reload"];
+    this.#has = {
+      large: dice.oneIn(2),
+      compute: !dice.oneIn(4),
+      throw: dice.oneIn(2),
+      crash: dice.oneIn(6) && mayCrash,
+      timeout: dice.oneIn(3),
+    };
+  }
+
+  next(kind: CallKind = this.#dice.pick(this.#kinds)): Call {
+    const dice = this.#dice;
+    switch (kind) {
+      case "poll":
+        return { kind, waitMs: dice.pick([20, 20, 1_500]) };
+      case "reload":
+        return { kind };
+      case "set":
+      case "delete":
+      case "track":
+      case "untrack":
+        return { kind, key: this.#key(), bytes: dice.pick([1, 1, 16_384]) };
+      case "request":
+      case "ask":
+      case "job":
+      case "stream":
+        return this.#question(kind);
+      default:
+        return this.#message(kind);
+    }
+  }
+
+  #message(kind: CallKind): Call {
+    const dice = this.#dice;
+    const bytes = this.#bytes();
+    const times = bytes <= 1_000 && dice.oneIn(4) ? dice.between(2, 30) : 1;
+    return {
+      kind,
+      bytes,
+      times,
+      ...this.#script(),
+      ...(kind === "send" || kind === "enqueue-to"
+        ? { to: dice.between(0, this.#slots - 1) }
+        : { allowAlone: !dice.oneIn(3) }),
+      ...(bytes === payloadMaxBytes && dice.oneIn(3) && { inParts: true }),
+    };
+  }
+
+  #question(kind: CallKind): Call {
+    const dice = this.#dice;
+    const [bytes, resultBytes] = [this.#bytes(), this.#bytes()];
+    const isSmall = bytes + resultBytes <= 2_000;
+    const call: Call = {
+      kind,
+      bytes,
+      resultBytes,
+      ...this.#script(),
+      ...(this.#has.throw && dice.oneIn(12) && { refuses: true }),
+      ...(this.#has.timeout && dice.oneIn(5) && { timeoutMs: dice.pick([5, 100, 1_000]) }),
+    };
+    if (kind === "stream") {
+      const length = dice.between(1, isSmall ? 30 : 3);
+      return { ...call, readMs: dice.pick([0, 20, 500]), ...(dice.oneIn(2) ? { pieces: length } : { reads: length }) };
+    }
+    const isLong = kind === "job" && dice.oneIn(12);
+    const crashes = kind !== "ask" && this.#has.crash && dice.oneIn(12);
+    return {
+      ...call,
+      ...(isLong && { waitMs: dice.pick([7_000, 7_000, 30_000]), throws: 0 }),
+      ...(crashes && { crashes }),
+      ...(isSmall && !isLong && !crashes && dice.oneIn(5) && { times: dice.between(2, 10) }),
+      ...(dice.oneIn(8) && { sendsFirst: dice.between(1, 6) }),
+      ...(kind === "job" && { attempts: dice.between(1, 5) }),
+      ...(kind === "request" && dice.oneIn(3) && { retry: true }),
+      ...(kind === "request" && dice.oneIn(4) && { key: this.#key() }),
+    };
+  }
+
+  #script(): Script {
+    const dice = this.#dice;
+    return {
+      ...(this.#has.compute && dice.oneIn(3) && { computeMs: dice.pick([1, 5, 20, 50]) }),
+      ...(dice.oneIn(3) && { waitMs: dice.between(1, dice.pick([20, 200, 2_000])) }),
+      ...(this.#has.throw && dice.oneIn(6) && { throws: dice.between(1, 3) }),
+    };
+  }
+
+  #bytes(): number {
+    const dice = this.#dice;
+    if (this.#has.large && dice.oneIn(4)) return dice.pick([16_384, 16_385, 70_000, 300_000, payloadMaxBytes]);
+    return dice.pick([0, 1, 1, 1_000]);
+  }
+
+  #key(): string {
+    return this.#dice.pick(["a", "b", "c"]);
+  }
+}

@@ -1,0 +1,71 @@
+/** The lines of a history: what applications have called and seen, and what was done to them. */
+import type { Call, Ending, Outage } from "./plan.js";
+
+/** A process as others see it: its id and its epoch. */
+export type ProcessName = string;
+
+/** The application code that a call reaches. */
+export type Reader = "listener" | "subscriber" | "responder" | "worker" | "changes";
+
+/** What a process believes at one moment. Map values are the ids of the calls that wrote them. */
+export interface Snapshot {
+  readonly members: readonly ProcessName[];
+  readonly owner: ProcessName | undefined;
+  readonly latest: Readonly<Record<string, string>>;
+  readonly presence: readonly string[];
+  /** The same list, rebuilt from `changes()`. */
+  readonly presenceByChanges: readonly string[];
+  /** Resources that are still in use, by name. */
+  readonly inUse: Readonly<Record<string, number>>;
+}
+
+/** What a call has resolved with. */
+export interface Result {
+  /** The sequence number of a published message. */
+  readonly seq?: number;
+  /** The handler runs whose results it has. */
+  readonly runs?: readonly string[];
+  /** The peers that have not answered `ask`, with the reasons. */
+  readonly missing?: readonly (readonly [ProcessName, string])[];
+  readonly pieces?: number;
+}
+
+/** What a line says. `call` and `run` are ids that are unique in a history. */
+export type Entry =
+  /** `release` is set if the process runs an earlier one. */
+  | { readonly event: "spawned"; readonly slot: number; readonly release: string | undefined }
+  | { readonly event: "started"; readonly name: ProcessName; readonly address: string }
+  /** Its subscriptions are `ready()`. */
+  | { readonly event: "ready"; readonly members: readonly ProcessName[] }
+  | {
+      readonly event: "called";
+      readonly call: string;
+      readonly plan: Call;
+      readonly to?: ProcessName | undefined;
+      readonly known?: readonly ProcessName[] | undefined;
+    }
+  /** `code` is `resolved`, or the code of the error. */
+  | ({ readonly event: "settled"; readonly call: string; readonly code: string; readonly text?: string } & Result)
+  | { readonly event: "began"; readonly call: string; readonly run: string; readonly reader: Reader }
+  | { readonly event: "returned" | "threw"; readonly run: string }
+  | { readonly event: "join" | "alive" | "dead" | "leave"; readonly subject: ProcessName }
+  | {
+      readonly event: "gap";
+      readonly subject: ProcessName;
+      readonly first: number;
+      readonly last: number;
+      readonly count: number;
+    }
+  /** `poison`: the handler of a job has killed it. */
+  | { readonly event: "ending"; readonly how: Ending | "poison" }
+  /** `drain` or `close` has settled. */
+  | { readonly event: "closed"; readonly code: string; readonly text?: string }
+  | { readonly event: "exited" }
+  | { readonly event: "outage"; readonly outage: Outage }
+  | ({ readonly event: "state" } & Snapshot)
+  /** `failure`: an uncaught error or an endless loop. `damage`: a payload or stream differs from what was sent. */
+  | { readonly event: "failure" | "damage"; readonly text: string }
+  | { readonly event: "phase"; readonly phase: "recovery" | "probe" | "shutdown" };
+
+/** `at`: milliseconds since the start. `peer`: the number of the process from 1, or 0 for the checker itself. */
+export type Line = Entry & { readonly at: number; readonly peer: number };

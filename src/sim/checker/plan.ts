@@ -1,0 +1,114 @@
+/** A plan describes one run of the checker: a deployment, its workload and its faults. It is plain JSON. */
+
+/** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
+export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"] as const;
+/** The calls that a handler answers. */
+export const questionKinds = ["request", "stream", "ask", "job"] as const;
+/** The writes to shared maps. Each is followed by `flush`. */
+export const writeKinds = ["set", "delete", "track", "untrack"] as const;
+
+/** `poll` awaits API calls in a loop for `waitMs`. `reload` replaces the worker and a listener, as a hot reload does. */
+export type CallKind = (typeof messageKinds | typeof questionKinds | typeof writeKinds)[number] | "poll" | "reload";
+
+/** What the handler of a call does, in this order. By default it returns at once. */
+export interface Script {
+  /** Blocks the event loop. */
+  readonly computeMs?: number;
+  /** Awaits a timer. */
+  readonly waitMs?: number;
+  /** Sends this many messages to the caller, and awaits them. */
+  readonly sendsFirst?: number;
+  /** Kills its process. */
+  readonly crashes?: boolean;
+  /** Throws in this many attempts. */
+  readonly throws?: number;
+  /** Throws an `AnswerError`. */
+  readonly refuses?: boolean;
+  /** The length of a stream. Default: endless. */
+  readonly pieces?: number;
+  /** The size of the result, or of each piece. */
+  readonly resultBytes?: number;
+}
+
+/** One use of the API. The optional fields that are not explained are the API's options of the same name. */
+export interface Call extends Script {
+  readonly kind: CallKind;
+  /** Repeats the call without awaiting it. Default: 1. */
+  readonly times?: number;
+  /** The size of the payload. Default: 0. */
+  readonly bytes?: number;
+  /** The receiver's slot. */
+  readonly to?: number;
+  /** The reader of a stream breaks after `reads` pieces, and waits `readMs` after each. */
+  readonly reads?: number;
+  readonly readMs?: number;
+  readonly key?: string;
+  readonly attempts?: number;
+  readonly retry?: boolean;
+  readonly timeoutMs?: number;
+  readonly inParts?: boolean;
+  readonly allowAlone?: boolean;
+}
+
+/** The calls of a stage run concurrently. The next stage starts when they have settled. */
+export type Stages = readonly (readonly Call[])[];
+
+/** A way to end a process. */
+export type Ending = "crash" | "drain" | "close";
+
+/**
+ * A temporary fault of a slot's machine. `freeze` stops the process, and `suspend` its kernel too. `partition` separates
+ * it from the `others`, and `cut` only drops what they send to it. `reset` breaks its connections.
+ */
+export type Outage = { readonly slot: number; readonly forMs: number } & (
+  | { readonly do: "freeze" | "suspend" | "reset" }
+  | { readonly do: "partition" | "cut"; readonly others: readonly number[] }
+  | { readonly do: "bandwidth"; readonly bytesPerS: number }
+  | { readonly do: "loss"; readonly rate: number }
+);
+
+/** Each step includes its own recovery, so any subset of the steps is a valid plan. */
+export type Step = { readonly atMs: number; readonly slot: number } & (
+  | { readonly do: "calls"; readonly stages: Stages }
+  /** The successor starts after `downMs`. If it keeps the address or the identity, it also waits for the exit. */
+  | { readonly do: Ending; readonly downMs: number }
+  | Outage
+);
+
+/** A replica of the deployment. A supervisor keeps one process running in it. */
+export interface Slot {
+  /** The concurrency of its worker. With 0 it neither works nor answers. */
+  readonly concurrency: number;
+  readonly startMs?: number;
+  /** Whether each start takes another port. Ignored for a contact. */
+  readonly changesAddress?: boolean;
+  readonly keepsIdentity?: boolean;
+  readonly isBehindNat?: boolean;
+}
+
+/** One run. Times are milliseconds from its start. */
+export interface Plan {
+  readonly randomSeed: number;
+  readonly latencyMaxMs: number;
+  readonly seeds: number;
+  /** Processes join through the addresses of this many first slots. */
+  readonly contacts: number;
+  readonly slots: readonly Slot[];
+  readonly steps: readonly Step[];
+}
+
+/** Whether a call is of one of these kinds. */
+export function isKind({ kind }: Pick<Call, "kind">, ...kinds: readonly CallKind[]): boolean {
+  return kinds.includes(kind);
+}
+
+/** Whether all processes of a slot have the same address. */
+export function keepsAddress({ slots, contacts }: Plan, slot: number): boolean {
+  return slot < contacts || slots[slot]!.changesAddress !== true;
+}
+
+/** How a request or job would end with one queue and no network. */
+export function modelOf({ attempts = 1, throws = 0, refuses }: Omit<Call, "kind">): { outcome: string; runs: number } {
+  if (throws >= attempts) return { outcome: "failed", runs: attempts };
+  return { outcome: refuses ? "failed" : "resolved", runs: throws + 1 };
+}

@@ -1,0 +1,126 @@
+/** Runs a plan on a back end, and checks its history. */
+import { atMostOnce, callsSettle, resultOrStatedError } from "./checks/calls.js";
+import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
+import { latestConverges, presenceConverges } from "./checks/maps.js";
+import { aliveMeansAlive, failuresAreNoticed, membersConverge } from "./checks/members.js";
+import { acknowledgedMeansDelivered, arrivalOrder, noSilentLoss, onceInOrder } from "./checks/messages.js";
+import { gracefulShutdown, nothingLeftOver, recordedFailures } from "./checks/processes.js";
+import type { Check, Violation } from "./checks/violation.js";
+import type { Cluster } from "./cluster.js";
+import type { History } from "./history.js";
+import type { Call } from "./plan.js";
+import { Supervisor } from "./supervisor.js";
+
+/** These must hold for every history. */
+const safety: readonly Check[] = [
+  onceInOrder,
+  arrivalOrder,
+  atMostOnce,
+  resultOrStatedError,
+  firstResultCounts,
+  poisonFailsAlone,
+  boundedConcurrency,
+  noIdleWorker,
+  allSlotsWork,
+  gracefulShutdown,
+  aliveMeansAlive,
+  failuresAreNoticed,
+];
+/** These must come to hold once faults have stopped. */
+const liveness: readonly Check[] = [
+  callsSettle,
+  membersConverge,
+  acknowledgedMeansDelivered,
+  noSilentLoss,
+  presenceConverges,
+  latestConverges,
+];
+
+/** Liveness fails after this long without a handler that runs. The longest documented wait is two minutes, for a missing message. */
+const stallMs = 180_000;
+/** Incomplete messages in parts are kept for up to 20 minutes, which takes a timer. */
+const partsKeptMs = 1_200_000;
+/** Far longer than the round trips that find a free worker. */
+const probeJobMs = 3_000;
+
+/** The result of a run. */
+export interface CheckReport {
+  readonly violations: readonly Violation[];
+  readonly history: History;
+  readonly lastedMs: number;
+  /** Number of calls by `resolved`, or by the code of their error. */
+  readonly outcomes: Readonly<Record<string, number>>;
+}
+
+/** Plays the steps, waits for recovery, verifies that everything works again, and drains all processes. */
+export async function runPlan(cluster: Cluster): Promise<CheckReport> {
+  const { history } = cluster;
+  const supervisor = new Supervisor(cluster);
+  const eventually = (checks: readonly Check[], limitMs = stallMs): Promise<Violation[]> =>
+    waitFor(cluster, supervisor, checks, limitMs);
+  const phases: readonly (() => Promise<Violation[]>)[] = [
+    async () => {
+      await supervisor.play();
+      cluster.record(0, { event: "phase", phase: "recovery" });
+      return eventually(liveness);
+    },
+    () => {
+      const hadParts = [...history.calls.values()].some(({ plan }) => plan.inParts);
+      return eventually([nothingLeftOver, ...liveness], stallMs + (hadParts ? partsKeptMs : 0));
+    },
+    () => {
+      probe(cluster);
+      return eventually(liveness);
+    },
+    () => {
+      cluster.record(0, { event: "phase", phase: "shutdown" });
+      supervisor.shutDown();
+      return eventually([callsSettle, nothingLeftOver]);
+    },
+  ];
+  let violations: Violation[] = [];
+  for (const phase of phases) if (violations.length + history.failures.length === 0) violations = await phase();
+  // A failure cuts the history short, so other checks would only report its consequences.
+  violations = history.failures.length > 0 ? [...recordedFailures(history)] : [...run(safety, history), ...violations];
+  const outcomes: Record<string, number> = {};
+  for (const { settled } of history.calls.values())
+    if (settled) outcomes[settled.code] = (outcomes[settled.code] ?? 0) + 1;
+  return { violations, history, lastedMs: cluster.now, outcomes };
+}
+
+function run(checks: readonly Check[], history: History): Violation[] {
+  return checks.flatMap((check) => [...check(history)]);
+}
+
+/** Lets time pass until the checks hold. @returns their violations, if the system has stalled instead */
+async function waitFor(
+  cluster: Cluster,
+  supervisor: Supervisor,
+  checks: readonly Check[],
+  limitMs: number,
+): Promise<Violation[]> {
+  const { history } = cluster;
+  let [progressAt, runs] = [cluster.now, history.runs.size];
+  while (history.failures.length === 0) {
+    const askedAt = cluster.now;
+    for (const { number } of history.survivors) cluster.tell(number, { do: "report" });
+    await supervisor.advance(Math.max(1_000, Math.floor((cluster.now - progressAt) / 4)));
+    const haveReported = history.survivors.every(({ state }) => state !== undefined && state.at >= askedAt);
+    if (haveReported && supervisor.isSteady && checks.every((check) => check(history)[Symbol.iterator]().next().done))
+      break;
+    if (history.runs.size > runs) [progressAt, runs] = [cluster.now, history.runs.size];
+    if (cluster.now - progressAt <= limitMs) continue;
+    if (haveReported) return run(checks, history);
+    cluster.record(0, { event: "failure", text: "a process no longer runs its application's code" });
+  }
+  return [];
+}
+
+function probe(cluster: Cluster): void {
+  const { survivors } = cluster.history;
+  cluster.record(0, { event: "phase", phase: "probe" });
+  const calls = (["publish", "live", "request", "ask"] as const).map((kind): Call => ({ kind, allowAlone: true }));
+  for (const { number } of survivors) cluster.tell(number, { do: "calls", stages: [calls] });
+  const times = survivors.reduce((sum, { slot }) => sum + slot.concurrency, 0);
+  cluster.tell(survivors[0]!.number, { do: "calls", stages: [[{ kind: "job", times, waitMs: probeJobMs }]] });
+}

@@ -1,0 +1,101 @@
+/** Carries out the steps of a plan, and restarts processes as systemd or Kubernetes would. */
+import type { Cluster } from "./cluster.js";
+import type { ProcessRecord } from "./history.js";
+import { type Ending, keepsAddress, type Outage, type Step } from "./plan.js";
+
+/** The delay before the restart of a process that its own handler has crashed. */
+const restartMs = 300;
+/** How often the supervisor looks for processes that have exited. */
+const pollMs = 50;
+
+/** The supervisor of one run. */
+export class Supervisor {
+  readonly #cluster: Cluster;
+  readonly #steps: Step[];
+  /** The newest process of each slot. */
+  readonly #current = new Map<number, ProcessRecord>();
+  /** When slots get their next process. */
+  readonly #starts: Map<number, number>;
+  /** When the outages that are in effect end. */
+  readonly #outages = new Map<Outage, number>();
+
+  constructor(cluster: Cluster) {
+    const { steps, slots } = cluster.history.plan;
+    this.#cluster = cluster;
+    this.#steps = steps.toSorted((one, other) => one.atMs - other.atMs);
+    this.#starts = new Map(slots.map(({ startMs = 0 }, slot) => [slot, startMs]));
+  }
+
+  /** Whether no slot waits for a process. */
+  get isSteady(): boolean {
+    return this.#starts.size === 0;
+  }
+
+  /** Runs until all steps are done, and all outages are over. */
+  async play(): Promise<void> {
+    while (this.#steps.length + this.#outages.size > 0 && !this.#hasFailed) await this.advance(pollMs);
+  }
+
+  async advance(forMs: number): Promise<void> {
+    const cluster = this.#cluster;
+    const endMs = cluster.now + forMs;
+    for (this.#doDue(); cluster.now < endMs && !this.#hasFailed; this.#doDue()) {
+      const dueMs = Math.min(endMs, this.#steps[0]?.atMs ?? endMs, ...this.#outages.values());
+      await cluster.advance(Math.max(1, Math.min(pollMs, dueMs - cluster.now)));
+    }
+  }
+
+  /** Drains all processes at once, and starts no more. */
+  shutDown(): void {
+    for (const process of this.#current.values()) this.#end(process, "drain");
+    this.#current.clear();
+  }
+
+  get #hasFailed(): boolean {
+    return this.#cluster.history.failures.length > 0;
+  }
+
+  #doDue(): void {
+    const { now, history } = this.#cluster;
+    while (this.#steps.length > 0 && this.#steps[0]!.atMs <= now) this.#do(this.#steps.shift()!);
+    for (const [outage, endMs] of this.#outages) if (endMs <= now && this.#outages.delete(outage)) this.#applyOutages();
+    for (const [slot, { ending }] of this.#current)
+      if (ending && !this.#starts.has(slot)) this.#starts.set(slot, now + restartMs);
+    for (const [slot, atMs] of this.#starts) {
+      const before = this.#current.get(slot);
+      const isBlocked = before && !before.exited && (keepsAddress(history.plan, slot) || before.slot.keepsIdentity);
+      if (atMs > now || isBlocked) continue;
+      this.#starts.delete(slot);
+      this.#cluster.spawn(slot);
+      this.#current.set(slot, history.processes.at(-1)!);
+      this.#applyOutages();
+    }
+  }
+
+  #do(step: Step): void {
+    const cluster = this.#cluster;
+    if ("forMs" in step) {
+      cluster.record(0, { event: "outage", outage: step });
+      this.#outages.set(step, cluster.now + step.forMs);
+      this.#applyOutages();
+      return;
+    }
+    const process = this.#current.get(step.slot);
+    if (process === undefined || process.ending !== undefined) return;
+    if (step.do === "calls") cluster.tell(process.number, step);
+    else {
+      this.#end(process, step.do);
+      this.#starts.set(step.slot, cluster.now + step.downMs);
+    }
+  }
+
+  #end({ number }: ProcessRecord, how: Ending): void {
+    this.#cluster.record(number, { event: "ending", how });
+    if (how === "crash") this.#cluster.kill(number);
+    else this.#cluster.tell(number, { do: how });
+  }
+
+  #applyOutages(): void {
+    this.#cluster.setOutages([...this.#outages.keys()]);
+  }
+}

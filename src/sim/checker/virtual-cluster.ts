@@ -1,0 +1,189 @@
+/** The simulator as a back end of the checker. The plan determines the whole run. */
+// biome-ignore lint/style/noRestrictedImports: only a macrotask proves that all microtasks have run. It reads no time.
+import { setImmediate as microtasksDone } from "node:timers/promises";
+import { type Address, joinAddress } from "../../core/address.js";
+import { peerConfig } from "../../core/config.js";
+import type { PeerId } from "../../core/identity.js";
+import { type Random, seededRandom } from "../../core/random.js";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../seed/seed-core.js";
+import { virtualClassicSide } from "../classic-side.js";
+import { messageBytes } from "../message-bytes.js";
+import { VirtualNetwork } from "../network.js";
+import { peerIdOf } from "../test-network.js";
+import { trustingSignatures } from "../trusting-signatures.js";
+import type { AnyMessage } from "../virtual-peer.js";
+import type { Cluster } from "./cluster.js";
+import { History } from "./history.js";
+import type { Command } from "./host.js";
+import type { Entry } from "./lines.js";
+import { keepsAddress, type Outage, type Plan } from "./plan.js";
+import { type CheckReport, runPlan } from "./run.js";
+import { VirtualHost } from "./virtual-host.js";
+
+const networkName = "checker";
+const port = 5_000;
+
+/** The result of a simulated run. */
+export interface SimulatedReport extends CheckReport {
+  /** A hash of all inputs of all cores. Equal hashes mean equal runs. */
+  readonly hash: string;
+  /** As in the report of a scenario. */
+  readonly counts: { readonly events: number; readonly delivered: number; readonly duplicates: number };
+}
+
+/** Runs a plan in the simulator. */
+export async function simulate(plan: Plan): Promise<SimulatedReport> {
+  const cluster = new VirtualCluster(plan);
+  const report = await runPlan(cluster);
+  const { traceHash, counters } = cluster.network;
+  const total = (name: "delivered" | "duplicates"): number =>
+    cluster.hosts.reduce((sum, { virtual }) => sum + virtual.process.core.counters[name], 0);
+  const counts = { events: counters.events, delivered: total("delivered"), duplicates: total("duplicates") };
+  return { ...report, hash: traceHash.toString(16).padStart(8, "0"), counts };
+}
+
+class VirtualCluster implements Cluster {
+  readonly history: History;
+  readonly network: VirtualNetwork<AnyMessage>;
+  readonly hosts: VirtualHost[] = [];
+  readonly #startedAt: number;
+  readonly #ids: Random;
+  readonly #identities: readonly PeerId[];
+  readonly #seeds: readonly Address[];
+  #running: VirtualHost[] = [];
+  /** Whether application code may have microtasks pending. */
+  #isActive = false;
+
+  constructor(plan: Plan) {
+    const { randomSeed, latencyMaxMs } = plan;
+    this.history = new History(plan);
+    this.network = new VirtualNetwork<AnyMessage>({ randomSeed, latencyMs: [1, latencyMaxMs], measure: messageBytes });
+    this.#startedAt = this.network.now;
+    this.#ids = seededRandom(randomSeed);
+    this.#identities = plan.slots.map(() => peerIdOf(this.#ids));
+    this.#seeds = Array.from({ length: plan.seeds }, (_none, index) => joinAddress(`10.1.0.${index + 1}`, port)!);
+    for (const address of this.#seeds) {
+      const self = { contact: { id: peerIdOf(this.#ids), address }, epoch: this.network.now, network: networkName };
+      this.network.start<SeedCore, SeedEvent>(
+        address,
+        (effects, random) => new SeedCore(self, seedDefaults, random, effects),
+      );
+    }
+  }
+
+  get now(): number {
+    return this.network.now - this.#startedAt;
+  }
+
+  record(peer: number, entry: Entry): void {
+    this.history.add({ at: this.now, peer, ...entry });
+  }
+
+  spawn(slot: number): void {
+    const { plan } = this.history;
+    const { concurrency, keepsIdentity, isBehindNat } = plan.slots[slot]!;
+    const number = this.hosts.length + 1;
+    const address = addressOf(slot, keepsAddress(plan, slot) ? port : port + number);
+    const contact = { id: keepsIdentity ? this.#identities[slot]! : peerIdOf(this.#ids), address };
+    const contacts = Array.from({ length: plan.contacts }, (_none, index) => addressOf(index, port));
+    if (isBehindNat) this.network.setUndialable(address, "drop");
+    this.record(number, { event: "spawned", slot, release: undefined });
+    const host = new VirtualHost(this.network, {
+      number,
+      slot,
+      concurrency,
+      self: {
+        contact,
+        epoch: this.network.now,
+        network: networkName,
+        tags: { slot: `${slot}` },
+        signatures: trustingSignatures,
+        testsAddress: true,
+      },
+      config: peerConfig({}),
+      makeClassic: virtualClassicSide,
+      beginning: { seeds: this.#seeds, peers: contacts.filter((other) => other !== address) },
+      onActivity: () => {
+        this.#isActive = true;
+      },
+      record: (entry) => this.record(number, entry),
+      isRunning: (other) =>
+        this.#seeds.includes(other) || this.#running.some(({ virtual }) => virtual.process.address === other),
+    });
+    this.hosts.push(host);
+    this.#running.push(host);
+  }
+
+  tell(process: number, command: Command): void {
+    this.hosts[process - 1]!.tell(command);
+  }
+
+  kill(process: number): void {
+    this.hosts[process - 1]!.kill();
+  }
+
+  setOutages(outages: readonly Outage[]): void {
+    const { network } = this;
+    const slots = [...this.history.plan.slots.keys()];
+    const addressesOf = (...wanted: readonly number[]): Address[] => [
+      ...new Set(this.hosts.flatMap(({ slot, virtual }) => (wanted.includes(slot) ? virtual.process.address : []))),
+    ];
+    const all = [...addressesOf(...slots), ...this.#seeds];
+    network.heal();
+    network.setBandwidth(undefined, all);
+    for (const address of all) network.setIncomingLoss(address, 0);
+    for (const host of this.#running) {
+      host.isStopped = outages.some((one) => one.slot === host.slot && (one.do === "freeze" || one.do === "suspend"));
+    }
+    for (const outage of outages) {
+      const others = "others" in outage ? addressesOf(...outage.others) : outage.do === "suspend" ? all : [];
+      for (const address of addressesOf(outage.slot)) {
+        if (outage.do === "reset") network.resetLinks(address);
+        if (outage.do === "loss") network.setIncomingLoss(address, outage.rate);
+        if (outage.do === "bandwidth") network.setBandwidth({ peerBytesPerS: outage.bytesPerS }, [address]);
+        for (const other of others) {
+          network.cut(other, address);
+          if (outage.do !== "cut") network.cut(address, other);
+        }
+      }
+    }
+  }
+
+  async advance(forMs: number): Promise<void> {
+    const { network } = this;
+    const end = network.now + forMs;
+    try {
+      if (this.#isActive) await this.#runMicrotasks();
+      for (;;) {
+        this.#sync();
+        // A process that has thawed reads its sockets first.
+        network.run(0);
+        if (this.#isActive) await this.#runMicrotasks();
+        for (const host of this.#running) host.turn();
+        if (this.#isActive) await this.#runMicrotasks();
+        this.#sync();
+        if (network.now >= end) return;
+        const dueAt = this.#running.reduce((earliest, host) => Math.min(earliest, host.dueAt), end);
+        network.runUntil(() => this.#isActive, Math.max(1, dueAt - network.now));
+        if (this.#isActive) await this.#runMicrotasks();
+      }
+    } catch (error) {
+      this.record(0, { event: "failure", text: `a core has thrown: ${(error as Error).stack}` });
+    }
+  }
+
+  async #runMicrotasks(): Promise<void> {
+    await microtasksDone();
+    this.#isActive = false;
+  }
+
+  #sync(): void {
+    for (const host of this.#running) host.sync();
+    if (this.#running.some(({ hasExited }) => hasExited))
+      this.#running = this.#running.filter(({ hasExited }) => !hasExited);
+  }
+}
+
+function addressOf(slot: number, ownPort: number): Address {
+  return joinAddress(`10.0.0.${slot + 1}`, ownPort)!;
+}

@@ -1,0 +1,153 @@
+/** An application's process in virtual time, with an event loop that its handlers can block. */
+import { AnswerError } from "../../api/errors.js";
+import type { Address } from "../../core/address.js";
+import type { VirtualNetwork } from "../network.js";
+import { type AnyMessage, VirtualPeer, type VirtualPeerOptions } from "../virtual-peer.js";
+import { App } from "./app.js";
+import type { Command, Host } from "./host.js";
+import type { Entry } from "./lines.js";
+
+/** As in `createPeer`: its default `joinTimeoutMs`, and how often a closing peer checks what it waits for. */
+const joinTimeoutMs = 5_000;
+const settleStepMs = 10;
+
+/** What a host gets from its cluster. */
+export interface VirtualHostOptions
+  extends Pick<VirtualPeerOptions, "self" | "config" | "makeClassic" | "beginning" | "onActivity"> {
+  readonly number: number;
+  readonly slot: number;
+  readonly concurrency: number;
+  record(entry: Entry): void;
+  isRunning(address: Address): boolean;
+}
+
+/**
+ * `compute` moves the clock of this process ahead of the network's. When its microtasks have run, the process is frozen
+ * until the network has caught up. So handlers use up their slices, and delay probes and timers, as real ones do.
+ */
+export class VirtualHost implements Host {
+  readonly number: number;
+  readonly slot: number;
+  readonly AnswerError: typeof AnswerError = AnswerError;
+  readonly virtual: VirtualPeer;
+  /** Set during an outage that stops the process. */
+  isStopped = false;
+  hasExited = false;
+  readonly #network: VirtualNetwork<AnyMessage>;
+  readonly #options: VirtualHostOptions;
+  /** Ordered by time. */
+  readonly #timers: { readonly at: number; resolve(): void }[] = [];
+  readonly #commands: Command[] = [];
+  readonly #joinBy: number;
+  #app: App | undefined;
+  #busyUntil = 0;
+  #mustExit = false;
+
+  constructor(network: VirtualNetwork<AnyMessage>, options: VirtualHostOptions) {
+    this.number = options.number;
+    this.slot = options.slot;
+    this.#network = network;
+    this.#options = options;
+    this.#joinBy = network.now + joinTimeoutMs;
+    this.virtual = new VirtualPeer(network, {
+      ...options,
+      eventLoop: {
+        monotonicMs: () => this.#clockMs,
+        nextTurn: () => this.#sleepUntil(Math.max(network.now + 1, this.#busyUntil)),
+      },
+      settle: async (isSettled, limitMs) => {
+        const start = this.#clockMs;
+        while (!isSettled() && this.#clockMs - start < limitMs) await this.sleep(settleStepMs);
+        return this.#clockMs - start;
+      },
+    });
+    this.virtual.events.hold();
+  }
+
+  /** When it needs the next {@link turn}, unless the network has an input for it before. */
+  get dueAt(): number {
+    if (this.isStopped) return Number.POSITIVE_INFINITY;
+    if (this.#busyUntil > this.#network.now) return this.#busyUntil;
+    return Math.min(
+      this.#timers[0]?.at ?? Number.POSITIVE_INFINITY,
+      this.#app ? Number.POSITIVE_INFINITY : this.#joinBy,
+    );
+  }
+
+  record(entry: Entry): void {
+    this.#options.record(entry);
+  }
+
+  sleep(forMs: number): Promise<void> {
+    return this.#sleepUntil(this.#clockMs + forMs);
+  }
+
+  compute(forMs: number): void {
+    this.#busyUntil = this.#clockMs + forMs;
+  }
+
+  inUse(): Record<string, number> {
+    const { process } = this.virtual;
+    return {
+      timers: process.core.inspection.alarms,
+      "active sessions": process.core.inspection.activeSessions,
+      "connections to ended processes": process.linked().filter((address) => !this.#options.isRunning(address)).length,
+    };
+  }
+
+  kill(): void {
+    this.virtual.process.crash();
+    this.exit();
+  }
+
+  exit(): void {
+    this.#mustExit = true;
+  }
+
+  tell(command: Command): void {
+    this.#commands.push(command);
+  }
+
+  /** Freezes, thaws or ends the process. Only while no microtask is pending: a real process never stops between two. */
+  sync(): void {
+    if (this.#mustExit && !this.hasExited) {
+      this.hasExited = true;
+      this.record({ event: "exited" });
+    }
+    if (this.#isBlocked) this.virtual.process.freeze();
+    else this.virtual.process.thaw();
+  }
+
+  /** Runs the timers and commands that are due. Call it after the process has read its sockets. */
+  turn(): void {
+    if (this.virtual.process.frozen || this.#mustExit || this.isStopped) return;
+    const { now } = this.#network;
+    const { peer, process, events } = this.virtual;
+    if (this.#app === undefined && (process.core.isDirectoryKnown || now >= this.#joinBy)) {
+      this.#app = new App(peer, this, this.#options.concurrency);
+      events.release();
+    }
+    while (this.#timers.length > 0 && this.#timers[0]!.at <= now) {
+      this.#options.onActivity();
+      this.#timers.shift()!.resolve();
+    }
+    while (this.#app !== undefined && this.#commands.length > 0) {
+      this.#options.onActivity();
+      this.#app.execute(this.#commands.shift()!);
+    }
+  }
+
+  get #isBlocked(): boolean {
+    return this.isStopped || this.#busyUntil > this.#network.now;
+  }
+
+  get #clockMs(): number {
+    return Math.max(this.#network.now, this.#busyUntil);
+  }
+
+  #sleepUntil(at: number): Promise<void> {
+    return new Promise((resolve) =>
+      this.#timers.splice(this.#timers.findLastIndex((timer) => timer.at <= at) + 1, 0, { at, resolve }),
+    );
+  }
+}

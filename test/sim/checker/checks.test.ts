@@ -1,0 +1,190 @@
+/** The checker itself: its plans, and for each guarantee a bug that it must report. */
+import { afterEach, expect, test, vi } from "vitest";
+import { DispatchedJob } from "../../../src/api/calls/dispatched-job.js";
+import { Isolation } from "../../../src/api/calls/isolation.js";
+import { Request } from "../../../src/api/calls/requester.js";
+import { WorkerSlots } from "../../../src/api/calls/worker-slots.js";
+import { PeerInbox } from "../../../src/api/inbox.js";
+import { Presence } from "../../../src/api/maps/views.js";
+import { Peer } from "../../../src/api/peer.js";
+import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
+import type { Call, Plan } from "../../../src/sim/checker/plan.js";
+import { shrinkPlan } from "../../../src/sim/checker/shrink.js";
+import { simulate } from "../../../src/sim/checker/virtual-cluster.js";
+import { seededRuns } from "../../seeded.js";
+
+afterEach(() => void vi.restoreAllMocks());
+
+const numbers = Array.from({ length: 200 }, (_none, index) => index + 1);
+const callsOf = ({ steps }: Plan) => steps.flatMap((step) => (step.do === "calls" ? step.stages.flat() : []));
+
+seededRuns("random plans keep the guarantees", 9, async (randomSeed) => {
+  expect((await simulate(drawPlan(randomSeed))).violations).toEqual([]);
+});
+
+test("a plan determines its run, also after a round trip through JSON", async () => {
+  const [one, other] = [await simulate(drawPlan(1)), await simulate(JSON.parse(JSON.stringify(drawPlan(1))))];
+  expect([other.hash, other.history.lines]).toEqual([one.hash, one.history.lines]);
+});
+
+test("most plans have up to four peers, half have no seeds, and payloads range from 0 to 1 MiB", () => {
+  const plans = numbers.map((number) => drawPlan(number));
+  const shareOf = (matches: (plan: Plan) => boolean) => plans.filter(matches).length / plans.length;
+  expect(shareOf(({ slots }) => slots.length <= 4)).toBeGreaterThan(0.7);
+  expect(Math.abs(shareOf(({ seeds }) => seeds === 0) - 0.5)).toBeLessThan(0.1);
+  const calls = plans.flatMap(callsOf);
+  expect([...new Set(calls.map(({ bytes }) => bytes))]).toEqual(expect.arrayContaining([0, 1_048_576]));
+  expect(new Set(calls.map(({ kind }) => kind)).size).toBe(15);
+});
+
+test("one run of the swarm in eight is the checker's, without the faults that are left out", () => {
+  const kinds = (without: string[]) => {
+    const plans = numbers.map((number) => drawPlan(number, without));
+    const names = plans.flatMap((plan) => [
+      ...plan.steps.map((step) => step.do),
+      ...callsOf(plan).flatMap(({ crashes }) => (crashes ? "poison" : [])),
+    ]);
+    return [...new Set(names)].sort().join(" ");
+  };
+  expect([numbers.filter((number) => isCheckerRun(number)).length, isCheckerRun(8, ["calls"])]).toEqual([25, false]);
+  expect(kinds([])).toBe("bandwidth calls close crash cut drain freeze loss partition poison reset suspend");
+  expect(kinds(["crash", "leave", "freeze"])).toBe("bandwidth calls cut loss partition reset suspend");
+});
+
+test("shrinking leaves only what a failure needs", async () => {
+  const plan = planOf(
+    [1, 1],
+    [{ bytes: 9 }, { kind: "ask", waitMs: 1, throws: 1 }],
+    drawPlan(1).steps.filter((step) => step.do !== "calls"),
+  );
+  const { steps } = await shrinkPlan(plan, async (smaller) => callsOf(smaller).some(({ throws }) => throws));
+  expect(steps).toEqual([{ atMs: 4_000, slot: 0, do: "calls", stages: [[{ kind: "ask", throws: 1 }]] }]);
+});
+
+function planOf(concurrencies: number[], calls: Partial<Call>[], faults: Plan["steps"] = []): Plan {
+  const stages = [calls.map((call) => ({ kind: "job" as const, waitMs: 100, attempts: 3, ...call }))];
+  const slots = concurrencies.map((concurrency) => ({ concurrency }));
+  return {
+    randomSeed: 1,
+    latencyMaxMs: 5,
+    seeds: 1,
+    contacts: 0,
+    slots,
+    steps: [{ atMs: 4_000, slot: 0, do: "calls", stages }, ...faults],
+  };
+}
+
+/** Replaces a method with one that gets the original as its first argument. */
+function wrap(prototype, name, replacement) {
+  const original = prototype[name];
+  vi.spyOn(prototype, name).mockImplementation(function (...args) {
+    return replacement.call(this, original.bind(this), ...args);
+  });
+}
+
+const bugs = [
+  {
+    bug: "a message comes twice",
+    promise: "once, in order",
+    plan: planOf([0, 1], [{ kind: "publish" }]),
+    plant: () => wrap(PeerInbox.prototype, "ordered", (ordered, ...args) => [ordered(...args), ordered(...args)]),
+  },
+  {
+    bug: "a payload is cut short",
+    promise: "intact",
+    plan: planOf([0, 1], [{ kind: "send", to: 1, bytes: 70_000 }]),
+    plant: () =>
+      wrap(Peer.prototype, "send", (send, to, topic, payload) => send(to, topic, payload.subarray(0, 65_536))),
+  },
+  {
+    bug: "a request fails although a responder is there",
+    promise: "result or stated error",
+    plan: planOf([0, 1], [{ kind: "request", attempts: 1 }]),
+    plant: () => wrap(Peer.prototype, "request", (request) => request("another topic")),
+  },
+  {
+    bug: "a worker runs too many jobs",
+    promise: "bounded concurrency",
+    plan: planOf([0, 1], [{ times: 2 }]),
+    plant: () => wrap(Peer.prototype, "work", (work, topic, worker) => work(topic, worker, { concurrency: 2 })),
+  },
+  {
+    bug: "a worker has lost a slot",
+    promise: "calm again",
+    plan: planOf([0, 2], []),
+    plant: () => wrap(Peer.prototype, "work", (work, topic, worker) => work(topic, worker)),
+  },
+  {
+    bug: "a drain abandons a job",
+    promise: "graceful shutdown",
+    plan: planOf([0, 1], [{ waitMs: 5_000 }], [{ atMs: 5_000, slot: 1, do: "drain", downMs: 0 }]),
+    plant: () => vi.spyOn(Peer.prototype, "drain").mockImplementation(Peer.prototype.close),
+  },
+  {
+    bug: "a death is not reported",
+    promise: "failures are noticed",
+    plan: planOf([0, 1], [], [{ atMs: 5_000, slot: 1, do: "crash", downMs: 0 }]),
+    plant: () => wrap(PeerInbox.prototype, "notify", (notify, event) => event.type === "dead" || notify(event)),
+  },
+  {
+    bug: "an untracked entry stays",
+    promise: "maps converge",
+    plan: planOf(
+      [0, 1],
+      [
+        { kind: "track", key: "a" },
+        { kind: "untrack", key: "a" },
+      ],
+    ),
+    plant: () => vi.spyOn(Presence.prototype, "untrack").mockImplementation(() => {}),
+  },
+  {
+    bug: "a request goes to another responder after a death",
+    promise: "at most once",
+    plan: planOf([0, 1, 1], [{ kind: "request", attempts: 1, crashes: true }]),
+    plant() {
+      const { missing } = Request.prototype;
+      vi.spyOn(Request.prototype, "missing").mockImplementation(function (this: Request, reason, ...rest) {
+        missing.call(this, reason === "dead" ? "busy" : reason, ...rest);
+      });
+    },
+  },
+  {
+    bug: "a job misses the death of its worker",
+    promise: "calls settle",
+    plan: planOf([0, 1], [{ crashes: true }]),
+    plant: () => vi.spyOn(DispatchedJob.prototype, "missing").mockImplementation(() => {}),
+  },
+  {
+    bug: "nobody asks a worker that is back for its result",
+    promise: "first result counts",
+    plan: planOf([0, 1], [{ waitMs: 7_000 }], [{ atMs: 5_000, do: "freeze", slot: 1, forMs: 10_000 }]),
+    plant: () => vi.spyOn(DispatchedJob.prototype, "workerReturned").mockReturnValue(false),
+  },
+  {
+    bug: "a worker does not isolate jobs",
+    promise: "poison fails alone",
+    plan: planOf([0, 4], [{ crashes: true }, { waitMs: 1_000 }]),
+    plant() {
+      const { register, admit } = WorkerSlots.prototype;
+      vi.spyOn(Isolation.prototype, "admits").mockReturnValue(true);
+      vi.spyOn(WorkerSlots.prototype, "register").mockImplementation(function (this: WorkerSlots, demand) {
+        register.call(this, { ...demand, dispatcher: `${demand.dispatcher} ${demand.isIsolated}`, isIsolated: false });
+      });
+      vi.spyOn(WorkerSlots.prototype, "admit").mockImplementation(function (this: WorkerSlots, job, start) {
+        admit.call(this, Object.defineProperty(job, "credit", { value: "credited" }), start);
+      });
+    },
+  },
+];
+
+test.each(bugs)("the checker finds that $bug", async ({ plan, plant, promise }) => {
+  expect((await simulate(plan)).violations).toEqual([]);
+  plant();
+  expect((await simulate(plan)).violations.map((violation) => violation.promise)).toContain(promise);
+});
+
+test("the checker finds a peer that is declared dead while it computes", async () => {
+  const { violations } = await simulate(planOf([0, 1, 1], [{ computeMs: 15_000, attempts: 1 }]));
+  expect(violations.map(({ promise }) => promise)).toContain("alive means alive");
+});
