@@ -155,3 +155,22 @@ test("a topic in a line has no control characters", async () => {
   await until(() => lines.some((line) => line.includes("dropped")), "the overflow is logged");
   expect(lines.find((line) => line.includes("dropped"))).toContain(String.raw`"a\x9b2J\x202eb"`);
 });
+
+test.each<[string, string, (text: string) => unknown, string]>([
+  ["JSON.parse", '{"user": zoe4711abcdefghijkl}', (text) => JSON.parse(text), "[payload] is not valid JSON"],
+  ["a validator", '{"age":"zoe\\n4711"}', (text) => fail(`age: received ${JSON.parse(text).age}`), "age: received"],
+  ["a truncated quote", "zoe4711abcdefghijkl", (text) => fail(`bad token ${text.slice(0, 9)}`), "bad token [payload]"],
+  ["a line like a stack frame", "x\n    at zoe4711", (text) => fail(`cannot use ${text}`), "cannot use"],
+])("the log has no payload that an error quotes: %s", async (_name, payload, handle, kept) => {
+  const { logger, of } = pinoLog("warn");
+  const peer = await startTestPeer({ listen, logger });
+  peer.work("signup", (job) => void handle(job.text()));
+  await expect(peer.dispatch("signup", payload, { attempts: 1 })).rejects.toThrow("zoe");
+  await until(() => of("handler-error").length > 0, "the error is logged");
+  expect(of("handler-error")[0]!.msg).toContain(kept);
+  expect(JSON.stringify(of("handler-error"))).not.toContain("zoe");
+});
+
+function fail(message: string): never {
+  throw new Error(message);
+}

@@ -3,6 +3,7 @@ import { smallMaxBytes } from "../../core/session/reliable-lane.js";
 import { detailOf, HearsayError } from "../errors.js";
 import { isExpired, type Note, noteOf, writeNote } from "../message-note.js";
 import { joined, PayloadCopies, text } from "../payload.js";
+import { redactPayload } from "../redaction.js";
 import { AbsentCallers } from "./absent-callers.js";
 import { defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
@@ -388,7 +389,8 @@ export class Runs {
     run.isReported = true;
     const { topic, origin } = question;
     const who = kind === "work" ? "worker" : "responder";
-    const message = `the ${who} for ${JSON.stringify(topic)} has failed: ${textOf(error).slice(0, errorCharactersMax)}`;
+    const reason = redactPayload(textOf(error).slice(0, errorCharactersMax), question.payload);
+    const message = `the ${who} for ${JSON.stringify(topic)} has failed: ${reason}`;
     this.#sources.report({ type: "handler-error", kind, topic, origin, error, message });
   }
 
