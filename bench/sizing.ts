@@ -1,6 +1,6 @@
 /**
  * Measures processor time, memory and traffic of a peer, at rest and with ten messages a second. Each peer is a process
- * of its own, with all defaults. The figures are for docs/operate/sizing.md.
+ * of its own, with all defaults. The figures are for docs/performance.md.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { Crowd } from "./liveness/crowd.js";
@@ -70,7 +70,7 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)]!;
 }
 
-/** Formats the figures as a Markdown table for docs/operate/sizing.md. */
+/** Formats the figures as a Markdown table for docs/performance.md. */
 export function sizingTable(rows: readonly SizingRow[]): string {
   const lines = rows.map(({ peers, messagesPerS, coreShare, memoryBytes, bytesPerS }) => {
     const cells = [

@@ -113,23 +113,34 @@ test("docs/failure-detection.md has the times that follow from each preset", () 
   }
 });
 
-test("docs/cli has each flag of a command on its page, or on a page that it shares with others", () => {
-  const pagesOf: Record<string, string[]> = {
-    dispatch: ["request"],
-    topics: ["request"],
-    get: ["get-set"],
-    set: ["get-set"],
-    peer: ["peer", "classic-peer"],
-    replay: ["sim-replay"],
+test("docs/cli has each flag of a command in that command's reference, or among the shared options", () => {
+  const shared = section("cli/README", "Shared options");
+  const messaging = (title: string) => section("cli/messaging", `hearsay ${title}`) + shared;
+  const references: Record<string, string> = {
+    publish: messaging("publish"),
+    subscribe: messaging("subscribe"),
+    ask: messaging("ask"),
+    request: messaging("request and dispatch"),
+    dispatch: messaging("request and dispatch"),
+    topics: messaging("topics"),
+    get: messaging("get and set"),
+    set: messaging("get and set"),
+    peer: page("cli/peer") + page("cli/classic-peer") + shared,
+    doctor: page("cli/doctor") + shared,
+    secret: section("cli/README", "hearsay secret"),
+    peers: section("cli/peers", "hearsay peers"),
+    top: section("cli/peers", "hearsay top"),
+    sim: section("cli/sim", "hearsay sim\n"),
+    replay: section("cli/sim", "hearsay sim replay"),
+    playground: section("cli/sim", "hearsay playground"),
   };
   const commands = makeProgram()
     .commands.flatMap((command) => [command, ...command.createHelp().visibleCommands(command)])
     .filter((command) => command.name() !== "help");
   expect(commands.length).toBeGreaterThan(13);
   for (const command of commands) {
-    let text = (pagesOf[command.name()] ?? [command.name()]).map((name) => page(`cli/${name}`)).join();
-    if (text.includes("takes the [shared options]")) text += page("cli/shared-options");
-    text += section("cli/README", "Options of every command");
+    const reference = references[command.name()] ?? page(`cli/${command.name()}`);
+    const text = reference + section("cli/README", "Global options");
     const missing = command.options.map(({ long }) => long).filter((flag) => !new RegExp(`\`${flag}[ \`]`).test(text));
     expect(missing, command.name()).toEqual([]);
   }

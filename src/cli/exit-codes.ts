@@ -1,4 +1,4 @@
-/** The exit codes of all commands. `docs/cli/exit-codes.md` explains them to users. */
+/** The exit codes of all commands. `docs/cli/README.md` explains them to users. */
 
 /** Success, or the user ended the program (Ctrl-C, SIGTERM, `q`). */
 export const exitFine = 0;

@@ -144,7 +144,7 @@ export type PeerTuning = {
   readonly [Part in keyof PeerConfig]?: PeerConfig[Part] extends number ? number : Partial<PeerConfig[Part]>;
 } & RetiredTuning;
 
-/** For machines near each other. `docs/api/limits.md` says which sizes of a network were measured or simulated. */
+/** For machines near each other. `docs/performance.md` lists the tested network sizes. */
 export const peerDefaults: PeerConfig = {
   /** HyParView's values for 10,000 peers. That size ran only in the simulator. For 100,000, use a passive view of 60. */
   overlay: {

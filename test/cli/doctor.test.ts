@@ -149,7 +149,7 @@ test("it names misspelt variables, and lines that programs read differently", as
 });
 
 test("it knows each variable that the manual lists", async () => {
-  const pages = ["api/create-peer", "cli/shared-options"].map((name) => readFileSync(`docs/${name}.md`, "utf8"));
+  const pages = ["api/create-peer", "cli/README"].map((name) => readFileSync(`docs/${name}.md`, "utf8"));
   const rows = pages.flatMap((page) => page.match(/^\| `HEARSAY_[^|]*/gm) ?? []);
   const names = rows.join().match(/HEARSAY_\w+/g)!;
   writeFileSync(join(workshop.folder, "all.env"), names.map((name) => `${name}=\n`).join(""));

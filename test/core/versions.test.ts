@@ -12,7 +12,7 @@ interface HashVector {
   readonly upper: number;
 }
 
-/** Made by a program of its own, in another language, from the text of docs/protocol.md. */
+/** Made by a program of its own, in another language, from the text of docs/protocol/. */
 const { hashes, sums } = JSON.parse(readFileSync("docs/protocol-vectors.json", "utf8")) as {
   readonly hashes: readonly HashVector[];
   readonly sums: {

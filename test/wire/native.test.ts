@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { type BatchHead, type Content, NewBatch } from "../../src/core/batch.js";
 import { parsePeerId } from "../../src/core/identity.js";
@@ -32,7 +32,9 @@ describe("the vectors of docs/protocol-vectors.json", () => {
   });
 
   test("there is one for each type", () => {
-    const documented = readFileSync("docs/protocol.md", "utf8");
+    const documented = readdirSync("docs/protocol")
+      .map((name) => readFileSync(`docs/protocol/${name}`, "utf8"))
+      .join("\n");
     const types = new Set(vectors.frames.map(({ message }) => message.type));
     const sections = [...documented.matchAll(/^### (\d+) `([a-z-]+)`/gm)].map(([, code, type]) => [type, Number(code)]);
     const spoken = Object.entries(codecs).map(([type, { code }]) => [type, code]);
