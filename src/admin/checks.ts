@@ -33,7 +33,7 @@ export function watchOf(peer: Peer): PeerWatch {
 export function tokenOf({ token }: AdminOptions): string | undefined {
   const given: unknown = token ?? (process.env[tokenVariable] || undefined);
   if (given === undefined) return undefined;
-  if (typeof given !== "string") throw new HearsayError("bad-option", "token must be a text");
+  if (typeof given !== "string") throw new HearsayError("bad-option", "token must be a string");
   return tokenIn(given, token === undefined ? `the variable ${tokenVariable}` : "the options");
 }
 

@@ -92,6 +92,6 @@ function accessOf(options: CreateAdminOptions): Access {
   if (token !== undefined) return { token };
   throw new HearsayError(
     "bad-option",
-    `all who reach your server could read and publish: give a token, or set ${tokenVariable}. If your own middleware guards the path, say auth: "application"`,
+    `anyone who can reach your server could read and publish: pass a token, or set ${tokenVariable}. If your own middleware handles authentication, pass auth: "application"`,
   );
 }

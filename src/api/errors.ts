@@ -95,7 +95,7 @@ function checkedDetail(code: string, data: unknown): ErrorDetail {
   try {
     text = JSON.stringify({ code, data });
   } catch (cause) {
-    throw new HearsayError("bad-payload", "the data of an AnswerError can't be JSON", { cause });
+    throw new HearsayError("bad-payload", "the data of an AnswerError can't be serialized as JSON", { cause });
   }
   const bytes = text.length + 5 * (text.match(/[\x7f-\uffff]/g)?.length ?? 0);
   if (bytes <= detailMaxBytes) return JSON.parse(text);

@@ -46,11 +46,11 @@ export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => bo
   if (where === undefined) return () => true;
   if (typeof where === "function") return where;
   if (typeof where !== "object" || where === null) {
-    throw new HearsayError("bad-option", "where must be an object of traits, or a function");
+    throw new HearsayError("bad-option", "where must be an object of filters, or a function");
   }
   const unknown = Object.keys(where).find((name) => !traits.some((trait) => trait === name));
   if (unknown !== undefined) {
-    throw new HearsayError("bad-option", `peers have no trait ${unknown}; there are ${traits.join(", ")}`);
+    throw new HearsayError("bad-option", `where has no filter ${unknown}; there are ${traits.join(", ")}`);
   }
   const { status, dialect, isSelf, isObserver } = where;
   const wanted = status === undefined ? undefined : [status].flat();

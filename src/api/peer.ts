@@ -307,7 +307,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     // JSON has no Infinity.
     const concurrency = Math.min(limit("concurrency", options.concurrency ?? 1), Number.MAX_SAFE_INTEGER);
     this.#mustKnowAll("work");
-    if (this.#traits.isObserver) throw new HearsayError("bad-option", "an observer gets no jobs");
+    if (this.#traits.isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
     return this.#inbox.server.work(topic, worker as unknown as Worker, concurrency);
   }
 
@@ -646,7 +646,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     const { where, ...misplaced } = options;
     const [name] = Object.keys(misplaced);
     if (name !== undefined) {
-      throw new HearsayError("bad-option", `there is no option ${name}: pass traits as { where: { … } }`);
+      throw new HearsayError("bad-option", `there is no option ${name}: pass filters as { where: { … } }`);
     }
     const wanted = isWanted(where);
     return this.#isClosed ? [] : this.#runner.call((core) => core.peers().filter(wanted));

@@ -261,9 +261,9 @@ export class Requests {
     if (!asked.staysOpen) this.#asked.current.delete(token);
     const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
     const note = readNote(batch.notes?.[0]);
-    if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not begun the call", note);
-    else if (kind === "no-handler") asked.missing("no-handler", "it answers no questions on this topic", note);
-    else if (note?.state === "expired") asked.missing("expired", "it got the question after its expiry", note);
+    if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not started the call", note);
+    else if (kind === "no-handler") asked.missing("no-handler", "it has no responder for this topic", note);
+    else if (note?.state === "expired") asked.missing("expired", "the request had expired when it arrived", note);
     else if (kind !== "answer") asked.missing("failed", new TextDecoder().decode(payload), note);
     else if (isExpired(note, this.#schedule.clockMs)) asked.missing("expired", "its answer had expired", note);
     else asked.answered(payload, note);
@@ -276,17 +276,17 @@ function publicReasonOf(miss: Miss): MissingAnswer["reason"] {
 }
 
 const unanswered: Readonly<Record<UnansweredReason, string>> = {
-  dead: "it died, and had not answered",
-  left: "it left, and had not answered",
+  dead: "it died before answering",
+  left: "it left before answering",
   timeout: "it did not answer in time",
-  busy: "too many messages already wait for it",
-  recalled: "it drains or has left, and has not got the question",
+  busy: "too many messages are already queued for it",
+  recalled: "it is draining or has left, and did not receive the request",
   closed: "this peer was closed before the answer came",
 };
 
 const failures: Readonly<Record<DirectFailure, string>> = {
   gone: "that peer has died or left, or is unknown. It may still have received the message",
-  busy: "too many messages already wait for that peer: send more slowly, or await each message",
-  timeout: "that peer has not confirmed the message, but may have received it",
+  busy: "too many messages are already queued for that peer: send more slowly, or await each message",
+  timeout: "that peer has not acknowledged the message, but may have received it",
   left: "this peer has left the network",
 };

@@ -162,7 +162,7 @@ export class SendLine {
     if (this.#added - this.settledCost >= costMax) {
       throw new HearsayError(
         "busy",
-        `${this.#messages.size} messages already wait to be sent: await each call of enqueue`,
+        `${this.#messages.size} messages are already waiting to be sent: await each call of enqueue`,
       );
     }
     this.#push(message);

@@ -228,10 +228,7 @@ export class Sender {
   #contentsOf(topic: string, payload: Payload, options: SendOptions, isPublished: boolean): Content[] {
     checkTopic(topic);
     if (isPublished && topic === classicTopic) {
-      throw new HearsayError(
-        "bad-topic",
-        `the topic "${classicTopic}" is for the texts of classic peers: take another`,
-      );
+      throw new HearsayError("bad-topic", `the topic "${classicTopic}" is reserved for messages of classic peers`);
     }
     const note = noteOf(options, this.#sources.schedule.clockMs);
     let small = payload;

@@ -126,7 +126,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   /** Writes a value. Undefined deletes the key. */
   write({ kind, map, key, isDefault }: Omit<EntryRequest, "value">, payload: Uint8Array | string | undefined): void {
     if (isBroad(map))
-      throw new HearsayError("bad-topic", `${map} stands for many names: to change entries, use a name without *`);
+      throw new HearsayError("bad-topic", `${map} is a wildcard: to change entries, use a name without *`);
     // Presence ends with the peer anyway, and connections often close together with it.
     if (this.#schedule.isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
     checkTopic(key, "key");

@@ -18,7 +18,7 @@ export function checkTopic(topic: string, what: "topic" | "key" | "name" = "topi
     throw badTopic(`a ${what} must be a string, not ${topic === null ? "null" : typeof topic}`);
   if (plainTopic.test(topic)) return;
   if (topic === "") throw badTopic(`a ${what} needs at least one character`);
-  if (halfPair.test(topic)) throw badTopic(`the ${what} holds half of a surrogate pair`);
+  if (halfPair.test(topic)) throw badTopic(`the ${what} contains an unpaired surrogate`);
   const bytes = new TextEncoder().encode(topic).length;
   if (bytes > topicBytesMax)
     throw badTopic(`the ${what} has ${bytes} bytes of UTF-8, and the limit is ${topicBytesMax}`);

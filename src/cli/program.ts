@@ -42,9 +42,7 @@ const commands = [
 /** Builds the command line. The command that runs sets `process.exitCode`. */
 export function makeProgram(): Command {
   const program = new Command("hearsay")
-    .description(
-      "Lets processes on many machines find each other, know which ones are alive, and send messages to all. Needs no broker.",
-    )
+    .description("Pub/sub, requests, jobs and membership for your processes, without a broker.")
     .version(version, "--version", "print the version")
     .helpOption("-h, --help", "print this help")
     .helpCommand(false)
@@ -75,20 +73,20 @@ Examples:
   hearsay seed --port 5001                       runs a seed
   hearsay peer --seed 127.0.0.1:5001 --chat      runs a peer that publishes each line you type
   hearsay peers 127.0.0.1:5001                   lists the peers that this seed or peer knows
-  hearsay doctor                                 says what keeps a service from its network
+  hearsay doctor                                 diagnoses why a service can't join its network
   hearsay subscribe news --seed 127.0.0.1:5001   prints the messages of a topic
   hearsay publish news hello --seed 127.0.0.1:5001
 
 Peers on several machines need the same secret: see hearsay secret --help.
 
-Write times with a unit: 250ms, 5s, 2m, 1h.
+Durations need a unit: 250ms, 5s, 2m, 1h.
 
 Environment variables. An option on the command line takes precedence:
   HEARSAY_SEEDS, HEARSAY_PEERS     addresses, separated by commas
   HEARSAY_LISTEN                   port, ip or ip:port to listen on
-  HEARSAY_ADVERTISE                ip or name at which others reach a peer, with or without a port
+  HEARSAY_ADVERTISE                IP or hostname at which others reach a peer, with or without a port
   HEARSAY_NETWORK                  name of the network
-  HEARSAY_MAX_PAUSE_MS             how long a peer's process may stand still, in milliseconds
+  HEARSAY_MAX_PAUSE_MS             longest tolerated event-loop stall, in milliseconds
   HEARSAY_SECRET                   the network's secret: see hearsay secret --help
   HEARSAY_TLS_CERT, HEARSAY_TLS_KEY, HEARSAY_TLS_CA
                                    files with certificates, instead of a secret`;

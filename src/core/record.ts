@@ -137,20 +137,20 @@ const encoder = new TextEncoder();
 export function tagsFault(tags: unknown): string | undefined {
   if (typeof tags !== "object" || tags === null || Array.isArray(tags)) return "tags must be an object of strings";
   const entries = Object.entries(tags);
-  if (entries.length > tagsMax) return `${entries.length} tags, of at most ${tagsMax}`;
+  if (entries.length > tagsMax) return `${entries.length} tags; the limit is ${tagsMax}`;
   let bytes = 0;
   for (const [name, value] of entries) {
     if (typeof value !== "string") return `the tag ${JSON.stringify(name)} is a ${typeof value}, not a string`;
     if (name === "") return "a tag needs a name";
     if (name === "__proto__") return "a tag cannot be called __proto__";
-    if (/\p{Surrogate}/u.test(name + value)) return `the tag ${JSON.stringify(name)} holds half of a surrogate pair`;
+    if (/\p{Surrogate}/u.test(name + value)) return `the tag ${JSON.stringify(name)} contains an unpaired surrogate`;
     for (const text of [name, value]) {
       const { length } = encoder.encode(text);
-      if (length > tagTextMaxBytes) return `a tag's name or value has ${length} bytes, of at most ${tagTextMaxBytes}`;
+      if (length > tagTextMaxBytes) return `a tag's name or value has ${length} bytes; the limit is ${tagTextMaxBytes}`;
       bytes += length;
     }
   }
-  return bytes > tagsMaxBytes ? `${bytes} bytes of tags, of at most ${tagsMaxBytes}` : undefined;
+  return bytes > tagsMaxBytes ? `${bytes} bytes of tags; the limit is ${tagsMaxBytes}` : undefined;
 }
 
 /** The bytes of a signature: the signer's public key (32 bytes), and the signature proper (64 bytes). */

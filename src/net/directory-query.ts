@@ -166,7 +166,7 @@ function distrusted(
 
 function failureText(address: Address, { code, message }: NodeJS.ErrnoException): string {
   if (code === "ECONNREFUSED") return `${address} refuses connections`;
-  if (code === "ENOTFOUND") return `${address}: there is no machine of that name`;
+  if (code === "ENOTFOUND") return `${address}: the hostname does not resolve`;
   return `${address} cannot be reached: ${message}`;
 }
 

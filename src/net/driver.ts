@@ -364,7 +364,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
     const { ip, port } = splitAddress(relay);
     const to = { host: ip, port, ...localAddressFor(ip, this.#options.localIp) };
     const tell = (met: Socket | Error) => void (this.#held?.push(() => tell(met)) ?? done(met));
-    if (this.#isAbroad(ip)) process.nextTick(tell, new Error("this peer must stay on its machine"));
+    if (this.#isAbroad(ip))
+      process.nextTick(tell, new Error("without a secret, this peer connects only to this machine"));
     else
       isolated(() =>
         this.#meetings.visit({ ...to, keepAlive: true, keepAliveInitialDelay: keepAliveMs }, name, speaksFirst, tell),

@@ -76,7 +76,7 @@ export class Meetings {
    */
   visit(relay: TcpNetConnectOpts, name: string, speaksFirst: boolean, done: (result: Socket | Error) => void): void {
     const socket = connect({ ...relay, lookup: sharedLookup(relay.port), allowHalfOpen: true }).setNoDelay(true);
-    let failure: Error = Object.assign(new Error("nobody came to the meeting"), { code: "ETIMEDOUT" });
+    let failure: Error = Object.assign(new Error("the other peer did not connect to the relay"), { code: "ETIMEDOUT" });
     const timer = setTimeout(() => socket.destroy(), waitMs).unref();
     const ended = () => socket.destroy();
     const closed = () => {

@@ -83,5 +83,5 @@ const reasons: Readonly<Record<string, string>> = {
   EMFILE: "this process has too many open files",
   EBUSY: "another program has locked it",
   EISDIR: "is a folder, not a file",
-  ERR_INVALID_ARG_TYPE: "the name is not a text",
+  ERR_INVALID_ARG_TYPE: "the path is not a string",
 };

@@ -89,6 +89,6 @@ function faultOf({ name, help, type, aggregator = "sum", read }: Partial<CustomM
   if (type !== "counter" && type !== "gauge") return 'needs the type "counter" or "gauge"';
   if (name.endsWith("_total") !== (type === "counter")) return "must end with _total if it is a counter, and only then";
   if (!["sum", "min", "max", "average"].includes(aggregator)) return "needs sum, min, max or average as aggregator";
-  if (typeof help !== "string" || help === "") return "needs a text as help";
+  if (typeof help !== "string" || help === "") return "needs a string as help";
   return typeof read === "function" ? undefined : "needs a function as read";
 }

@@ -118,7 +118,11 @@ function listenErrorOf(error: NodeJS.ErrnoException, place: Settings["place"]): 
   if (!("path" in place)) return ListenError.from(error, place.host, place.port);
   const { path } = place;
   if (error.code === "EADDRINUSE") {
-    return new ListenError("port-taken", `${path} is taken: another process listens there, or it is no socket`, error);
+    return new ListenError(
+      "port-taken",
+      `${path} is taken: another process listens there, or it is not a socket`,
+      error,
+    );
   }
   // Node.js reports a missing folder as EACCES.
   const why = error.code === "EACCES" ? "its folder is missing, or may not be written" : error.message;

@@ -14,7 +14,7 @@ export function pauseWarning(
     if (hasWarned || forMs <= allowedMs) return;
     hasWarned = true;
     warn(
-      `this process stood still for ${Math.round(forMs)} ms, and other peers may declare it dead after ${allowedMs} ms. ` +
+      `the event loop of this process stalled for ${Math.round(forMs)} ms, and other peers may declare it dead after ${allowedMs} ms. ` +
         "Move long computations to a worker thread, or raise the option maxPauseMs",
     );
   };

@@ -159,7 +159,7 @@ export function settingsOf(options: PeerOptions): PeerSettings {
   checkPort(listenPort);
   const isRange = lastPort !== listenPort;
   if (isRange && !(Number.isInteger(lastPort) && listenPort > 0 && lastPort > listenPort && lastPort <= 65_535)) {
-    throw new HearsayError("bad-option", `listen has no range of ports from ${listenPort} to ${lastPort}`);
+    throw new HearsayError("bad-option", `listen has an invalid port range, from ${listenPort} to ${lastPort}`);
   }
   if (!(joinTimeoutMs >= 0)) {
     throw new HearsayError("bad-option", `joinTimeoutMs must be 0 or more, not ${joinTimeoutMs}`);
@@ -206,7 +206,10 @@ function addressesOf(name: string, texts: readonly string[] = []): Address[] {
 function addressOf(text: string): Address {
   const address = typeof text === "string" ? parseAddress(text) : undefined;
   if (address !== undefined) return address;
-  throw new HearsayError("bad-option", `${quotedUnlessKey(String(text))} is no address: write ip:port or name:port`);
+  throw new HearsayError(
+    "bad-option",
+    `${quotedUnlessKey(String(text))} is not an address: write ip:port or name:port`,
+  );
 }
 
 /** The address of the option `advertise`, with this port if it has none. @throws HearsayError `bad-option` */
@@ -216,6 +219,6 @@ export function advertised({ advertise }: PeerOptions, port: number): Address | 
   const given = typeof advertise === "string" ? quotedUnlessKey(advertise) : "advertise";
   throw new HearsayError(
     "bad-option",
-    `${given} is no address that others could reach: write an IP, a name, or either with a port`,
+    `${given} is not an address that others could reach: write an IP, a name, or either with a port`,
   );
 }

@@ -385,7 +385,7 @@ export class TestNetwork implements AsyncDisposable {
 
   #virtualOf(peer: Peer): VirtualPeer {
     const virtual = this.#virtual.get(peer);
-    if (virtual === undefined) throw new RangeError(`the peer at ${peer.address} is none of this network's`);
+    if (virtual === undefined) throw new RangeError(`the peer at ${peer.address} does not belong to this test network`);
     return virtual;
   }
 

@@ -290,7 +290,7 @@ describe("a killed server", () => {
     });
     const patterns = peers[0]!.presence("nestjs/patterns");
     await expect.poll(() => patterns.list().some(({ key }) => key.endsWith(" doomed"))).toBe(true);
-    const failed = expect(lastValueFrom(client.send("doomed", {}))).rejects.toThrow("it died, and had not answered");
+    const failed = expect(lastValueFrom(client.send("doomed", {}))).rejects.toThrow("it died before answering");
     await once(child.stdout!, "data");
     child.kill("SIGKILL");
     await failed;

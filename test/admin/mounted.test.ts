@@ -150,7 +150,7 @@ test("nothing is queued for a reader of the Fetch standard that does not read, a
 
 test("without a token, it is not made", async () => {
   const [peer] = await linkedPeers(1);
-  expect(() => createAdmin(peer!)).toThrow(/give a token.*auth: "application"/);
+  expect(() => createAdmin(peer!)).toThrow(/pass a token.*auth: "application"/);
   expect(() => createAdmin(peer!, { token: "" })).toThrow("the token in the options is shorter than 16 characters");
   expect(() => createAdmin(peer!, { auth: "none" as never })).toThrow("auth must be one of token, application");
   expect(() => createAdmin(peer!, { auth: "application", token })).toThrow("a token has no effect");

@@ -145,9 +145,9 @@ describe("peers({ where })", () => {
   });
 
   test.each([
-    [{ state: "alive" }, "peers have no trait state; there are status, dialect, tags, isSelf, isObserver"],
-    ["alive", "where must be an object of traits, or a function"],
-    [null, "where must be an object of traits, or a function"],
+    [{ state: "alive" }, "where has no filter state; there are status, dialect, tags, isSelf, isObserver"],
+    ["alive", "where must be an object of filters, or a function"],
+    [null, "where must be an object of filters, or a function"],
     [{ status: "alve" }, `status must be one of alive, suspect, dead, left; not "alve"`],
     [{ status: ["alive", "gone"] }, `status must be one of alive, suspect, dead, left; not "gone"`],
     [{ dialect: "klingon" }, `dialect must be one of native, classic; not "klingon"`],
@@ -162,7 +162,7 @@ describe("peers({ where })", () => {
 
 test("a trait beside where is a mistake, and not ignored", () => {
   const { peer } = scene();
-  const message = "there is no option status: pass traits as { where: { … } }";
+  const message = "there is no option status: pass filters as { where: { … } }";
   expect(() => peer.peers({ status: "alive" } as never)).toThrow(
     expect.objectContaining({ code: "bad-option", message }),
   );
@@ -178,11 +178,11 @@ describe("setTags", () => {
     ["a number", { weight: 3 }, `the tag "weight" is a number, not a string`],
     ["no name", { "": "x" }, "a tag needs a name"],
     ["a name that means something else", JSON.parse(`{"__proto__":"x"}`), "a tag cannot be called __proto__"],
-    ["half a character", { a: "\ud800" }, `the tag "a" holds half of a surrogate pair`],
-    ["65 tags", Object.fromEntries(Array.from({ length: 65 }, (_, i) => [`t${i}`, ""])), "65 tags, of at most 64"],
-    ["a value of 256 bytes", { a: `${long}x` }, "a tag's name or value has 256 bytes, of at most 255"],
-    ["a name of 256 bytes", { [`${"é".repeat(128)}`]: "" }, "a tag's name or value has 256 bytes, of at most 255"],
-    ["1,025 bytes in all", { a: long, b: long, c: long, d: long, e: "" }, "1025 bytes of tags, of at most 1024"],
+    ["half a character", { a: "\ud800" }, `the tag "a" contains an unpaired surrogate`],
+    ["65 tags", Object.fromEntries(Array.from({ length: 65 }, (_, i) => [`t${i}`, ""])), "65 tags; the limit is 64"],
+    ["a value of 256 bytes", { a: `${long}x` }, "a tag's name or value has 256 bytes; the limit is 255"],
+    ["a name of 256 bytes", { [`${"é".repeat(128)}`]: "" }, "a tag's name or value has 256 bytes; the limit is 255"],
+    ["1,025 bytes in all", { a: long, b: long, c: long, d: long, e: "" }, "1025 bytes of tags; the limit is 1024"],
   ])("refuses %s, and keeps what was said before", (_name, tags, message) => {
     const { peer, core } = scene();
     peer.setTags({ role: "worker" });

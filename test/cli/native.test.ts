@@ -69,7 +69,7 @@ describe("hearsay ask", () => {
     const asking = workshop.run(["ask", "version", "--seed", seedAddress]);
     expect(await asking.exit()).toBe(8);
     expect(asking.stdout()).toBe(`${one.address}: 1.2.3\n`);
-    expect(asking.stderr()).toMatch(/warning: No answer from \S+: it answers no questions on this topic/);
+    expect(asking.stderr()).toMatch(/warning: No answer from \S+: it has no responder for this topic/);
     const events = workshop.run(["ask", "version", "--seed", seedAddress, "--json"]);
     expect(await events.exit()).toBe(8);
     expect(events.events()).toContainEqual({ peer: one.address, id: one.id, text: "1.2.3" });

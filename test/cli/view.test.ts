@@ -19,7 +19,7 @@ describe("the live view", () => {
     expect(lines[1]).toBe("s1 127.0.0.1:5001 (8 peers)  s2 127.0.0.1:5002 (8)");
     expect(lines[4]).toBe("p1    127.0.0.1:6001   p2 p3                            4      28/28  ok 2 ms");
     expect(lines.find((text) => text.startsWith("p8"))).toMatch(/\(killed\) .* dead$/);
-    expect(lines.at(-2)).toBe("40 messages · 278 of 280 deliveries · 2 on the way");
+    expect(lines.at(-2)).toBe("40 messages · 278 of 280 deliveries · 2 in flight");
     expect(lines.at(-1)).toBe("a add a peer   k kill one   p publish   q quit");
   });
 

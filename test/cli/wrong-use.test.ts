@@ -64,7 +64,7 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
     ["peer --seed 127.0.0.1", 2, /Expected ip:port/],
     ["peer --peer 0.0.0.0:6001", 2, /Expected ip:port/],
     [`peer --network ${"n".repeat(256)}`, 2, /A network's name has 1 to 255 bytes/],
-    ["publish news", 2, /^error: there is nothing to publish: give a text, - for standard input, or --lines\n$/],
+    ["publish news", 2, /^error: there is nothing to publish: pass a message, - for standard input, or --lines\n$/],
     ["publish news hello", 2, /^error: no seed or peer is given/],
     ["publish news hello --lines", 2, /^error: --lines reads the messages from standard input: leave out the text\n$/],
     [`publish ${"t".repeat(256)} hello`, 2, /the topic has 256 bytes of UTF-8, and the limit is 255/],

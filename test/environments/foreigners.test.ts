@@ -41,13 +41,13 @@ const ways = {
     insider: { tls: authority.issue("insider") },
     stranger: { tls: { ...foreignAuthority.issue("stranger"), ca: authority.ca } },
     reason: "bad-certificate",
-    fault: "no authority that is accepted here has signed its certificate",
+    fault: "its certificate is not signed by a trusted authority",
   },
   "an intermediate authority without its root": {
     insider: { tls: { ...team.issue("insider"), ca: team.own } },
     stranger: { tls: otherTeam.issue("stranger") },
     reason: "bad-certificate",
-    fault: "no authority that is accepted here has signed its certificate",
+    fault: "its certificate is not signed by a trusted authority",
   },
 } as const;
 const cases = Object.keys(runtimes).flatMap((name) => Object.keys(ways).map((way) => [name, way] as const));

@@ -56,7 +56,9 @@ describe("a range of ports", () => {
   });
 
   test("is refused if it runs backwards, or if one port is advertised for all", async () => {
-    await expect(startTestPeer({ listen: { port: 9, lastPort: 8 } })).rejects.toThrow("no range of ports from 9 to 8");
+    await expect(startTestPeer({ listen: { port: 9, lastPort: 8 } })).rejects.toThrow(
+      "invalid port range, from 9 to 8",
+    );
     const options = { listen: "7946-7955", advertise: "127.0.0.1:7946" };
     await expect(startTestPeer(options)).rejects.toThrow("advertise must have no port");
   });

@@ -9,8 +9,8 @@ import { startTestPeer } from "../support/loopback.js";
 const start = (options: PeerOptions) => startTestPeer({ listen: { host: "127.0.0.1" }, ...options });
 
 test.each([
-  [{ seeds: ["nonsense"] }, `"nonsense" is no address: write ip:port or name:port`],
-  [{ peers: [5001] }, `"5001" is no address: write ip:port or name:port`],
+  [{ seeds: ["nonsense"] }, `"nonsense" is not an address: write ip:port or name:port`],
+  [{ peers: [5001] }, `"5001" is not an address: write ip:port or name:port`],
   [{ seeds: "127.0.0.1:5001" }, `seeds must be a list of addresses: ["ip:port"]`],
   [{ listen: { port: 70_000 } }, "listen.port must be an integer from 0 to 65535, not 70000"],
   [{ network: "" }, "a network's name must have 1 to 255 bytes of UTF-8"],
@@ -18,7 +18,7 @@ test.each([
   [{ config: { reconcile: { history: "all" } } }, `history must be one of retained, none; not "all"`],
   [
     { advertise: { port: 5001 } },
-    "advertise is no address that others could reach: write an IP, a name, or either with a port",
+    "advertise is not an address that others could reach: write an IP, a name, or either with a port",
   ],
   [{ joinTimeoutMs: -1 }, "joinTimeoutMs must be 0 or more, not -1"],
   [{ joinTimeoutMs: Number.NaN }, "joinTimeoutMs must be 0 or more, not NaN"],

@@ -147,7 +147,7 @@ describe("presence", () => {
     first.presence("room:1").untrack("ann");
     await network.advance(1_000);
     expect(shown()).toEqual(["ann in room:2"]);
-    expect(() => rooms.track("eve")).toThrow("stands for many names");
+    expect(() => rooms.track("eve")).toThrow("is a wildcard");
     expect(() => second.latest("config/*")).toThrow("can't end with *");
     await network.until(first.close());
     await network.advance(1_000);

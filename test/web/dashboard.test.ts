@@ -83,7 +83,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
 
   test("shows a killed peer as dead", async () => {
     await page.click('.directory [data-peer="p5"] button');
-    await page.getByRole("heading", { name: "Sends straight" }).waitFor();
+    await page.getByRole("heading", { name: "Direct fan-out" }).waitFor();
     await page.getByRole("button", { name: "Kill", exact: true }).click();
     await page.waitForSelector('.panel .status[data-status="dead"]');
     expect(await page.innerText(".panel")).not.toMatch(/dead\s*dead|Links/);
@@ -93,13 +93,15 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     // On a busy machine many links change meanwhile, and only lines near the top are on the page.
     await page.getByRole("button", { name: /^links/ }).click();
     await page.getByText("p5 was killed").first().waitFor();
-    await page.getByText(/p5 is dead, say all/).waitFor();
+    await page.getByText(/p5 was declared dead by all peers/).waitFor();
   });
 
   test("tells the incident in one line", async () => {
     await page.getByRole("tab", { name: "Incidents" }).click();
     await page.getByRole("heading", { name: `${peers - 1} of ${peers} peers are alive: 1 killed` }).waitFor();
-    await page.locator(".incidents .story", { hasText: /^p5 killed → suspected by p\d.* → dead to all/ }).waitFor();
+    await page
+      .locator(".incidents .story", { hasText: /^p5 killed → suspected by p\d.* → declared dead by all/ })
+      .waitFor();
     await page.getByRole("tab", { name: "Overlay" }).click();
   });
 
@@ -177,11 +179,11 @@ describe.skipIf(browserPath === undefined)("the dashboard of one seed, and of on
     const { page, complaints } = await watchedPage(browser);
     await page.goto(said(endpoint, seed)!);
     // The page's own form, and not the browser's: who has nothing but the address sees where the token goes.
-    await page.getByRole("heading", { name: "This endpoint asks for its token" }).waitFor();
+    await page.getByRole("heading", { name: "This endpoint requires a token" }).waitFor();
     await page.waitForSelector("#token:focus");
     await page.fill("#token", "guessed");
     await page.click(".token button");
-    await page.getByText("That is not the token.").waitFor();
+    await page.getByText("Invalid token.").waitFor();
     await page.fill("#token", token);
     await page.click(".token button");
     await page.waitForSelector(".connection.live");

@@ -67,9 +67,9 @@ describe.skipIf(!hasBrowser())("six peers, of which one was killed, and two were
     await expect
       .poll(told, { timeout: 20_000 })
       .toEqual([
-        expect.stringMatching(`^p3 killed → suspected by \\S+(?: ${seconds})? → dead to all ${seconds}$`),
+        expect.stringMatching(`^p3 killed → suspected by \\S+(?: ${seconds})? → declared dead by all ${seconds}$`),
         expect.stringMatching(
-          `^Network split for a while, two sides: 3 and 2 \\(all 2 of region=us\\) → the side of 3 took the other for dead ${seconds} → one network again ${seconds}$`,
+          `^Network split for a while, two sides: 3 and 2 \\(all 2 of region=us\\) → the side of 3 declared the other dead ${seconds} → partition healed ${seconds}$`,
         ),
       ]);
   });

@@ -51,7 +51,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       ],
       { p3: "refused" },
     ),
-    ["p3 killed → suspected by p5 +0.012 s → dead to all +0.912 s"],
+    ["p3 killed → suspected by p5 +0.012 s → declared dead by all +0.912 s"],
   ],
   "a process was killed that had given up a link long before": [
     seen(
@@ -62,7 +62,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       ],
       { p3: "refused" },
     ),
-    ["p3 killed → suspected by p5 → dead to all +0.400 s"],
+    ["p3 killed → suspected by p5 → declared dead by all +0.400 s"],
   ],
   "two were killed, one after the other, and one has not heard of the second": [
     seen(
@@ -72,7 +72,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       ],
       { p3: "refused", p4: "refused" },
     ),
-    ["p3 killed → dead to all", "p4 killed → dead to 4 of 5"],
+    ["p3 killed → declared dead by all", "p4 killed → declared dead by 4 of 5"],
   ],
   "a machine was switched off: one line": [
     seen(
@@ -83,7 +83,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
         p4: "refused",
       },
     ),
-    ["p2, p3, p4 killed → dead to all +0.060 s"],
+    ["p2, p3, p4 killed → declared dead by all +0.060 s"],
   ],
   "a process is stopped: its machine still accepts connections": [
     seen(
@@ -93,7 +93,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       ],
       { p6: "open" },
     ),
-    ["p6 frozen → suspected by p2 → dead to all +0.800 s"],
+    ["p6 frozen → suspected by p2 → declared dead by all +0.800 s"],
   ],
   "a process was stopped, and knows for how long": [
     seen([
@@ -102,11 +102,11 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       [20_000, "late", "p6", "p6", { forMs: 22_500 }],
       [20_040, "alive", "p6", "p3"],
     ]),
-    ["p6 frozen for a while → suspected by p2 +2.500 s → dead to all +3.300 s → back +23 s"],
+    ["p6 temporarily frozen → suspected by p2 +2.500 s → declared dead by all +3.300 s → back +23 s"],
   ],
   "the network is split": [
     seen(silent(0, "p5 p6 p7", "p1 p2 p3"), { p5: "silent", p6: "silent", p7: "silent" }),
-    ["Network split, two sides: 4 and 3 (p5, p6, p7) → the side of 4 took the other for dead +1.100 s"],
+    ["Network split, two sides: 4 and 3 (p5, p6, p7) → the side of 4 declared the other dead +1.100 s"],
   ],
   "one of the other side was suspected before the network was split": [
     seen(inTime([...silent(0, "p5", "p1 p2 p3"), ...silent(9_000, "p6 p7", "p1 p2 p3")]), {
@@ -114,7 +114,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       p6: "silent",
       p7: "silent",
     }),
-    ["Network split, two sides: 4 and 3 (p5, p6, p7) → the side of 4 took the other for dead +1.000 s"],
+    ["Network split, two sides: 4 and 3 (p5, p6, p7) → the side of 4 declared the other dead +1.000 s"],
   ],
   "the network was split, and both sides tell": [
     seen(
@@ -126,7 +126,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       ]),
     ),
     [
-      "Network split for a while, two sides: 4 and 3 (p5, p6, p7) → each side took the other for dead +1.500 s → one network again +30 s",
+      "Network split for a while, two sides: 4 and 3 (p5, p6, p7) → each side declared the other dead +1.500 s → partition healed +30 s",
     ],
   ],
   "the smaller side was too small to judge": [
@@ -138,7 +138,7 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       ]),
     ),
     [
-      "Network split for a while, two sides: 5 and 2 (p6, p7) → the side of 5 took the other for dead +1.000 s → one network again +9.000 s",
+      "Network split for a while, two sides: 5 and 2 (p6, p7) → the side of 5 declared the other dead +1.000 s → partition healed +9.000 s",
     ],
   ],
   "one machine was cut off, and took all others for dead": [
@@ -150,19 +150,19 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       ]),
     ),
     [
-      "Network split for a while, two sides: 6 and 1 (p7) → each side took the other for dead +1.600 s → one network again +30 s",
+      "Network split for a while, two sides: 6 and 1 (p7) → each side declared the other dead +1.600 s → partition healed +30 s",
     ],
   ],
-  "one is out of reach": [
+  "one is unreachable": [
     seen(silent(0, "p7", "p1 p2 p3"), { p7: "silent" }),
-    ["p7 out of reach → suspected by p1 → dead to 3 of 6 +0.900 s"],
+    ["p7 unreachable → suspected by p1 → declared dead by 3 of 6 +0.900 s"],
   ],
   "one was slow, and answered": [
     seen([
       [0, "suspect", "p4", "p2"],
       [300, "alive", "p4", "p1"],
     ]),
-    ["p4 suspected, and alive → fine again +0.300 s"],
+    ["p4 suspected, but alive → recovered +0.300 s"],
   ],
   "a busy machine: many are suspected, and answer": [
     seen(
@@ -171,15 +171,15 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
         [at + 300, "alive", "p4", "p1"],
       ]),
     ),
-    ["p4 suspected, and alive → 4 times, until +40 s"],
+    ["p4 suspected, but alive → 4 times, until +40 s"],
   ],
   "two are slow at the same time, and hear everybody: that is no split": [
     seen(inTime([...silent(0, "p6 p7", "p1 p2 p3"), ...back(4_000, "p6 p7", "p1 p2")])),
-    ["p6, p7 out of reach for a while → suspected by p1 → dead to 3 of 5 +1.000 s → back +4.000 s"],
+    ["p6, p7 temporarily unreachable → suspected by p1 → declared dead by 3 of 5 +1.000 s → back +4.000 s"],
   ],
   "a process was blocked, and nobody minded": [
     seen([[5_000, "late", "p6", "p6", { forMs: 2_500 }]]),
-    ["p6 stopped for a moment → fine again +2.500 s"],
+    ["p6 briefly stalled → recovered +2.500 s"],
   ],
   "one said goodbye": [seen([[0, "leave", "p4", "p2 p3"]]), ["p4 left"]],
 };

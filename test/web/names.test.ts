@@ -28,6 +28,6 @@ test("a restarted peer has the name, and a dead one keeps it while it has no suc
 });
 
 test("the time that a message took is never negative", () => {
-  const texts = ["", "under 1 ms on the way", "under 1 ms on the way", "3 ms on the way", "1.2 s on the way"];
+  const texts = ["", "under 1 ms in flight", "under 1 ms in flight", "3 ms in flight", "1.2 s in flight"];
   expect([-250, -1, 0, 3, 1_200].map(onTheWay)).toEqual(texts);
 });

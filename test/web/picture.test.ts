@@ -58,8 +58,8 @@ describe("the picture of a network", () => {
     const remarkOf = (change: Partial<NetworkPeer>) => network([peer("p1", change)], []).points[0]!.remark;
     const killed = { status: "killed", endedAt: 1 } as const;
     expect(remarkOf({ ...killed, liveness: { type: "dead", by: null, of: null } })).toBe("");
-    expect(remarkOf({ ...killed, liveness: { type: "dead", by: 4, of: 6 } })).toBe("say 4 of 6");
-    expect(remarkOf({ ...killed, liveness: { type: "dead", by: 1, of: 6 } })).toBe("dead, say 1 of 6");
+    expect(remarkOf({ ...killed, liveness: { type: "dead", by: 4, of: 6 } })).toBe("seen by 4 of 6");
+    expect(remarkOf({ ...killed, liveness: { type: "dead", by: 1, of: 6 } })).toBe("dead, seen by 1 of 6");
     expect(remarkOf({ liveness: { type: "suspect" } })).toBe("");
     expect(remarkOf({ ...killed, liveness: { type: "suspect" } })).toBe("suspected");
   });

@@ -17,9 +17,9 @@ export function ActionsView({ deeds }: { readonly deeds: Deeds }) {
           action="partition"
           words="Partition"
           run={() => deeds.partition({ groups: [half()] })}
-          title="Cut the network into two halves"
+          title="Split the network into two halves"
         />
-        <Deed action="heal" words="Heal" run={() => deeds.heal()} title="Repair all cut paths" />
+        <Deed action="heal" words="Heal" run={() => deeds.heal()} title="Restore all cut paths" />
       </div>
       {why === undefined ? null : <p class="why">{why}</p>}
     </section>

@@ -128,7 +128,7 @@ function Parts({ endpoint, deeds }: Pick<AppProps, "endpoint" | "deeds">) {
           <MessagesView />
         </aside>
       </main>
-      <nav class="views" aria-label="Parts of the page">
+      <nav class="views" aria-label="Page sections">
         {views
           .filter(([name]) => isPartHere(name))
           .map(([name, words, path]) => (
@@ -252,7 +252,7 @@ function Totals() {
       })}
       {registrations.value === undefined ? null : <li>{many(registrations.value.total)} registered</li>}
       {total?.kind === "network" ? (
-        <li class="wide" title="How often a peer got a message, of the number expected">
+        <li class="wide" title="Actual and expected deliveries">
           {many(total.happened)} of {many(total.expected)} deliveries
         </li>
       ) : total?.kind === "peer" ? (
@@ -284,7 +284,7 @@ function connectionWords(): string {
 function Exposed({ kind }: Pick<SelfAnswer, "kind">) {
   return (
     <p class="banner exposed" role="note">
-      Other machines can link to this {kind} without encryption. Strangers can join, read and publish.
+      Other machines can link to this {kind} without encryption. Anyone can join, read and publish.
     </p>
   );
 }
@@ -297,7 +297,7 @@ function Lost() {
   return (
     <p class="banner" role="alert">
       Connection lost: {value.reason}. This page shows the last known state.{" "}
-      {left > 0 ? `Trying again in ${left} s.` : "Trying again …"}
+      {left > 0 ? `Retrying in ${left} s.` : "Retrying …"}
     </p>
   );
 }
@@ -306,12 +306,12 @@ function Lost() {
 function Alone({ onToken }: Pick<AppProps, "onToken">) {
   const { value } = connection;
   if (value.type === "token-wanted") return <TokenForm wasRefused={value.wasRefused} onToken={onToken} />;
-  if (value.type === "loading") return <p class="big">Asking the endpoint …</p>;
+  if (value.type === "loading") return <p class="big">Connecting to the endpoint …</p>;
   if (value.type === "lost") {
     return (
       <div class="big">
-        <h2>The endpoint does not answer</h2>
-        <p>The process has ended, or can’t be reached from here. This page keeps trying.</p>
+        <h2>The endpoint is not responding</h2>
+        <p>The process has exited, or can’t be reached from here. This page keeps trying.</p>
         <p class="why">{value.reason}</p>
       </div>
     );

@@ -13,9 +13,9 @@ import { some } from "./words.js";
 export type PeerDeed = Extract<ActionName, "kill" | "freeze" | "thaw" | "leave">;
 
 const done: Readonly<Record<PeerDeed, string>> = {
-  kill: "was killed, and could not tell the others",
+  kill: "was killed without a graceful shutdown",
   freeze: "is frozen",
-  thaw: "runs again",
+  thaw: "has resumed",
   leave: "leaves the network",
 };
 
@@ -68,7 +68,7 @@ export class Deeds {
 
   async heal(): Promise<boolean> {
     return this.#attempt("heal", {}, ({ done: isDone }: DoneAnswer) =>
-      isDone ? "All paths are repaired." : "No path was cut.",
+      isDone ? "All paths are restored." : "No path was cut.",
     );
   }
 

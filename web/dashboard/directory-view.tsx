@@ -81,7 +81,7 @@ function Filter({
         }}
       />
       <fieldset class="chips">
-        <legend class="unseen">Shown statuses</legend>
+        <legend class="unseen">Filter by status</legend>
         {statuses.map((status) => (
           <button
             type="button"
@@ -132,7 +132,7 @@ function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
         <button type="button" class="link" onClick={() => open(key)} title={entry.id ?? entry.address}>
           {nameOf(entry)}
         </button>
-        {entry.isSelf ? <span class="self">this one</span> : null}
+        {entry.isSelf ? <span class="self">this peer</span> : null}
         {entry.isObserver ? <span class="self">observer</span> : null}
         {nameOf(entry).includes(entry.address) ? null : <span class="address wide">{entry.address}</span>}
       </td>

@@ -72,7 +72,7 @@ export class Endpoint {
       response = await fetch(address, { ...request, headers, cache: "no-store" });
     } catch (error) {
       if (error instanceof DOMException && error.name === "AbortError") throw error;
-      throw new RequestError(0, "unreachable", "the endpoint does not answer");
+      throw new RequestError(0, "unreachable", "the endpoint is not responding");
     }
     if (!response.ok) throw await failureOf(response);
     return response;

@@ -136,7 +136,7 @@ export class Following {
       state.connection.value = { type: "live" };
       this.#pauses = 0;
       await this.#listen(stream, ending);
-      throw new RequestError(0, "ended", "the endpoint has ended the stream of events");
+      throw new RequestError(0, "ended", "the endpoint closed the event stream");
     } finally {
       this.#pause();
     }

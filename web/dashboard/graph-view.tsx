@@ -144,7 +144,7 @@ function Legend() {
           path of a message
         </li>
       )}
-      {sendsStraight.value ? <li>messages go straight to their readers</li> : null}
+      {sendsStraight.value ? <li>direct fan-out to subscribers</li> : null}
     </ul>
   );
 }
@@ -157,7 +157,7 @@ function caption(): string {
   const seeds = points.filter(({ role }) => role === "seed").length;
   const links = lines.filter(({ isCut }) => !isCut).length;
   const parts = [some(peers, "peer"), ...(seeds > 0 ? [some(seeds, "seed")] : [])];
-  const whole = pieces.value < 2 ? "all connected" : `in ${pieces.value} pieces`;
+  const whole = pieces.value < 2 ? "all connected" : `in ${pieces.value} partitions`;
   const isPartitioned = network.value?.isPartitioned === true ? ", partitioned" : "";
   return peers === 0
     ? `${parts.join(", ")}.`

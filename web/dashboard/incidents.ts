@@ -210,7 +210,7 @@ function beginningOf({ at, stopped }: Episode): number {
 
 function doubtsOf(cluster: readonly Episode[], at: number): Step[] {
   const afterMs = Math.max(...cluster.map((episode) => episode.backAt ?? episode.at)) - at;
-  return [{ words: cluster.length === 1 ? "fine again" : `${cluster.length} times, until`, by: [], afterMs }];
+  return [{ words: cluster.length === 1 ? "recovered" : `${cluster.length} times, until`, by: [], afterMs }];
 }
 
 function stepsOf(cluster: readonly Episode[], at: number, witnesses: number): Step[] {
@@ -220,7 +220,7 @@ function stepsOf(cluster: readonly Episode[], at: number, witnesses: number): St
   const deaths = cluster.flatMap(({ dead }) => dead ?? []);
   if (deaths.length > 0) {
     const fewest = Math.min(...cluster.flatMap(({ dead, mourners }) => (dead === undefined ? [] : [mourners])));
-    const words = fewest >= witnesses ? "dead to all" : `dead to ${fewest} of ${witnesses}`;
+    const words = fewest >= witnesses ? "declared dead by all" : `declared dead by ${fewest} of ${witnesses}`;
     steps.push({ words, by: [], afterMs: Math.max(...deaths.map(({ lastAt }) => lastAt)) - at });
   }
   if (cluster.every(({ backAt }) => backAt !== undefined)) {
@@ -271,12 +271,12 @@ function splitOf(cluster: readonly Episode[], { observer, peers }: Seen): Split 
     const isMutual = new Set(deaths.map(({ peer }) => isFar(peer))).size > 1;
     const judges = isFar(deaths[0]!.peer) ? near : far;
     const words = isMutual
-      ? "each side took the other for dead"
-      : `the side of ${judges.length} took the other for dead`;
+      ? "each side declared the other dead"
+      : `the side of ${judges.length} declared the other dead`;
     steps.push({ words, by: [], afterMs });
   }
   const backAt = Math.max(...cluster.map((episode) => episode.backAt ?? at));
-  if (!isOpen) steps.push({ words: "one network again", by: [], afterMs: backAt - at });
+  if (!isOpen) steps.push({ words: "partition healed", by: [], afterMs: backAt - at });
   const trait = traitOf(smaller, peers);
   return {
     incident: { kind: "split", at, peers: smaller, trait, others: larger.length, steps, isOpen },
@@ -337,11 +337,11 @@ function farFrom(own: string, cluster: readonly Episode[]): (peer: string) => bo
 
 const heads: Readonly<Record<IncidentKind, readonly [now: string, then: string]>> = {
   killed: ["killed", "killed"],
-  frozen: ["frozen", "frozen for a while"],
-  lost: ["out of reach", "out of reach for a while"],
+  frozen: ["frozen", "temporarily frozen"],
+  lost: ["unreachable", "temporarily unreachable"],
   split: ["", ""],
-  doubted: ["suspected", "suspected, and alive"],
-  late: ["stopped for a moment", "stopped for a moment"],
+  doubted: ["suspected", "suspected, but alive"],
+  late: ["briefly stalled", "briefly stalled"],
   left: ["left", "left"],
 };
 const namedMax = 4;

@@ -14,8 +14,8 @@ export const keys: readonly (readonly [key: string, does: string])[] = [
   ["p", "publish a message"],
   ["/", "search the directory"],
   ["t", "dark or light theme"],
-  ["Esc", "close what is open"],
-  ["?", "show these keys"],
+  ["Esc", "close the open panel"],
+  ["?", "show keyboard shortcuts"],
 ];
 
 /** Listens to the keys. Returns a function that ends this. */

@@ -17,7 +17,7 @@ export function KindChips<Kind extends string>(props: {
   };
   return (
     <fieldset class="chips">
-      <legend class="unseen">Shown kinds</legend>
+      <legend class="unseen">Filter by event type</legend>
       {kinds.map(([kind, words]) => (
         <button type="button" key={kind} class="chip" aria-pressed={shown.value.has(kind)} onClick={() => toggle(kind)}>
           {signOf?.(kind)} {words} {many(countOf(kind))}

@@ -10,13 +10,13 @@ const waitShareMax = 0.25;
 const groupsMax = 40;
 
 /** The state of a peer in one word. `replaced`: a new peer has its address. */
-export type Fate = "alive" | "late" | "suspected" | "killed" | "frozen" | "out of reach" | "left" | "replaced";
+export type Fate = "alive" | "late" | "suspected" | "killed" | "frozen" | "unreachable" | "left" | "replaced";
 
 /** The icon of each state, in the order in which peers are shown. */
 export const fates: readonly (readonly [fate: Fate, sign: Mark])[] = [
   ["killed", "dead"],
   ["frozen", "frozen"],
-  ["out of reach", "killed"],
+  ["unreachable", "killed"],
   ["suspected", "suspect"],
   ["late", "slow"],
   ["alive", "alive"],
@@ -63,7 +63,7 @@ function fateOf(
   if (taken.has(address)) return "replaced";
   if (status === "left") return "left";
   if (kind === "frozen") return "frozen";
-  return kind === "split" || kind === "lost" || port === "silent" ? "out of reach" : "killed";
+  return kind === "split" || kind === "lost" || port === "silent" ? "unreachable" : "killed";
 }
 
 /** Whether a process is so late that it may suspect others wrongly. */

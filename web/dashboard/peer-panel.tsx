@@ -130,7 +130,7 @@ function Life({ name, point, entry, peer, seed, link }: LifeProps) {
     rows.push(["Dialect", peer.dialect]);
     rows.push(
       peer.endedAt === null
-        ? ["Up for", lasting(now.value - peer.startedAt)]
+        ? ["Uptime", lasting(now.value - peer.startedAt)]
         : ["Ended", `${lasting(now.value - peer.endedAt)} ago`],
     );
     rows.push(["Received", `${many(peer.delivered)} of ${many(peer.expected)}`]);
@@ -146,7 +146,7 @@ function Life({ name, point, entry, peer, seed, link }: LifeProps) {
     // For a peer of the endpoint's own process, the panel lists the neighbors, and that list is fresher.
     if (peer === undefined && id !== self.value?.id) rows.push(["Links", many(report.links.length)]);
     rows.push(
-      ["Event loop", `late by up to ${took(report.loopDelayMs)}`],
+      ["Event loop", `delayed by up to ${took(report.loopDelayMs)}`],
       ["Sees as alive", some(report.alive, "peer")],
     );
   }
@@ -211,25 +211,25 @@ function PeerDeeds({ peer: { name, status }, deeds }: { readonly peer: NetworkPe
       <Deed
         action="kill"
         words="Kill"
-        title="End the process at once, like SIGKILL"
+        title="Terminate the process immediately, like SIGKILL"
         run={() => deeds.peer("kill", name)}
       />
       {status === "frozen" ? (
-        <Deed action="thaw" words="Thaw" title="Let the process run again" run={() => deeds.peer("thaw", name)} />
+        <Deed
+          action="thaw"
+          words="Thaw"
+          title="Resume the process, like SIGCONT"
+          run={() => deeds.peer("thaw", name)}
+        />
       ) : (
         <Deed
           action="freeze"
           words="Freeze"
-          title="Stop the process for now, like SIGSTOP"
+          title="Pause the process, like SIGSTOP"
           run={() => deeds.peer("freeze", name)}
         />
       )}
-      <Deed
-        action="leave"
-        words="Leave"
-        title="Let it tell the others that it leaves, and end"
-        run={() => deeds.peer("leave", name)}
-      />
+      <Deed action="leave" words="Leave" title="Shut the peer down gracefully" run={() => deeds.peer("leave", name)} />
     </div>
   );
 }
@@ -273,10 +273,7 @@ function Neighbors({ details, of, deeds }: NeighborsProps) {
             <th scope="col">Peer</th>
             <th scope="col">Round trip</th>
             <th scope="col">Queue</th>
-            <th
-              scope="col"
-              title="Number of trees on which it gets whole messages, + trees on which it gets announcements only"
-            >
+            <th scope="col" title="Eager trees (full messages) + lazy trees (announcements only)">
               Trees
             </th>
             {isNetwork ? <th scope="col" aria-label="Cut" /> : null}
@@ -320,8 +317,8 @@ function Trees({ trees, sendsStraight }: TreesAnswer) {
     <>
       {sendsStraight ? (
         <>
-          <h3>Sends straight</h3>
-          <p class="empty">This network is small, so the peer sends its messages to every peer itself.</p>
+          <h3>Direct fan-out</h3>
+          <p class="empty">This network is small, so the peer sends its messages directly to every peer.</p>
         </>
       ) : null}
       {sendsStraight && used.length === 0 ? null : (
@@ -357,16 +354,16 @@ function History({ marks, messages, bytes: weight, total }: HistoryAnswer) {
   return (
     <>
       <h3>
-        Keeps {some(messages, "message")}, {bytes(weight)}
+        Retains {some(messages, "message")}, {bytes(weight)}
       </h3>
       {marks.length === 0 ? null : (
-        <table class="small" aria-label="History marks">
+        <table class="small" aria-label="History watermarks">
           <thead>
             <tr>
               <th scope="col">Origin</th>
               <th scope="col">Complete up to</th>
               <th scope="col">Missing</th>
-              <th scope="col">Last heard</th>
+              <th scope="col">Last seen</th>
             </tr>
           </thead>
           <tbody>

@@ -150,7 +150,7 @@ export function whyNot(action: ActionName): string | undefined {
   const kind = self.value?.kind;
   return kind === "seed"
     ? "A seed can't publish: open the page of a peer."
-    : "This endpoint does not have this action.";
+    : "This endpoint does not support this action.";
 }
 
 let noteNumber = 0;

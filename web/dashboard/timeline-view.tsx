@@ -48,7 +48,7 @@ export function TimelineView() {
         columns={2}
         rowHeight={rowHeight}
         rows={rows}
-        empty={timeline.value.length === 0 ? "Nothing has happened yet." : "Nothing of the chosen kinds has happened."}
+        empty={timeline.value.length === 0 ? "No events yet." : "No events match the filter."}
         head={
           <tr class="unseen">
             <th scope="col">Time</th>
@@ -88,7 +88,7 @@ function observersText({ observers, kind }: TimelineLine): string {
   if (observers.length === 0 || kind === "link" || self.value?.kind !== "network") return "";
   const named = observers.slice(0, namedMax).join(", ");
   const rest = observers.length - namedMax;
-  return rest > 0 ? `say ${named} and ${many(rest)} more` : `${observers.length === 1 ? "says" : "say"} ${named}`;
+  return rest > 0 ? `reported by ${named} and ${many(rest)} more` : `reported by ${named}`;
 }
 
 function Sign({ kind }: { readonly kind: TimelineKind }) {

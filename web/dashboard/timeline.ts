@@ -114,7 +114,7 @@ function toldBy(event: StreamEvent): Told | undefined {
     case "suspect":
       return about("suspicion", event.peer, "is suspected", event.observer);
     case "alive":
-      return about("suspicion", event.peer, "is alive after all", event.observer);
+      return about("suspicion", event.peer, "is alive again", event.observer);
     case "dead":
       return about("death", event.peer, "is dead", event.observer);
     case "leave":
@@ -130,13 +130,13 @@ function toldBy(event: StreamEvent): Told | undefined {
       return about("link", a, `and ${titleOf(b)} are ${how}`, observer);
     }
     case "slow":
-      return about("notice", event.neighbor, event.isSlow ? "reads too slowly" : "keeps up again", event.observer);
+      return about("notice", event.neighbor, event.isSlow ? "reads too slowly" : "has caught up", event.observer);
     case "gap": {
       const { count, origin, observer } = event;
       const words: Words = (nameOf) =>
         count === 0
           ? `messages of ${nameOf(origin)} may be lost`
-          : `${count} ${count === 1 ? "message" : "messages"} of ${nameOf(origin)} lost for good`;
+          : `${count} ${count === 1 ? "message" : "messages"} of ${nameOf(origin)} permanently lost`;
       return { kind: "notice", subject: keyOf(observer), words, observer: titleOf(observer) };
     }
     case "notice":
@@ -162,12 +162,12 @@ function toldBy(event: StreamEvent): Told | undefined {
     case "frozen":
       return about("action", event.peer, "was frozen", null);
     case "thawed":
-      return about("action", event.peer, "goes on", null);
+      return about("action", event.peer, "has resumed", null);
     case "left":
       return about("action", event.peer, "was told to leave", null);
     case "mourned": {
       const after = (event.afterMs / 1_000).toFixed(1);
-      return about("death", event.peer, `is dead, say all, ${after} s after it was killed`, null);
+      return about("death", event.peer, `was declared dead by all peers ${after} s after it was killed`, null);
     }
     case "cut":
       return {
@@ -181,7 +181,7 @@ function toldBy(event: StreamEvent): Told | undefined {
       return { kind: "action", subject: null, words: () => text, observer: null };
     }
     case "healed":
-      return { kind: "action", subject: null, words: () => "all paths were mended", observer: null };
+      return { kind: "action", subject: null, words: () => "all paths were restored", observer: null };
     case "dropped": {
       const text =
         event.count === null

@@ -11,7 +11,7 @@ export function TokenForm(props: { readonly wasRefused: boolean; readonly onToke
   };
   return (
     <form class="token" onSubmit={onSubmit}>
-      <h2>This endpoint asks for its token</h2>
+      <h2>This endpoint requires a token</h2>
       <p>
         Ask the person who started the process at <b>{location.host}</b>. The token is in the variable{" "}
         <code>HEARSAY_HTTP_TOKEN</code>, or in a file.
@@ -29,7 +29,7 @@ export function TokenForm(props: { readonly wasRefused: boolean; readonly onToke
       />
       {props.wasRefused ? (
         <p class="bad" role="alert">
-          That is not the token.
+          Invalid token.
         </p>
       ) : null}
       <button type="submit" disabled={token.trim() === ""}>

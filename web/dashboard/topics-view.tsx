@@ -84,7 +84,7 @@ function summary(matching: number): string {
   const { asked, answering, isCut } = answer.value;
   const topics = matching > shownMax ? `the first ${shownMax} of ${many(matching)} topics` : some(matching, "topic");
   const peers = answering < asked ? `${many(answering)} of ${some(asked, "peer")}` : some(asked, "peer");
-  return `${topics}, reported by ${peers}${isCut ? " · little-used ones are left out" : ""}`;
+  return `${topics}, reported by ${peers}${isCut ? " · low-traffic topics are omitted" : ""}`;
 }
 
 function emptyWords(): string {
@@ -102,17 +102,17 @@ function Row({ topic }: { readonly topic: TopicAnswer }) {
       <th scope="row">{topic.topic}</th>
       <td class="rates">
         {published === 0 ? null : (
-          <p title={`${some(published, "message")}, ${bytes(topic.publishedBytes)} in all`}>
+          <p title={`${some(published, "message")}, ${bytes(topic.publishedBytes)} in total`}>
             {rate(topic.publishedPerS)} <span>messages{bytesPerS ? `, ${bytes(Math.ceil(bytesPerS))}/s` : ""}</span>
           </p>
         )}
         {requested === 0 ? null : (
-          <p title={`${some(requested, "call")} of ask, request and dispatch in all`}>
+          <p title={`${some(requested, "call")} of ask, request and dispatch in total`}>
             {rate(topic.requestedPerS)} <span>calls</span>
           </p>
         )}
         {failed === 0 ? null : (
-          <p class={topic.failedPerS ? "bad" : ""} title={`${many(failed)} of ${many(topic.handled)} in all`}>
+          <p class={topic.failedPerS ? "bad" : ""} title={`${many(failed)} of ${many(topic.handled)} in total`}>
             {rate(topic.failedPerS)} <span>fail</span>
           </p>
         )}
@@ -124,7 +124,7 @@ function Row({ topic }: { readonly topic: TopicAnswer }) {
       <td class="to">
         <Peers does="read by" of={topic.subscribers} />
         <Peers does="answered by" of={topic.responders} />
-        <Peers does="worked on by" of={topic.workers} />
+        <Peers does="processed by" of={topic.workers} />
         {isUnread ? <span>nobody</span> : null}
       </td>
       <td class="backlog">

@@ -82,7 +82,7 @@ function follow(endpoint: Endpoint): () => void {
 function emptyWords(): string {
   if (self.value?.kind === "seed") return "Seeds hold no shared values.";
   if (self.value?.dialect === "classic") return "Peers of the classic dialect have no shared values.";
-  if (answer.value === undefined) return "Asking the endpoint …";
+  if (answer.value === undefined) return "Connecting to the endpoint …";
   const { latest, presence } = answer.value.counts;
   return latest + presence === 0
     ? "No peer has set a value or tracked a presence yet."

@@ -57,13 +57,13 @@ export function WallView() {
   );
 }
 
-/** The headline: `12 of 20 peers are alive: 2 killed, 1 frozen, 5 out of reach`. */
+/** The headline: `12 of 20 peers are alive: 2 killed, 1 frozen, 5 unreachable`. */
 function verdict(): string {
   const counts = new Map<Fate, number>();
   for (const fate of fateOf.value.values()) counts.set(fate, (counts.get(fate) ?? 0) + 1);
   const count = (...wanted: Fate[]) => wanted.reduce((sum, fate) => sum + (counts.get(fate) ?? 0), 0);
   const alive = count("alive", "late");
-  const gone = (["killed", "frozen", "out of reach", "suspected"] as const).filter((fate) => counts.has(fate));
+  const gone = (["killed", "frozen", "unreachable", "suspected"] as const).filter((fate) => counts.has(fate));
   if (gone.length === 0) return `All ${some(alive, "peer")} are alive`;
   const total = alive + count(...gone);
   return `${many(alive)} of ${some(total, "peer")} are alive: ${gone.map((fate) => `${count(fate)} ${fate}`).join(", ")}`;
@@ -83,11 +83,11 @@ function Late() {
     <p class="late" role="note">
       {own === undefined ? null : (
         <>
-          <strong>This process is late:</strong> {lateness(own)}. It notices events too late, and may suspect peers that
-          are alive.{" "}
+          <strong>This process is lagging:</strong> {lateness(own)}. It notices events too late, and may suspect peers
+          that are alive.{" "}
         </>
       )}
-      {others.length === 0 ? null : `These processes are late, and others may suspect them wrongly: ${named}.`}
+      {others.length === 0 ? null : `These processes are lagging, and others may suspect them wrongly: ${named}.`}
     </p>
   );
 }
@@ -95,11 +95,11 @@ function Late() {
 function lateness({ report }: OverviewPeer): string {
   const { loopDelayMs, processorWaitShare } = report!;
   const waits = Math.round(100 * (processorWaitShare ?? 0));
-  return `its event loop was blocked for up to ${took(loopDelayMs)}${waits < 5 ? "" : `, and it waits ${waits} % of the time for a processor`}`;
+  return `its event loop was blocked for up to ${took(loopDelayMs)}${waits < 5 ? "" : `, and it waits ${waits} % of the time for a CPU`}`;
 }
 
 function Incidents() {
-  if (incidents.value.length === 0) return <p class="calm">No incidents, as far as the peers remember.</p>;
+  if (incidents.value.length === 0) return <p class="calm">No recent incidents.</p>;
   return (
     <ol class="incidents">
       {incidents.value.map((incident) => (
@@ -132,7 +132,7 @@ function Line({ incident }: { readonly incident: Incident }) {
             <span class="step">→ {step}</span>
           </Fragment>
         ))}
-        {incident.isOpen ? <span class="still">not over yet</span> : null}
+        {incident.isOpen ? <span class="still">ongoing</span> : null}
       </span>
     </>
   );
@@ -144,7 +144,7 @@ function Disagreements() {
   if (disagreements.length === 0) return null;
   return (
     <div class="disagreements">
-      <h3>Peers that others disagree about</h3>
+      <h3>Peers with a disputed status</h3>
       <ul>
         {disagreements.slice(0, 12).map(({ peer, views }) => (
           <li key={peer}>
@@ -223,7 +223,7 @@ function PeerButton({ peer, isOwn }: { readonly peer: OverviewPeer; readonly isO
   const fate = fateOf.value.get(peer.id)!;
   const name = nameOf(shortOf(peer.id));
   const [, sign] = fates.find(([one]) => one === fate)!;
-  const words = `${name}: ${fate}${isOwn ? ", this one" : ""}`;
+  const words = `${name}: ${fate}${isOwn ? ", this peer" : ""}`;
   return (
     <button
       type="button"
@@ -249,11 +249,11 @@ function Together() {
   const counts = (of: ReadonlyMap<string, number>, words: (key: string) => string) =>
     [...of].map(([key, count]) => (of.size === 1 ? words(key) : `${many(count)} ${words(key)}`)).join(", ");
   const rows = [
-    ["Answering", some(figures.answering, "peer")],
+    ["Responding", some(figures.answering, "peer")],
     ["Published", rate(figures.published)],
     ["Delivered", rate(figures.delivered)],
-    ["Lost for good", some(figures.lost, "message")],
-    ["Waiting to be sent", bytes(figures.queuedBytes)],
+    ["Permanently lost", some(figures.lost, "message")],
+    ["Send queue", bytes(figures.queuedBytes)],
     ["Links", counts(figures.links, (key) => securityWords[key] ?? key)],
     ["Version", counts(figures.versions, (key) => key)],
   ];

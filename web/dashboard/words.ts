@@ -24,7 +24,7 @@ export function took(ms: number | null | undefined): string {
 export function onTheWay(ms: number): string {
   // Rounding alone can make -1.
   if (ms < -1) return "";
-  return `${ms < 1 ? "under 1 ms" : took(ms).replace(".0 ms", " ms")} on the way`;
+  return `${ms < 1 ? "under 1 ms" : took(ms).replace(".0 ms", " ms")} in flight`;
 }
 
 /** A rate: `0.4/s`, `1,200/s`. Three dots while it is not known. */

@@ -164,7 +164,7 @@ export class Runs {
     const runs = call === undefined ? [...this.#byCall.values()] : [this.#byCall.get(keyOf(asker, call))];
     for (const run of runs) {
       if (run?.question.origin === asker.origin && !except.has(run.question.call))
-        this.#abort(run, new HearsayError("aborted", "the caller has given up"));
+        this.#abort(run, new HearsayError("aborted", "the caller has canceled the call"));
     }
   }
 
@@ -345,7 +345,7 @@ export class Runs {
   async #sendWhole(run: Run): Promise<void> {
     const { maxPayloadBytes, schedule } = this.#sources;
     const { timeoutMs = defaultTimeoutMs } = run.question;
-    const timeOut = (): void => this.#abort(run, new HearsayError("timeout", "the asker's time is over"));
+    const timeOut = (): void => this.#abort(run, new HearsayError("timeout", "the caller's timeout has expired"));
     const stopTimer = schedule.after(timeoutMs, timeOut);
     const pieces: Checked[] = [];
     let bytes = 0;
@@ -430,6 +430,6 @@ function textOf(error: unknown): string {
   try {
     return String(error instanceof Error ? error.message : error);
   } catch {
-    return "the responder threw a value that has no text";
+    return "the responder threw a value that can't be converted to a string";
   }
 }

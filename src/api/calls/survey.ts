@@ -68,7 +68,7 @@ export async function findPeers(
   for (const { peer, reason } of said.missing) {
     if (reason === "dead" || reason === "left") verdicts.delete(peer as NativePeerState);
     else if (reason === "timeout" && verdicts.get(peer as NativePeerState) === "unknown" && peer.status === "alive") {
-      throw new HearsayError("timeout", `${peer.address} has not told its topics within ${timeoutMs} ms`);
+      throw new HearsayError("timeout", `${peer.address} has not reported its topics within ${timeoutMs} ms`);
     }
   }
   return [...verdicts].flatMap(([peer, verdict]) => (verdict === "yes" || verdict === "likely" ? [peer] : []));

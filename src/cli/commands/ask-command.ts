@@ -18,16 +18,16 @@ const settleMs = 500;
 export function askCommand(): Command {
   return contactOptions(
     new Command("ask")
-      .summary("ask all peers a question, and print their answers")
+      .summary("send a request to all peers, and print their answers")
       .description(
-        "Joins the network, sends the question to all peers, prints their answers, and leaves. A peer answers if its program calls " +
+        "Joins the network, sends the request to all peers, prints their answers, and leaves. A peer answers if its program calls " +
           "peer.answer() for this topic.",
       ),
   )
-    .argument("<topic>", "topic of the question, 1 to 255 bytes", topicValue)
-    .argument("[text]", "text of the question (default: empty)")
+    .argument("<topic>", "topic of the request, 1 to 255 bytes", topicValue)
+    .argument("[text]", "payload of the request (default: empty)")
     .addOption(portOption())
-    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the answers", 10))
+    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answers", 10))
     .addHelpText("after", askExamples)
     .action(action(runAsk));
 }

@@ -27,11 +27,11 @@ interface DispatchCommandOptions extends VisitOptions {
 /** `hearsay request`. */
 export function requestCommand(): Command {
   return callCommand("request", "request")
-    .summary("ask one peer that answers a topic, and print its answer")
+    .summary("send a request to one responder, and print its answer")
     .description("Joins the network, asks one peer whose program calls peer.answer() for this topic, and leaves.")
     .option("--key <key>", "requests with the same key go to the same responder")
-    .option("--retry", "ask another responder if the first one dies or leaves; the request may then run twice")
-    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the answer", 10))
+    .option("--retry", "retry on another responder if the first one dies or leaves; the handler must be idempotent")
+    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answer", 10))
     .addHelpText("after", requestExamples)
     .action(action(runRequest));
 }
@@ -39,18 +39,19 @@ export function requestCommand(): Command {
 /** `hearsay dispatch`. */
 export function dispatchCommand(): Command {
   return callCommand("dispatch", "job")
-    .summary("give a job to a worker, and print its result")
+    .summary("dispatch a job to a worker, and print its result")
     .description(
-      "Joins the network, gives the job to one peer whose program calls peer.work() for this topic, and waits for the " +
+      "Joins the network, sends the job to one peer whose program calls peer.work() for this topic, and waits for the " +
         "result. The job exists only while this command runs.",
     )
-    .option("--attempts <count>", "how often the job may be begun (default: 5)", countValue(1, 1_000_000))
+    .option("--attempts <count>", "maximum number of attempts (default: 5)", countValue(1, 1_000_000))
     .addOption(
-      new Option("--job-timeout <time>", "longest wait for a worker and its result (default: no limit)").argParser(
-        durationValue(1, day),
-      ),
+      new Option(
+        "--job-timeout <time>",
+        "timeout for the job, including its time in the queue (default: no limit)",
+      ).argParser(durationValue(1, day)),
     )
-    .addOption(secondsOption("--timeout <time>", "longest wait for another peer", 10))
+    .addOption(secondsOption("--timeout <time>", "timeout for joining the network", 10))
     .addHelpText("after", dispatchExamples)
     .action(action(runDispatch));
 }

@@ -9,19 +9,19 @@ import { portValue } from "../options/values.js";
 export function doctorCommand(): Command {
   return contactOptions(
     new Command("doctor")
-      .summary("find out why a service can't join its network, and what to do")
+      .summary("diagnose why a service can't join its network")
       .description(
-        "Checks the settings of a service: names, reach in both directions, secret or certificate, network name, versions and " +
+        "Checks the settings of a service: DNS, connectivity in both directions, secret or certificate, identity, network name, versions and " +
           "clocks. Run it on the service's machine or in its container, with its variables and flags. The service may be running.",
       ),
   )
-    .addOption(new Option("--port <number>", "port of the service; the command never takes it").argParser(portValue))
+    .addOption(new Option("--port <number>", "port of the service; this command never binds it").argParser(portValue))
     .option("--identity <file>", "identity file of the service; it is only read")
     .option(
       "--env-file <file>",
-      "file with the service's variables, one NAME=value per line; the shell's are then not used",
+      "env file of the service, parsed as by node --env-file; replaces the shell's variables",
     )
-    .addOption(secondsOption("--timeout <time>", "longest wait for each name, address and answer", 3))
+    .addOption(secondsOption("--timeout <time>", "timeout for each DNS lookup, connection and response", 3))
     .addHelpText("after", doctorExamples)
     .action(lazyAction(async () => (await import("./doctor/run-doctor.js")).runDoctor));
 }

@@ -18,7 +18,7 @@ import type { VisitOptions } from "../visit.js";
 export function getCommand(): Command {
   return visitOptions(
     new Command("get")
-      .summary("print shared settings")
+      .summary("print values of a shared map")
       .description(
         "Joins the network, prints one value of a shared map, or all of them, and leaves. All peers can read and change shared maps.",
       ),
@@ -33,7 +33,7 @@ export function getCommand(): Command {
 export function setCommand(): Command {
   return visitOptions(
     new Command("set")
-      .summary("change a shared setting for all peers")
+      .summary("set or delete a value in a shared map")
       .description(
         "Joins the network, changes a value of a shared map for all peers, and leaves. If several peers change the same key, the last " +
           "change wins.",
@@ -50,7 +50,7 @@ export function setCommand(): Command {
 function visitOptions(command: Command): Command {
   return contactOptions(command)
     .addOption(portOption())
-    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the current values", 10));
+    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the current values", 10));
 }
 
 /** Prints the value of a key, or all values of a map. Throws a {@link Failure} if the key has no value. */
@@ -75,7 +75,7 @@ function runSet(
   text: string | undefined,
   options: VisitOptions & { readonly delete?: boolean },
 ): Promise<number> {
-  if ((text === undefined) !== (options.delete ?? false)) throw usageFailure("give a text, or --delete");
+  if ((text === undefined) !== (options.delete ?? false)) throw usageFailure("pass a value, or --delete");
   return withMap(map, options, (values) => {
     if (text === undefined) values.delete(key);
     else values.set(key, text);

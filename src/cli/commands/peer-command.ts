@@ -32,7 +32,7 @@ export function peerCommand(): Command {
   )
     .option(
       "--port <number>",
-      `port to listen on; 0 takes any free port (default: 0${classic}asks on standard input)`,
+      `port to listen on; 0 picks a free port (default: 0${classic}prompts on standard input)`,
       portValue,
     )
     .option(
@@ -40,15 +40,18 @@ export function peerCommand(): Command {
       `number of test messages to publish (default: 0${classic}10)`,
       countValue(0, messagesMax),
     )
-    .addOption(everyOption("time between two test messages (default: 5s)"))
+    .addOption(everyOption("interval between test messages (default: 5s)"))
     .option("--chat", "publish each line that you type, and print the lines of other peers")
     .option("--subscribe <topic>", "print the messages of this topic; can be repeated", topicValues)
     .addOption(historyOption())
-    .option("--tag <name=value>", "describe this peer to all others, such as role=worker; can be repeated", tagValues)
-    .option("--observer", "never own a key; for a peer that only watches, such as a dashboard")
+    .option("--tag <name=value>", "tag that other peers can see, such as role=worker; can be repeated", tagValues)
+    .option(
+      "--observer",
+      "exclude this peer from key ownership (leader election); for a peer that only monitors, such as a dashboard",
+    )
     .option(
       "--max-pause <time>",
-      "how long this process may stand still before others consider it dead (default: as the preset says)",
+      "longest event-loop stall before other peers may declare this one dead (default: set by --preset)",
       durationValue(0, maxPauseLimitMs),
     )
     .option(
@@ -58,13 +61,13 @@ export function peerCommand(): Command {
     .addOption(
       new Option(
         "--preset <name>",
-        "how long a peer may be silent before others consider it dead; use the same at all peers (default: lan)",
+        "failure detection timeouts; use the same preset on all peers (default: lan)",
       ).choices([...presetNames]),
     )
     .addOption(logLevelOption())
     .option(
       "--log-dir <folder>",
-      `folder for the log file peerlog_<port>.txt (default: no file${classic}the current folder, unless --port is given)`,
+      `directory for the log file peerlog_<port>.txt (default: no file${classic}the current directory, unless --port is given)`,
     )
     .addOption(
       new Option("--dialect <name>", "protocol of this peer: Hearsay's own, or that of the original programs")

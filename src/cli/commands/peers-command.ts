@@ -22,9 +22,9 @@ export function peersCommand(): Command {
     .option("--seed <address>", "address of a seed to ask, as ip:port; can be repeated", addressValues)
     .option("--config <file>", "file with a list of seeds, one ip:port per line (default: config.txt, if it exists)")
     .addOption(networkOption())
-    .option("--watch", "ask again until stopped, and print changes")
-    .addOption(secondsOption("--every <time>", "with --watch: time between two questions", 1))
-    .addOption(secondsOption("--timeout <time>", "how long to wait for an answer", 5))
+    .option("--watch", "poll until stopped, and print changes")
+    .addOption(secondsOption("--every <time>", "with --watch: polling interval", 1))
+    .addOption(secondsOption("--timeout <time>", "timeout for a response", 5))
     .addHelpText("after", peersExamples)
     .action(lazyAction(async () => (await import("./peers/run-peers.js")).runPeers));
 }

@@ -32,9 +32,7 @@ export function publishCommand(): Command {
     .argument("[text]", "text of the message, or - to read it from standard input")
     .option("--lines", "publish each line of standard input as a message")
     .addOption(portOption())
-    .addOption(
-      secondsOption("--timeout <time>", "longest wait for another peer, and then for each acknowledgement", 10),
-    )
+    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for each acknowledgement", 10))
     .addHelpText("after", publishExamples)
     .action(action(runPublish));
 }
@@ -45,7 +43,7 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   if (isLines && text !== undefined && text !== "-")
     throw usageFailure("--lines reads the messages from standard input: leave out the text");
   if (!isLines && text === undefined)
-    throw usageFailure("there is nothing to publish: give a text, - for standard input, or --lines");
+    throw usageFailure("there is nothing to publish: pass a message, - for standard input, or --lines");
   const { Visit } = await import("../visit.js");
   const { publishLines } = await import("./publish/publish-lines.js");
   const { output, departure } = takeTerminal(options);

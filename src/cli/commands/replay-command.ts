@@ -9,9 +9,11 @@ import { durationValue, messageValue, numberValues, textValues } from "../option
 export function replayCommand(): Command {
   const time = durationValue(0, 365 * day);
   return new Command("replay")
-    .summary("print a trace, which hearsay sim --trace has written")
-    .description("Prints a trace: the events of a simulated run. In a terminal, keys go through it step by step.")
-    .argument("<file>", "file that --trace has written")
+    .summary("print a trace written by hearsay sim --trace")
+    .description(
+      "Prints a trace: the events of a simulated run. In a terminal, you can step through it with the keyboard.",
+    )
+    .argument("<file>", "file written by --trace")
     .option("--peer <number>", "print only events of this peer; 0 is the network itself; can be repeated", numberValues)
     .option("--from <time>", "start at this virtual time", time)
     .option("--to <time>", "stop at this virtual time", time)
@@ -21,7 +23,7 @@ export function replayCommand(): Command {
       "print only events of this message, such as 3#12, which is message 12 of peer 3",
       messageValue,
     )
-    .option("--no-keys", "print all lines at once, also in a terminal")
+    .option("--no-keys", "print all lines at once, even in a terminal")
     .addHelpText("after", replayExamples)
     .action(lazyAction(async () => (await import("./sim/replay.js")).runReplay));
 }

@@ -7,7 +7,7 @@ import { Output, type OutputOptions } from "../terminal/output.js";
 /** `hearsay secret`. */
 export function secretCommand(): Command {
   return new Command("secret")
-    .summary("create a secret, which encrypts a network and keeps strangers out")
+    .summary("generate a shared secret for encryption and authentication")
     .description(
       "Prints a new secret. Give it to all seeds and peers of a network. They encrypt their links, and refuse programs without it.",
     )

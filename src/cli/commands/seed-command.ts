@@ -20,14 +20,14 @@ export function seedCommand(): Command {
       "Runs a seed until you stop it. A seed keeps a list of the peers, and tells new peers the addresses of others. It removes dead " +
         "peers from its list. Native and classic peers can use the same seed: see --dialect in hearsay peer --help.",
     )
-    .option("--port <number>", "port to listen on; 0 takes any free port (default: asks on standard input)", portValue)
+    .option("--port <number>", "port to listen on; 0 picks a free port (default: prompts on standard input)", portValue)
     .addOption(interfaceOption())
     .addOption(networkOption())
     .option("--config <file>", "file with a list of seeds; the seed warns if it is not in this list")
     .addOption(logLevelOption())
     .option(
       "--log-dir <folder>",
-      "folder for the log file seedlog_<port>.txt (default: no file; without --port: ./seedlog.txt)",
+      "directory for the log file seedlog_<port>.txt (default: no file; without --port: ./seedlog.txt)",
     )
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())

@@ -18,7 +18,7 @@ export function simCommand(): Command {
     .summary("simulate a network with faults")
     .description(
       "Simulates a network with the faults that you choose. The peers run the real protocol code, in virtual time. The command " +
-        "checks the promises of the protocol, such as that no message is lost. If one is broken, the exit code is 1. The same " +
+        "checks the guarantees of the protocol, such as that no message is lost. If one is violated, the exit code is 1. The same " +
         "--random-seed gives the same run.\n\n" +
         "A <fault> has a number of peers and a time: 3@10s means 3 peers after 10 seconds, 50%@10s means half of all peers. Some " +
         "faults have a duration: 2@10s+5s lasts 5 seconds. Options with a <fault> can be repeated.",
@@ -41,11 +41,11 @@ export function simCommand(): Command {
         .default([10, 50], "10ms..50ms"),
     )
     .addOption(
-      new Option("--loss <share>", "share of packets that are lost, such as 5%; TCP sends them again")
+      new Option("--loss <share>", "packet loss rate, such as 5%; TCP retransmits lost packets")
         .argParser(rateValue)
         .default(0, "0%"),
     )
-    .addOption(everyOption("time between two messages in the whole network (default: 1s)"))
+    .addOption(everyOption("interval between messages in the whole network (default: 1s)"))
     .option(
       "--messages <count>",
       "number of messages; without --every, they are spread over --for",
@@ -54,30 +54,34 @@ export function simCommand(): Command {
     .option("--bytes <count>", "payload bytes of each message", countValue(0, 1_048_576), 64)
     .option(
       "--bandwidth <rate>",
-      "upload limit of each peer, such as 1MB/s or 10Mbit/s (default: no limit)",
+      "upload bandwidth per peer, such as 1MB/s or 10Mbit/s (default: no limit)",
       bandwidthValue,
     )
-    .option("--link-bandwidth <rate>", "limit of each link, in each direction (default: no limit)", bandwidthValue)
+    .option("--link-bandwidth <rate>", "bandwidth per link, in each direction (default: no limit)", bandwidthValue)
     .option(
       "--cores <count>",
-      "make work take time, on this many cores that all peers share; each gives every peer its own (default: no time)",
+      "simulate CPU time on this many shared cores; the value each means one core per peer (default: unlimited CPU)",
       coresValue,
     )
-    .option("--cost <name=ms>", "with --cores: change a cost, such as handshakeMs=8.8; can be repeated", costValue)
+    .option(
+      "--cost <name=ms>",
+      "with --cores: override a CPU cost, such as handshakeMs=8.8; can be repeated",
+      costValue,
+    )
     .addOption(
       new Option(
         "--directory <kind>",
         "peers that each peer knows: all (full), or only its neighbors (default: full)",
       ).choices(["full", "neighbors"]),
     )
-    .option("--kill <fault>", "kill peers, without a goodbye", faultValues.kill)
-    .option("--freeze <fault>", "stop peers for a while (default duration: 5s)", faultValues.freeze)
-    .option("--restart <fault>", "restart peers that have ended, with the same identity", faultValues.restart)
+    .option("--kill <fault>", "crash peers, as with SIGKILL", faultValues.kill)
+    .option("--freeze <fault>", "pause peers, as with SIGSTOP (default duration: 5s)", faultValues.freeze)
+    .option("--restart <fault>", "restart stopped peers, with the same identity", faultValues.restart)
     .option("--join <fault>", "start new peers", faultValues.join)
-    .option("--leave <fault>", "let peers leave, with a goodbye", faultValues.leave)
+    .option("--leave <fault>", "shut peers down gracefully", faultValues.leave)
     .option(
       "--partition <fault>",
-      "cut peers off from the others (default duration: until the end of --for)",
+      "partition peers from the others (default duration: until the end of --for)",
       faultValues.partition,
     )
     .option("--deafen <fault>", "drop all packets to these peers (default duration: 20s)", faultValues.deafen)
@@ -98,14 +102,14 @@ export function simCommand(): Command {
     )
     .option(
       "--overload <fault>",
-      "with --cores: with 64:2@10s, 64 other programs compute on the machines of 2 peers (default duration: 10s)",
+      "with --cores: with 64:2@10s, 64 other programs compete for CPU on the machines of 2 peers (default duration: 10s)",
       faultValues.overload,
     )
     .option("--redial <fault>", "let peers open a second link to each of their neighbors", faultValues.redial)
-    .option("--reset <fault>", "break all links of these peers", faultValues.reset)
+    .option("--reset <fault>", "reset all connections of these peers", faultValues.reset)
     .option(
       "--corrupt <fault>",
-      "make peers hostile, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder, forger, impostor, replayer, number-grabber",
+      "make peers malicious, for example flooder:1@5s; kinds: silent-relay, false-accuser, garbage, flooder, forger, impostor, replayer, number-grabber",
       faultValues.corrupt,
     )
     .option("--scenario <file>", "read the whole scenario from a JSON file")
@@ -122,7 +126,7 @@ export function simCommand(): Command {
     )
     .option(
       "--random-seed <number>",
-      "number for all random choices; the same number repeats the run (default: 1, or the number in --scenario)",
+      "seed of the random generator; the same value reproduces the run (default: 1, or the number in --scenario)",
       countValue(0, randomSeedMax),
     )
     .option("--trace <file>", "write all events to this file, one JSON object per line")
@@ -137,7 +141,7 @@ export function simCommand(): Command {
       "with --spacetime: message to highlight, such as 3#12, which is message 12 of peer 3",
       messageValue,
     )
-    .option("--shrink", "if a promise is broken, search for a smaller scenario that breaks it, too")
+    .option("--shrink", "if a guarantee is violated, search for a smaller scenario that reproduces it")
     .addCommand(experimentCommand(), { hidden: true })
     .addCommand(replayCommand())
     .addHelpText("after", simExamples)

@@ -35,8 +35,8 @@ export function subscribeCommand(): Command {
   )
     .argument("[topics...]", "topics to print, 1 to 255 bytes each (default: all topics)", topicValues)
     .addOption(historyOption())
-    .option("--count <count>", "end after this number of messages", countValue(1, messagesMax))
-    .option("--for <time>", "end after this time", durationValue(100, day))
+    .option("--count <count>", "exit after this number of messages", countValue(1, messagesMax))
+    .option("--for <time>", "exit after this time", durationValue(100, day))
     .addOption(portOption())
     .addHelpText("after", subscribeExamples)
     .action(action(runSubscribe));

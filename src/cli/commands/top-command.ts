@@ -17,8 +17,8 @@ export function topCommand(): Command {
       "admin endpoint: a local port, ip:port, or a URL such as http://ip:port/hearsay",
       endpointValue,
     )
-    .addOption(secondsOption("--every <time>", "time between two updates", 1))
-    .option("--count <count>", "end after this number of updates", countValue(1, messagesMax))
+    .addOption(secondsOption("--every <time>", "refresh interval", 1))
+    .option("--count <count>", "exit after this number of updates", countValue(1, messagesMax))
     .addOption(tokenOption())
     .addHelpText("after", topExamples)
     .action(lazyAction(async () => (await import("./top/run-top.js")).runTop));

@@ -35,7 +35,7 @@ export function topicsCommand(): Command {
   )
     .argument("[topic]", "only this topic, or with orders/* those that begin with orders/ (default: all)", topicValue)
     .addOption(portOption())
-    .addOption(secondsOption("--timeout <time>", "longest wait for another peer, and then for the answers", 10))
+    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answers", 10))
     .addHelpText("after", topicsExamples)
     .action(action(runTopics));
 }
@@ -45,7 +45,8 @@ async function runTopics(wanted: string | undefined, options: VisitOptions): Pro
   return visiting(options, "stopped before all peers had answered", async (peer, output) => {
     const survey = await withProgress(output, "waiting for answers", peer.topics({ timeoutMs: options.timeout }));
     const reports = survey.flatMap(({ peer: other, topics }): PeerTopics[] => {
-      if (topics.length >= reportedMax) output.warning(`${other.address} tells only its ${reportedMax} busiest topics`);
+      if (topics.length >= reportedMax)
+        output.warning(`${other.address} reports only its ${reportedMax} busiest topics`);
       return other.isSelf ? [] : [{ peer: other, topics: topics.filter(({ topic }) => isWantedTopic(wanted, topic)) }];
     });
     for (const { peer: other, topics } of reports) {

@@ -14,38 +14,38 @@ export function upCommand(): Command {
     .option("--peers <count>", "number of peers", countValue(1, 500), 8)
     .option(
       "--base-port <number>",
-      "first port to listen on; seeds and then peers take the ports from there on (default: any free ports)",
+      "first port to listen on; seeds and then peers use consecutive ports (default: any free ports)",
       basePortValue,
     )
     .option(
       "--for <time>",
-      "end after this time, counted from when all peers are linked (default: run until stopped)",
+      "exit after this time, counted from when all peers are linked (default: run until stopped)",
       durationValue(100, day),
     )
     .option("--messages <count>", "number of messages that each peer publishes", countValue(0, messagesMax), 10)
-    .addOption(everyOption("time between two messages of a peer (default: 5s, or less if --for is short)"))
+    .addOption(everyOption("interval between messages of a peer (default: 5s, or less if --for is short)"))
     .addOption(
       new Option("--dialect <name>", "protocol of the peers; with mixed, every second peer is classic")
         .choices(["native", "classic", "mixed"])
         .default("native"),
     )
     .addOption(livenessOption(" (default: 1s; with --dialect classic: 13s)"))
-    .option("--log-dir <folder>", "folder for the log files (default: no log files)")
+    .option("--log-dir <folder>", "directory for the log files (default: no log files)")
     .option(
       "--random-seed <number>",
-      "number for the random choices; the same number repeats them",
+      "seed of the random generator; the same value reproduces its choices",
       countValue(0, 2 ** 32 - 1),
     )
     .addOption(
       new Option(
         "--redis [port]",
-        "let each native peer serve Redis clients, from this port on (default: any free ports)",
+        "serve Redis clients on each native peer, starting at this port (default: any free ports)",
       )
         .argParser(portValue)
         .preset("0"),
     )
     .addOption(httpOption("a free port"))
-    .option("--no-http", "serve no dashboard")
+    .option("--no-http", "disable the dashboard")
     .addOption(tokenOption())
     .addHelpText("after", upExamples)
     .action(lazyAction(async () => (await import("./up/run-up.js")).runUp));

@@ -27,7 +27,7 @@ export function contactOptions(command: Command): Command {
     .addOption(interfaceOption())
     .option(
       "--advertise <address>",
-      "IP or name at which others reach this peer, with a port if it differs from --port (default: found automatically)",
+      "IP or hostname at which others reach this peer, with a port if it differs from --port (default: detected automatically)",
       advertiseValue,
     );
 }
@@ -39,11 +39,11 @@ export function secretOptions(command: Command): Command {
       "--secret-file <file>",
       "file with the network's secret (default: the secret in the variable HEARSAY_SECRET)",
     )
-    .option("--tls-cert <file>", "file with a certificate from your own authority, in PEM; use it instead of a secret")
+    .option("--tls-cert <file>", "PEM file with a certificate from your own CA; use it instead of a secret")
     .option("--tls-key <file>", "file with the private key of this certificate")
     .option(
       "--tls-ca <file>",
-      "file with the certificates of the authorities that you trust; other peers need a certificate from one of them",
+      "PEM file with the trusted CA certificates; other peers need a certificate from one of them",
     )
     .option(
       "--insecure",
@@ -53,13 +53,13 @@ export function secretOptions(command: Command): Command {
 
 /** `--port`, for commands that take any free port by default. */
 export function portOption(): Option {
-  return new Option("--port <number>", "port to listen on; 0 takes any free port (default: 0)").argParser(portValue);
+  return new Option("--port <number>", "port to listen on; 0 picks a free port (default: 0)").argParser(portValue);
 }
 
 /** `--host`. */
 export function interfaceOption(): Option {
   const text =
-    "IP or name of the interface to listen on (default: 127.0.0.1; with a secret, certificates or --insecure: all interfaces)";
+    "IP or hostname of the interface to listen on (default: 127.0.0.1; with a secret, certificates or --insecure: all interfaces)";
   return new Option("--host <ip>", text).argParser(interfaceValue);
 }
 
@@ -71,14 +71,14 @@ export function networkOption(): Option {
 /** `--http`. */
 export function httpOption(defaultText: string): Option {
   const text =
-    "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them; 0 takes any free port";
+    "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them; 0 picks a free port";
   return new Option("--http <place>", `${text} (default: ${defaultText})`).argParser(httpValue);
 }
 
 /** `--http-token-file`. */
 export function tokenOption(): Option {
   const text =
-    "file with the token for the dashboard and its API (default: the token in the variable HEARSAY_HTTP_TOKEN)";
+    "file with the authentication token for the dashboard and its API (default: the token in the variable HEARSAY_HTTP_TOKEN)";
   return new Option("--http-token-file <file>", text);
 }
 
@@ -94,20 +94,19 @@ export function everyOption(text: string): Option {
 
 /** `--log-level`. */
 export function logLevelOption(): Option {
-  const text = "how much of the log to print: error prints least, debug prints all (default: info; with --json: debug)";
+  const text = "minimum log level (default: info; with --json: debug)";
   return new Option("--log-level <name>", text).choices([...logLevels]);
 }
 
 /** `--liveness`. The note ends its help. */
 export function livenessOption(note: string): Option {
-  return new Option("--liveness <time>", `time between two probes of a neighbor${note}`).argParser(
+  return new Option("--liveness <time>", `interval between liveness probes of a neighbor${note}`).argParser(
     durationValue(100, day),
   );
 }
 
 /** `--history`. */
 export function historyOption(): Option {
-  const text =
-    "earlier messages to print first: all that other peers still keep (retained), or none (default: retained)";
+  const text = "replay the retained messages first (retained), or print only new ones (none) (default: retained)";
   return new Option("--history <which>", text).choices(["retained", "none"]);
 }

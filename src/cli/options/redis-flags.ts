@@ -33,14 +33,18 @@ export function withRedisFlags(command: Command): Command {
       "--redis-password-file <file>",
       "file with the password of Redis clients (default: the variable HEARSAY_REDIS_PASSWORD, else none)",
     )
-    .option("--redis-tls-cert <file>", "certificate of the Redis port, which then speaks only TLS")
+    .option("--redis-tls-cert <file>", "certificate of the Redis port, which then requires TLS")
     .option("--redis-tls-key <file>", "private key of that certificate")
-    .option("--redis-insecure", "let Redis clients of other machines in without a password, or without TLS")
-    .option("--redis-max-clients <count>", "most Redis clients at a time (default: 10000)", countValue(1, 1_000_000))
+    .option("--redis-insecure", "allow remote Redis clients without a password, or without TLS")
+    .option(
+      "--redis-max-clients <count>",
+      "maximum number of Redis connections (default: 10000)",
+      countValue(1, 1_000_000),
+    )
     .addOption(
       new Option(
         "--redis-publish-count <scope>",
-        "whose subscribers the reply to PUBLISH counts (default: local)",
+        "which subscribers the reply to PUBLISH counts (default: local)",
       ).choices(["local", "network"]),
     );
 }

@@ -97,7 +97,7 @@ export function windowValue(text: string): readonly [fromMs: number, toMs: numbe
 export function httpValue(text: string): HttpPlace {
   const { host, port, lastPort } = readListenPlace(text) ?? {};
   if (port === undefined || lastPort !== undefined)
-    throw new InvalidArgumentError("Expected a port or ip:port; port 0 takes any free port.");
+    throw new InvalidArgumentError("Expected a port or ip:port; port 0 picks a free port.");
   return host === undefined ? { port } : { host, port };
 }
 

@@ -482,7 +482,7 @@ const hasRoom = (neighbor: Neighbor): boolean => !neighbor.isCongested;
 const texts = {
   left: "the peer has left the network",
   alone: "no other Hearsay peer was found: start one, or check the addresses of seeds and peers",
-  busy: "messages already wait to be published: publish more slowly, or await each one",
+  busy: "messages are already waiting to be published: publish more slowly, or await each one",
   slow: "the neighbors are too slow to take another message",
   timeout: "no neighbor has acknowledged the message; it may still spread",
   "too-large": "the payload is too large",

@@ -79,7 +79,7 @@ function faultText(error: Error | string | undefined): string {
     CERT_NOT_YET_VALID: "its certificate is not valid yet; is a clock wrong?",
     // TLS has found the authority, but this runtime ends a chain only at a root.
     UNABLE_TO_GET_ISSUER_CERT: "the root above its authority is missing in tls.ca: add the root's certificate",
-    INVALID_PURPOSE: "its certificate is not made for both servers and clients",
+    INVALID_PURPOSE: "its certificate is not valid for both servers and clients",
   };
-  return `${known[code] ?? "no authority that is accepted here has signed its certificate"} (${code})`;
+  return `${known[code] ?? "its certificate is not signed by a trusted authority"} (${code})`;
 }

@@ -33,7 +33,7 @@ export function isConfined(options: SecurityOptions): boolean {
 export function checkExposure(options: SecurityOptions, exposure: Exposure): void {
   const cause = isConfined(options) ? causeOf(exposure) : undefined;
   if (cause === undefined) return;
-  throw new ExposedError(`${cause}; without a secret, links are not encrypted and let strangers in`);
+  throw new ExposedError(`${cause}; without a secret, links are not encrypted or authenticated`);
 }
 
 /**

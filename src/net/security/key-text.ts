@@ -43,7 +43,7 @@ export function hasKey(text: string): boolean {
 /** An invalid value in quotation marks, unless it looks like a key, or like a random secret in hex or base64. */
 export function quotedUnlessKey(text: string, maxLength: number = Number.POSITIVE_INFINITY): string {
   const isRandom = /^[\da-f]{16,}$|^(?=.*[a-z])(?=.*[A-Z])[\w+/-]{16,}=*$/.test(text);
-  if (isRandom || hasKey(text)) return "a text that looks like a key or secret";
+  if (isRandom || hasKey(text)) return "a value that looks like a key or secret";
   const shown = withoutKeys(text);
   return JSON.stringify(shown.length > maxLength ? `${shown.slice(0, maxLength)}…` : shown);
 }

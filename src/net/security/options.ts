@@ -152,7 +152,10 @@ async function secretsOf(options: SecurityOptions, place: string, warn?: Warn): 
   if (typeof secret === "object" && secret !== null && "file" in secret) return readSecrets(secret.file, warn);
   const secrets = typeof secret === "string" ? [secret] : secret;
   if (!Array.isArray(secrets) || secrets.length === 0 || !secrets.every((one) => typeof one === "string")) {
-    throw new HearsayError("bad-option", "secret must be a text, a list of texts, or { file } with one on each line");
+    throw new HearsayError(
+      "bad-option",
+      "secret must be a string, an array of strings, or { file } with one secret per line",
+    );
   }
   return secrets.map((text) => secretIn(text, place, warn));
 }

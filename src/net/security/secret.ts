@@ -92,7 +92,7 @@ function randomOf(secret: string): Buffer {
   if (isWhole) return random;
   throw new HearsayError(
     "bad-option",
-    `the secret with ${secretPrefix} is incomplete, or has a typing error or quotation marks around it`,
+    `the secret with ${secretPrefix} is incomplete, or has a typo or quotation marks around it`,
   );
 }
 

@@ -11,7 +11,7 @@ const tokenMinLength = 16;
 
 const remedies: Remedies = {
   path: "give the token itself, or name its file with --http-token-file",
-  pem: 'use a random text, such as one from "hearsay secret"',
+  pem: 'use a random string, such as one from "hearsay secret"',
 };
 
 /**

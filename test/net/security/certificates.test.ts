@@ -53,7 +53,11 @@ test("who has no certificate of the authority, or one that has expired, is refus
   const to = await certified(ours.issue("to"));
   const expired = { to: Date.now() - 1_000 };
   for (const [name, tls, fault] of [
-    ["another authority", { ...theirs.issue("from"), ca: ours.ca }, /^no authority that is accepted here/],
+    [
+      "another authority",
+      { ...theirs.issue("from"), ca: ours.ca },
+      /^its certificate is not signed by a trusted authority/,
+    ],
     ["expired", ours.issue("late", expired), /^its certificate has expired/],
   ] as const) {
     const from = await certified(tls);

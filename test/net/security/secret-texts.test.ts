@@ -168,8 +168,10 @@ test("the note of hearsay secret is skipped, before or after the secret, and is 
     expect(await readTokenFile(file)).toBe(secret.trim());
   }
   const wrapped = secret + note.replace(/(.{60,80}) /g, "$1\n");
-  await expect(marksOf({ secret: { file: fileWith(wrapped) } })).rejects.toThrow(/line 3 .* is a message of a program/);
-  await expect(marksOf({ secret: note })).rejects.toThrow(/is a message of a program/);
+  await expect(marksOf({ secret: { file: fileWith(wrapped) } })).rejects.toThrow(
+    /line 3 .* looks like a program's diagnostic output/,
+  );
+  await expect(marksOf({ secret: note })).rejects.toThrow(/looks like a program's diagnostic output/);
   await expect(marksOf({ secret: { file: fileWith(note) } })).rejects.toThrow(/there is no secret in/);
 });
 

@@ -56,7 +56,7 @@ describe("errors", () => {
 
   test("an AnswerError refuses what can't be sent", () => {
     expect(() => new AnswerError(404 as never)).toThrow(/code must be a string/);
-    expect(() => new AnswerError("big", "", 1n)).toThrow(/can't be JSON/);
+    expect(() => new AnswerError("big", "", 1n)).toThrow(/can't be serialized as JSON/);
     expect(() => new AnswerError("big", "", "é".repeat(2_000))).toThrow(/the limit is 8192/);
   });
 
@@ -142,7 +142,7 @@ describe("returned streams", () => {
   });
 
   test.each([
-    ["has expired on the way", "expired"],
+    ["has expired in flight", "expired"],
     ["can't be delivered", "failed"],
   ])("one is ended if its first piece %s", async (_how, code) => {
     const { world, caller, server } = await twoPeers({ latencyMs: [5, 5] });

@@ -95,14 +95,14 @@ function faultOf(where: string, probed: Probed, service: Service): Fault {
     case "closes-after-hello":
       return {
         cause: "not-hearsay",
-        text: `${where} hangs up when it is greeted: it is not Hearsay, or it is a classic program or version 0.1`,
+        text: `${where} closes the connection during the handshake: it is not Hearsay, or it is a classic program or version 0.1`,
         remedy: checkAddress,
       };
     case "mute":
       return {
         cause: "no-answer",
         text: `${where} accepts connections, but stays silent: the process is frozen or overloaded, or it is not Hearsay`,
-        remedy: "look at the program that listens there. If the way is slow, try a longer --timeout",
+        remedy: "look at the program that listens there. If the network is slow, try a longer --timeout",
       };
     case "foreign":
       return {
@@ -114,7 +114,7 @@ function faultOf(where: string, probed: Probed, service: Service): Fault {
       return {
         cause: "other-version",
         text: `${where} runs another version of Hearsay, which sends ${probed.message}`,
-        remedy: "run the same version on both sides, or two that follow each other",
+        remedy: "run the same version on both sides, or consecutive versions",
       };
     default:
       return trustFault(where, probed, service);

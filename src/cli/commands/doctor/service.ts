@@ -86,7 +86,7 @@ async function readSettings(options: DoctorOptions, findings: Findings): Promise
   findings.problem("settings", {
     cause: "no-such-interface",
     text: `the service can't listen on ${host}: this machine has no such address`,
-    remedy: "put only the port into HEARSAY_LISTEN, and an outer address into HEARSAY_ADVERTISE",
+    remedy: "put only the port into HEARSAY_LISTEN, and an external address into HEARSAY_ADVERTISE",
   });
   return { ...settings, host: undefined };
 }
@@ -135,7 +135,7 @@ async function checkSecurity(
       });
     }
     const security = await securityOf(given, createIdentity(), "client", (text) => {
-      const remedy = "use the same text at all peers, best without quotation marks";
+      const remedy = "use the same value on all peers, preferably without quotation marks";
       findings.warning("security", { cause: "quoted-secret", text, remedy });
     });
     tellSecurity(security, isConfined(given), findings);

@@ -175,7 +175,7 @@ function undialableFault({ address, outcome }: Dial, far: Answer): Fault {
       address,
       text: `${text}: it is behind a NAT or a firewall, or its port is not published. It works on the links that it opens itself`,
       remedy:
-        "to be dialed, give it a fixed port in HEARSAY_LISTEN, and open or publish that port. Behind a NAT, put the outer address into HEARSAY_ADVERTISE",
+        "to be dialed, give it a fixed port in HEARSAY_LISTEN, and open or publish that port. Behind a NAT, put the external address into HEARSAY_ADVERTISE",
     };
   }
   const name = interfaceOf(ip);

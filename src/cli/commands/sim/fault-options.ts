@@ -39,7 +39,7 @@ const duration = durationValue(0, 30 * 86_400_000);
 export function rateValue(text: string): number {
   const match = /^(\d+(?:\.\d+)?)(%?)$/.exec(text);
   const rate = match === null ? Number.NaN : Number(match[1]) / (match[2] === "%" ? 100 : 1);
-  if (!(rate >= 0 && rate <= 1)) throw new InvalidArgumentError("Expected a share from 0% to 100%.");
+  if (!(rate >= 0 && rate <= 1)) throw new InvalidArgumentError("Expected a percentage from 0% to 100%.");
   return rate;
 }
 
@@ -54,7 +54,7 @@ function timed(text: string): Timed {
 
 function wholeCount({ who }: Timed): number {
   if ("count" in who) return who.count;
-  throw new InvalidArgumentError("Expected a number of peers, not a share.");
+  throw new InvalidArgumentError("Expected a number of peers, not a percentage.");
 }
 
 /** Parser of an option that can be repeated. Each value adds a step. */

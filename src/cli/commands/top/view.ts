@@ -81,7 +81,7 @@ function figures({ counters, rates }: Snapshot): string {
   const common = `${counters.delivered} delivered${pace("delivered")} · ${counters.published} published${pace("published")}`;
   const waste = `${counters.duplicates} duplicates · ${counters.gaps} lost`;
   if (counters.kind === "network") {
-    return `${counters.peers} peers · ${counters.links} links · ${common} · ${counters.missing} on the way · ${waste}`;
+    return `${counters.peers} peers · ${counters.links} links · ${common} · ${counters.missing} in flight · ${waste}`;
   }
   const kept = `history ${counters.historyMessages} (${(counters.historyBytes / 1_048_576).toFixed(1)} MiB)`;
   return `${common} · ${waste} · ${kept}`;

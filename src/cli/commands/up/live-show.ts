@@ -85,7 +85,7 @@ export class LiveShow implements Show {
   }
 
   settling(): void {
-    this.#phase = "waiting for deliveries on the way";
+    this.#phase = "waiting for deliveries in flight";
     this.#endsAt = undefined;
   }
 

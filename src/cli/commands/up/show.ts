@@ -78,7 +78,7 @@ export class PlainShow implements Show {
   }
 
   settling(): void {
-    this.#output.line("waiting for deliveries on the way");
+    this.#output.line("waiting for deliveries in flight");
   }
 
   close(): void {

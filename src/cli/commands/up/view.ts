@@ -185,7 +185,7 @@ function eventLine({ atMs, text, tone }: ViewEvent, columns: number, { dim, gree
 function totalsLine({ counts }: ViewState, columns: number, { bold, yellow }: Colors): string {
   const { messages, delivered, expected, missing, duplicates } = counts;
   const pieces: Piece[] = [[`${messages} messages · ${delivered} of ${expected} deliveries`, bold]];
-  if (missing > 0) pieces.push([` · ${missing} on the way`, yellow]);
+  if (missing > 0) pieces.push([` · ${missing} in flight`, yellow]);
   if (duplicates > 0) pieces.push([` · ${duplicates} duplicates`, yellow]);
   return line(pieces, columns);
 }
