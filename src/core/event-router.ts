@@ -294,6 +294,7 @@ export class EventRouter {
         if (event.hasRestarted) {
           parts.straight.moved(now);
           parts.flapDamping.restarted(event.record.id);
+          if (parts.isDirectoryKnown) parts.straight.subscriptionTimes.appeared(now, event.record.id);
         }
         parts.state.moved(now, event.record.id);
         this.#findWay(now, event);
@@ -316,7 +317,11 @@ export class EventRouter {
           parts.effects.notify({ type: event.change, peer: parts.states.stateOf(event.record) });
           parts.hasFoundNetwork ||= !isObserver(event.record);
         }
-        if (event.change === "dead" || event.change === "leave") this.#checkLastMember(now, event.record);
+        if (event.change === "alive") parts.straight.subscriptionTimes.appeared(now, event.record.id);
+        else if (event.change === "dead" || event.change === "leave") {
+          parts.straight.subscriptionTimes.ended(event.record.id);
+          this.#checkLastMember(now, event.record);
+        }
         break;
       case "distrusted":
         parts.suspicion.clear();

@@ -14,6 +14,7 @@ import type { Gap } from "../peer-events.js";
 import { never } from "../timers.js";
 import type { TopicSet } from "../topics/topic-set.js";
 import { Lane, broadcastLimits as limits } from "./lane.js";
+import { LossReporter } from "./loss-reporter.js";
 import type { ReliableLane } from "./reliable-lane.js";
 import type { LaneContext, RemoteProcess } from "./remote-process.js";
 
@@ -47,6 +48,8 @@ export interface ParcelObserver {
   acked(now: number, parcel: Parcel, by: BroadcastLane | undefined): void;
   /** One of its possible readers does not subscribe to a parcel, or is gone. */
   unwanted(now: number, parcel: Parcel): void;
+  /** More is known of which parcels a process wants. */
+  interestChanged(now: number, remote: RemoteProcess): void;
 }
 
 type Context = LaneContext & { readonly observer: ParcelObserver };
@@ -83,6 +86,7 @@ export class BroadcastLane {
   relayed = 0;
   readonly remote: RemoteProcess;
   readonly interest: InterestExchange;
+  readonly losses: LossReporter;
   readonly #reliable: ReliableLane;
   readonly #context: Context;
   /** What the table had of the process at the last {@link reads}. */
@@ -105,6 +109,8 @@ export class BroadcastLane {
   /** A loss that the reader may not know of, and whether the current link has carried it. */
   #dropped: Dropped | undefined;
   #isDropWritten = false;
+  /** Whether that loss includes a parcel that no relay has delivered, and no report has named. */
+  #isDropUrgent = false;
   /** The last parcel that has come, and the bytes since the last ack. */
   #receivedNumber = 0;
   #unackedBytes = 0;
@@ -117,6 +123,7 @@ export class BroadcastLane {
     this.remote = remote;
     this.#reliable = reliable;
     this.interest = new InterestExchange(context.ownInterest, this);
+    this.losses = new LossReporter(reliable);
     this.#context = context;
   }
 
@@ -124,7 +131,11 @@ export class BroadcastLane {
   get isAwaited(): boolean {
     if (this.remote.reach === "legacy") return false;
     const isDue = (this.queue.first?.frame.number ?? never) <= this.#dueUpTo;
-    return isDue || this.#dropped !== undefined || this.interest.isAwaited;
+    return isDue || this.#dropped !== undefined || this.interest.isAwaited || this.#hasSkipped;
+  }
+
+  get #hasSkipped(): boolean {
+    return this.losses.pending.size > 0 && this.isInterestKnown;
   }
 
   /** Whether a dial would be of use. It is not while the table has yet to say whether the process reads a parcel. */
@@ -164,6 +175,7 @@ export class BroadcastLane {
   /** More is known of the subscriptions. Parcels that have waited for that are written or dropped. */
   interestChanged(now: number): void {
     this.#readTopic = undefined;
+    this.#context.observer.interestChanged(now, this.remote);
     if (this.#unsureUpTo > 0 && this.isInterestKnown) {
       const isUnwanted = ({ isRetained, batch, number }: Straight): boolean =>
         !isRetained && number <= this.#unsureUpTo && !this.reads(batch.topics);
@@ -234,6 +246,7 @@ export class BroadcastLane {
     const { queue } = this;
     const { link } = this.remote;
     if (link === undefined || this.relayed > 0) return;
+    if (this.#hasSkipped) this.losses.flush(now);
     while (!link.isCongested && queue.writtenBytes < limits.windowBytes) {
       if (this.#dropped !== undefined && !this.#isDropWritten) {
         this.#isDropWritten = true;
@@ -250,6 +263,16 @@ export class BroadcastLane {
       const isShared = ageMs === 0 && heard === 0 && !wantsReceipt;
       this.#context.links.sendStraight(link, isShared ? frame : { ...frame, heard, ageMs, wantsReceipt });
     }
+  }
+
+  /** Sends the loss reports that are due: on the link, or through a neighbor once dials have failed. */
+  reportLosses(now: number): void {
+    const { link, reach } = this.remote;
+    if (this.#hasSkipped && (link !== undefined || reach === "unreachable")) this.losses.flush(now);
+    // Parcels that are under way would count at the reader, but not yet here.
+    if (reach !== "unreachable" || this.#dropped === undefined || !this.#isDropUrgent || this.relayed > 0) return;
+    this.#isDropUrgent = false;
+    this.losses.relay(now, this.#dropped);
   }
 
   /** Sends a control frame, if there is a link. */
@@ -284,7 +307,7 @@ export class BroadcastLane {
     const ended = (then: number, isAcked: boolean): void => {
       this.relayed--;
       // The reader counts only what has come with its number.
-      if (isCapable || !isAcked) this.lose(parcel);
+      if (isCapable || !isAcked) this.lose(parcel, isAcked);
       if (isAcked) this.#context.observer.acked(then, parcel, undefined);
       else this.#context.observer.unwanted(then, parcel);
       this.write(then);
@@ -301,7 +324,8 @@ export class BroadcastLane {
   }
 
   /** An unretained parcel will not be sent again. The reader works out whether it has come. */
-  lose({ frame: { number, batch } }: Parcel): void {
+  lose({ frame: { number, batch } }: Parcel, wasRelayed = false): void {
+    this.#isDropUrgent ||= !wasRelayed;
     this.#settledCount += batch.count;
     // A refused parcel ends before those that are under way.
     const last = this.#dropped && this.#dropped.number > number ? this.#dropped : { number, seq: lastOfBatch(batch) };

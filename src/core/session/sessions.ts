@@ -14,6 +14,7 @@ import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-event
 import { never, type Timer } from "../timers.js";
 import { Dialer, type DialerEvent } from "./dialer.js";
 import { reliableLimits } from "./lane.js";
+import { lossReportNumber } from "./loss-report.js";
 import { Questions } from "./questions.js";
 import { isReply, type ReliableMessages } from "./reliable-lane.js";
 import { type PeerProcess, type Route, reliableIdleMs, type SessionSources } from "./remote-process.js";
@@ -75,7 +76,13 @@ export class Sessions {
         receive: (now, link, from, frame) => this.receive(now, link, from, frame),
         closed: (now, { id, epoch }) => this.table.find(id, epoch)?.routeChanged(now),
       }),
-      observer: { acked: unobserved, unwanted: unobserved, linkLost: unobserved, lost: unobserved },
+      observer: {
+        acked: unobserved,
+        unwanted: unobserved,
+        interestChanged: unobserved,
+        linkLost: unobserved,
+        lost: unobserved,
+      },
       connect: (now, session) => this.dialer.connect(now, session),
       send: (route, frame) =>
         typeof route === "number" ? io.send(route, frame) : sources.links.sendStraight(route, frame),
@@ -236,7 +243,7 @@ export class Sessions {
     if (question !== undefined) {
       if (!question.staysOpen) this.#questions.delete(question.token);
       this.#io.emit(now, { type: "answered", token: question.token, message });
-    } else if (!isReply(message)) this.#io.emit(now, { type: "direct", message });
+    } else if (!isReply(message) || message.about === lossReportNumber) this.#io.emit(now, { type: "direct", message });
   }
 
   #settle(now: number, token: number, code?: DirectFailure): void {

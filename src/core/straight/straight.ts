@@ -16,6 +16,7 @@ import { smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { Gap } from "../peer-events.js";
 import { ackDelayMs, parcelBytesOf } from "../session/broadcast-lane.js";
+import { lossReportNumber } from "../session/loss-report.js";
 import { fingerprintOf } from "../session/remote-process.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
@@ -25,6 +26,8 @@ import { bitsOf } from "../topics/topic-set.js";
 import { Dispatch, type DispatchEvent, holdMs } from "./dispatch.js";
 import { InterestRounds } from "./interest-rounds.js";
 import { LinkBuilder } from "./link-builder.js";
+import { PublishedTopics } from "./published-topics.js";
+import { SubscriptionTimes } from "./subscription-times.js";
 import { Uplink } from "./uplink.js";
 
 /** Events of the straight way. */
@@ -72,6 +75,8 @@ export class StraightWay {
   readonly uplink: Uplink;
   readonly dispatch: Dispatch;
   readonly rounds: InterestRounds;
+  readonly subscriptionTimes = new SubscriptionTimes();
+  readonly #published: PublishedTopics;
   readonly #config: PeerConfig;
   readonly #sources: StraightSources;
   readonly #context: SessionContext;
@@ -94,11 +99,13 @@ export class StraightWay {
     this.uplink = new Uplink(config.overlay.activeViewMax);
     this.dispatch = new Dispatch(sessions, this.uplink, io);
     this.#builder = new LinkBuilder(sessions, sources.keepalive);
+    this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
     sessions.context.observer = {
       acked: this.dispatch.acked,
       unwanted: this.dispatch.unwanted,
+      interestChanged: (now, { process }) => this.#published.review(now, this.#table.open(process)),
       linkLost: (now, session) => this.#linkLost(now, session),
       lost: (now, session) => this.#giveUp(now, session),
     };
@@ -191,12 +198,14 @@ export class StraightWay {
         for (const session of this.#table.all) this.#interestChanged(then, session);
       });
     }
+    this.#published.meetAll(now);
     const all = this.#table.present(now);
     // In a small network the filter saves less than it costs.
     const bits = all.length > smallNetworkMax && this.#context.topics.isCurrent ? bitsOf(batch.topics) : 0;
     const readers = all.filter(
       ({ broadcast }) => (bits === 0 || broadcast.mayRead(batch.topics, bits)) && broadcast.reads(batch.topics),
     );
+    this.#published.add(now, batch, readers);
     this.dispatch.send(now, batch, false, isAwaited, readers);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
     return readers.length;
@@ -231,6 +240,7 @@ export class StraightWay {
 
   /** A subscription has begun. `*` stands for all topics. `isExact`: it reads all that `topic` stands for. */
   subscribed(now: number, topic: string, isExact = true): void {
+    this.subscriptionTimes.subscribed(now, topic);
     const hasChanged = this.#count(topic, 1, isExact);
     this.#context.topics.announce(now);
     if (hasChanged) this.rounds.timer.setBy(now);
@@ -238,6 +248,7 @@ export class StraightWay {
 
   /** A subscription has ended. Sets no timer: others are told when the next batch comes. */
   unsubscribed(topic: string, isExact = true): void {
+    this.subscriptionTimes.unsubscribed(topic);
     this.#count(topic, -1, isExact);
   }
 
@@ -320,11 +331,15 @@ export class StraightWay {
     if (this.rounds.open.length > 0) this.rounds.settle(now);
   }
 
-  /** The reliable lane has brought an unretained batch, or a warning: see {@link InterestRounds.warn}. */
+  /** The reliable lane has brought an unretained batch, a loss report, or a warning: see {@link InterestRounds.warn}. */
   receiveRelayed(now: number, frame: Direct): void {
     const { origin: id, epoch, address } = frame.batch;
     const session = this.#table.open({ id, epoch, address });
     session.isCapable = true;
+    if (frame.about === lossReportNumber) {
+      this.#receiveLosses(now, session, frame);
+      return;
+    }
     if (frame.about < unretainedSeqMin) {
       session.interest.outdate(now, frame.about);
       this.#checkTimer.setBy(now);
@@ -332,6 +347,18 @@ export class StraightWay {
     }
     const batch = session.broadcast.receiveRelayed(frame);
     if (batch !== undefined) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
+  }
+
+  #receiveLosses(now: number, session: Session, frame: Direct): void {
+    const { broadcast, process } = session;
+    const isOutOfReach = this.#sources.isDirectoryKnown() && (!session.isListed || this.#isSuspect(session));
+    for (const loss of broadcast.losses.receive(frame)) {
+      const gap =
+        loss.kind === "dropped"
+          ? broadcast.receiveDrop({ type: "dropped", number: loss.number, count: loss.count, seq: loss.last })
+          : this.subscriptionTimes.gapOf(now, process, loss, isOutOfReach);
+      if (gap !== undefined) this.#io.emit(now, { type: "gap", gap });
+    }
   }
 
   // Other inputs
@@ -345,7 +372,7 @@ export class StraightWay {
   /** The directory or the neighbors have changed. */
   moved(now: number): void {
     this.#table.outdate();
-    if (this.#table.all.size + this.#early.size > 0) this.#checkTimer.setBy(now);
+    if (this.#table.all.size + this.#early.size > 0 || this.#hasUsedTable) this.#checkTimer.setBy(now);
   }
 
   /** The table has new topics of a peer. */
@@ -406,11 +433,13 @@ export class StraightWay {
       for (const frame of this.#takeEarly(standing)) this.receive(now, standing, frame);
     }
     this.#table.refresh(now);
+    if (this.#hasUsedTable) this.#published.meetAll(now);
     this.rounds.beginUntold(now);
     for (const session of this.#table.all) {
       const lane = session.broadcast;
       if (now >= lane.ackAt) lane.sendAck("nothing");
       else if (lane.ackAt !== never) this.#context.checkBy(lane.ackAt);
+      if (session.isPresent) lane.reportLosses(now);
       if (!session.isPresent || !lane.isAwaited) {
         lane.waitingSince = never;
         continue;

@@ -1,0 +1,62 @@
+/**
+ * Loss reports tell a reader of unretained messages that it did not get.
+ *
+ * They travel in the reliable lane, so a neighbor can relay them. There they are failures of a question that nobody has
+ * asked: the lane keeps these for an absent receiver, and older releases acknowledge and ignore them.
+ */
+import type { Content } from "../batch.js";
+import type { Direct } from "../message.js";
+import type { ReliableMessages } from "./reliable-lane.js";
+
+/** The `about` of a loss report. No question has this number. */
+export const lossReportNumber = Number.MAX_SAFE_INTEGER;
+
+/** One entry of a report. */
+export interface Loss {
+  /**
+   * - `dropped`: the `number`, `count` and `seq` (`last`) of a `dropped` frame that has no link to travel on.
+   * - `skipped`: messages on `topic` from before the publisher knew of the reader's subscription.
+   * - `forgotten`: the same, on topics that the publisher no longer remembers.
+   */
+  readonly kind: (typeof kinds)[number];
+  readonly topic: string;
+  /** For the last two kinds it grows with each entry of a session, because the lane may deliver a failure twice. */
+  readonly number: number;
+  readonly count: number;
+  /** The sequence numbers of the first and the last message, and their ages. */
+  readonly first: number;
+  readonly last: number;
+  readonly firstAgeMs: number;
+  readonly lastAgeMs: number;
+}
+
+const kinds = ["dropped", "skipped", "forgotten"] as const;
+/** A payload has one byte for the kind, and then these as big-endian doubles. */
+const fields = ["number", "count", "first", "last", "firstAgeMs", "lastAgeMs"] as const;
+const payloadBytes = 1 + 8 * fields.length;
+
+/** An entry with the values for fields that its kind does not use. */
+export const blankLoss = { topic: "loss", first: 0, firstAgeMs: 0, lastAgeMs: 0 } as const;
+
+/** One frame with these entries. */
+export function encodeLosses(losses: readonly Loss[]): ReliableMessages {
+  const contents = losses.map((loss): Content => {
+    const view = new DataView(new ArrayBuffer(payloadBytes));
+    view.setUint8(0, kinds.indexOf(loss.kind));
+    for (const [index, field] of fields.entries()) view.setFloat64(1 + 8 * index, loss[field]);
+    return { topic: loss.topic, payload: new Uint8Array(view.buffer) };
+  });
+  return { kind: "failure", orderingKey: "message", about: lossReportNumber, contents, publishedAt: 0 };
+}
+
+/** The entries of a frame, without malformed ones and those of unknown kinds. */
+export function decodeLosses({ batch }: Direct): Loss[] {
+  return batch.messages.flatMap(({ topic, payload }): Loss[] => {
+    const kind = payload.length < payloadBytes ? undefined : kinds[payload[0]!];
+    if (kind === undefined) return [];
+    const view = new DataView(payload.buffer, payload.byteOffset);
+    const values = fields.map((field, index) => [field, view.getFloat64(1 + 8 * index)] as const);
+    if (!values.every(([, value]) => Number.isSafeInteger(value) && value >= 0)) return [];
+    return [{ kind, topic, ...(Object.fromEntries(values) as Record<(typeof fields)[number], number>) }];
+  });
+}

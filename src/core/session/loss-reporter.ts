@@ -1,0 +1,62 @@
+/** The loss reports of one session: see `loss-report.ts`. */
+import type { Direct, Dropped } from "../message.js";
+import { blankLoss, decodeLosses, encodeLosses, type Loss } from "./loss-report.js";
+import type { ReliableLane } from "./reliable-lane.js";
+
+/** Some unretained messages of this process: their count, and the number and time of the first and the last. */
+export interface Tally {
+  count: number;
+  first: number;
+  last: number;
+  firstAt: number;
+  lastAt: number;
+}
+
+/** Keeps a frame small enough to wait at a relay: see `transitLimits`. */
+const entriesPerFrame = 64;
+
+/** Sends each loss once, and takes each once. */
+export class LossReporter {
+  /** Skipped messages that wait to be reported, by topic. The key `undefined` stands for forgotten topics. */
+  readonly pending = new Map<string | undefined, Tally>();
+  readonly #lane: ReliableLane;
+  #sentNumber = 0;
+  #receivedNumber = 0;
+
+  constructor(lane: ReliableLane) {
+    this.#lane = lane;
+  }
+
+  /** Reports all that is {@link pending}. */
+  flush(now: number): void {
+    // Numbers start from the time, so that they still grow if this session was forgotten and opened again.
+    this.#sentNumber = Math.max(this.#sentNumber, now);
+    const losses = Array.from(this.pending, ([topic, { count, first, last, firstAt, lastAt }]): Loss => {
+      const what =
+        topic === undefined ? ({ ...blankLoss, kind: "forgotten" } as const) : ({ topic, kind: "skipped" } as const);
+      const ages = { firstAgeMs: now - firstAt, lastAgeMs: now - lastAt };
+      return { ...what, ...ages, number: ++this.#sentNumber, count, first, last };
+    });
+    this.pending.clear();
+    while (losses.length > 0) this.#send(now, losses.splice(0, entriesPerFrame));
+  }
+
+  /** Sends the content of a `dropped` frame to a reader that no link reaches. */
+  relay(now: number, { number, count, seq }: Dropped): void {
+    this.#send(now, [{ ...blankLoss, kind: "dropped", number, count, last: seq }]);
+  }
+
+  /** @returns the entries that are new. Those of the kind `dropped` are idempotent, and always count as new */
+  receive(frame: Direct): Loss[] {
+    const losses = decodeLosses(frame).filter(
+      ({ kind, number }) => kind === "dropped" || number > this.#receivedNumber,
+    );
+    for (const { kind, number } of losses) if (kind !== "dropped") this.#receivedNumber = number;
+    return losses;
+  }
+
+  #send(now: number, losses: readonly Loss[]): void {
+    // The outcome does not matter: the lane keeps a failure for as long as its receiver may run.
+    this.#lane.send(now, encodeLosses(losses), () => {});
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * The topics on which this process has published unretained messages.
+ *
+ * A session counts what a known subscriber loses. But a subscription may be unknown here: its process was frozen or cut
+ * off when this one started, or has subscribed during a partition. So each new subscriber is told what was published
+ * before it was known. Only it can tell whether that is a loss: see `subscription-times.ts`.
+ */
+import { type Batch, unretainedSeqMin } from "../batch.js";
+import type { Tally } from "../session/loss-reporter.js";
+import type { Session } from "../session/session.js";
+import type { Sessions } from "../session/sessions.js";
+
+/** At this many topics, the older half is merged into one tally. */
+const topicsMax = 1_024;
+
+interface PublishedTopic extends Tally {
+  /** The sessions that deliver or count the messages of this topic. */
+  readers: readonly Session[];
+}
+
+/** Finds the unretained messages that a subscriber was never sent. */
+export class PublishedTopics {
+  readonly #sessions: Sessions;
+  readonly #topics = new Map<string, PublishedTopic>();
+  #forgotten: Tally | undefined;
+  /** The last list of present sessions, and all sessions that were looked at. */
+  #present: readonly Session[] | undefined;
+  readonly #met = new WeakSet<Session>();
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+  }
+
+  /** Counts a batch that goes to these readers. Call {@link meetAll} first. */
+  add(now: number, batch: Batch, readers: readonly Session[]): void {
+    const { topics, count, seq } = batch;
+    if (topics.length === 1) this.#count(now, topics[0]!, seq, count, readers);
+    else for (const [index, { topic }] of batch.messages.entries()) this.#count(now, topic, seq + index, 1, readers);
+  }
+
+  /** Looks at the processes that are new. */
+  meetAll(now: number): void {
+    const { table } = this.#sessions;
+    const present = table.present(now);
+    if (present === this.#present) return;
+    this.#present = present;
+    for (const session of [...present, ...table.absent]) {
+      if (this.#met.has(session)) continue;
+      this.#met.add(session);
+      if (this.#forgotten !== undefined) session.broadcast.losses.pending.set(undefined, this.#forgotten);
+      this.review(now, session);
+    }
+  }
+
+  /** More is known of the subscriptions of a process. While they are unknown, it counts as a reader of all topics. */
+  review(now: number, session: Session): void {
+    if (!this.#met.has(session)) return;
+    const { table, context } = this.#sessions;
+    const { broadcast, interest, process } = session;
+    const { pending } = broadcast.losses;
+    for (const [topic, entry] of this.#topics) {
+      const isReader = reads(session, topic);
+      if (isReader === entry.readers.includes(session)) continue;
+      const { readers, ...tally } = entry;
+      const others = readers.filter((other) => other !== session && table.all.has(other));
+      entry.readers = isReader ? [...others, session] : others;
+      if (isReader) pending.set(topic, tally);
+    }
+    for (const topic of pending.keys()) if (topic !== undefined && !reads(session, topic)) pending.delete(topic);
+    if (pending.size === 0) return;
+    const mustAsk = interest.theirs === undefined && session.reach !== "legacy" && context.topics.isLegacy(process.id);
+    if (mustAsk) interest.ask(now);
+    context.checkBy(now);
+  }
+
+  #count(now: number, topic: string, seq: number, count: number, candidates: readonly Session[]): void {
+    let entry = this.#topics.get(topic);
+    if (entry === undefined) {
+      if (this.#topics.size >= topicsMax) this.#forgetOlderHalf();
+      const readers = candidates.concat(this.#sessions.table.absent).filter((session) => reads(session, topic));
+      entry = { count: 0, first: seq, last: seq, firstAt: now, lastAt: now, readers };
+      this.#topics.set(topic, entry);
+    }
+    entry.count += count;
+    entry.last = seq + count - 1;
+    entry.lastAt = now;
+  }
+
+  #forgetOlderHalf(): void {
+    const older = [...this.#topics].sort(([, a], [, b]) => a.last - b.last).slice(0, topicsMax / 2);
+    for (const [topic] of older) this.#topics.delete(topic);
+    const { last, lastAt } = older.at(-1)![1];
+    this.#forgotten = { count: 0, first: unretainedSeqMin, last, firstAt: lastAt, lastAt };
+  }
+}
+
+/** The test by which the session is given a message, or counts it as lost while its process is absent. */
+function reads({ broadcast, isPresent }: Session, topic: string): boolean {
+  return broadcast.reads([topic], !isPresent);
+}

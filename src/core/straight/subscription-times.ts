@@ -1,0 +1,61 @@
+/**
+ * Decides whether messages that a publisher has skipped (`published-topics.ts`) are a loss for this process.
+ *
+ * They are if the subscription is older than a message, and the publisher was out of reach when it began or later. If
+ * it was not, the message is from the moment before `ready()`, for which nothing is guaranteed. Ages stand in for
+ * times, so clocks need not agree. A report that is delayed makes messages seem newer, which never hides a loss.
+ */
+import type { PeerId } from "../identity.js";
+import type { Gap } from "../peer-events.js";
+import type { Loss } from "../session/loss-report.js";
+import type { PeerProcess } from "../session/remote-process.js";
+import { never } from "../timers.js";
+
+/** When this process has subscribed to each topic, and when other peers have come within reach. */
+export class SubscriptionTimes {
+  readonly #patterns = new Map<string, { count: number; readonly since: number }>();
+  readonly #appearedAt = new Map<PeerId, number>();
+
+  subscribed(now: number, pattern: string): void {
+    const known = this.#patterns.get(pattern);
+    if (known === undefined) this.#patterns.set(pattern, { count: 1, since: now });
+    else known.count++;
+  }
+
+  unsubscribed(pattern: string): void {
+    const known = this.#patterns.get(pattern);
+    if (known !== undefined && --known.count === 0) this.#patterns.delete(pattern);
+  }
+
+  /** A peer has joined or returned, after this one had joined. */
+  appeared(now: number, id: PeerId): void {
+    if (this.#patterns.size > 0) this.#appearedAt.set(id, now);
+  }
+
+  /** A peer has died or left. */
+  ended(id: PeerId): void {
+    this.#appearedAt.delete(id);
+  }
+
+  /**
+   * The gap that a report stands for, if any. Its count is 0 if the subscription began between two of the messages.
+   *
+   * @param isOutOfReach - whether the directory has yet to hear of the publisher's arrival
+   */
+  gapOf(now: number, { id, epoch }: PeerProcess, loss: Loss, isOutOfReach: boolean): Gap | undefined {
+    const { kind, topic, first, last, count, firstAgeMs, lastAgeMs } = loss;
+    const [oldest] = this.#patterns.values();
+    const since = kind === "forgotten" ? (oldest?.since ?? never) : this.#sinceOf(topic);
+    const appearedAt = isOutOfReach ? now : (this.#appearedAt.get(id) ?? -never);
+    if (since > now - lastAgeMs || since >= appearedAt) return undefined;
+    return { origin: id, epoch, first, last, count: since <= now - firstAgeMs ? count : 0 };
+  }
+
+  #sinceOf(topic: string): number {
+    let since = this.#patterns.get(topic)?.since ?? never;
+    for (let length = 0; length <= topic.length; length++) {
+      since = Math.min(since, this.#patterns.get(`${topic.slice(0, length)}*`)?.since ?? never);
+    }
+    return since;
+  }
+}
