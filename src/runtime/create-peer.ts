@@ -35,6 +35,7 @@ import { nextEpoch } from "../storage/epoch.js";
 import { loadIdentity } from "../storage/identity-file.js";
 import { SnapshotFile } from "../storage/snapshot-file.js";
 import { unsigned } from "../wire/native/signed.js";
+import { bugWarning } from "./bug-warning.js";
 import { Joining } from "./joining.js";
 import { pauseWarning } from "./pause-warning.js";
 import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
@@ -159,6 +160,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       return new PeerCore(self, config, classicSide, systemRandom(options.randomSeed), {
         ...effects,
         clockMs: () => Math.floor(Date.now()),
+        brokenInvariant: bugWarning((message) => inbox.warn(message)),
         workLater: () => driver.callLater((core, at) => core.work(at)),
         arrived:
           onArrival === undefined
