@@ -188,6 +188,7 @@ test.each(["seed", "peer"])(
     writeFileSync(path, Buffer.alloc(1_000_000));
     const log = openSync(path, "a");
     const command = [process.execPath, "node_modules/hearsay/lib/cli/main.js", role, "--port", String(port), "--json"];
+    if (role === "peer") command.push("--subscribe", "chat");
     const child = killedAtEnd(spawn("prlimit", ["--fsize=1000000", ...command], { cwd, stdio: ["pipe", log, "pipe"] }));
     closeSync(log);
     expect(String(await once(child.stderr!, "data"))).toContain("warning: cannot write to stdout");

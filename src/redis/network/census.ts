@@ -3,6 +3,7 @@
  * They are asked: a copy kept here would be behind, unless each SUBSCRIBE waited for all peers.
  */
 import { json, type Peer, type PeerState, type Presence, type ReceivedMessage } from "../../index.js";
+import { inNextTurn } from "../../net/next-turn.js";
 import type { Binary } from "../resp/binary.js";
 import type { Kind, Subscriptions } from "../subscriptions.js";
 import { reservedPrefix } from "./wrapping.js";
@@ -145,8 +146,8 @@ function tooLongError(): Error {
 /** The result of a promise. Undefined if it takes longer. */
 function within<Result>(limitMs: number, promise: Promise<Result>): Promise<Result | undefined> {
   return new Promise((resolve, reject) => {
-    // If this process was the slow one, the answer waits in its socket. That is read before an immediate runs.
-    const timer = setTimeout(() => setImmediate(resolve, undefined), limitMs);
+    // If this process was the slow one, the answer waits in its socket. That is read before the next turn.
+    const timer = setTimeout(() => inNextTurn(() => resolve(undefined)), limitMs);
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
