@@ -2,7 +2,7 @@
  * Tests that run from random numbers and can be repeated from one.
  */
 import { relative } from "node:path";
-import { expect, test } from "vitest";
+import { chai, expect, test } from "vitest";
 
 /** For one of the numbers that were asked for. */
 const eachMs = 30_000;
@@ -13,7 +13,8 @@ const shortShare = 3;
  * A test that runs its body once for each number from 1 to `count` with `HEARSAY_LONG=1`, and to a third of it otherwise;
  * or for `HEARSAY_RANDOM_SEED` alone when that is set, or a range of them, as in `200-300`. When a run fails, the message ends in the one command that repeats it.
  *
- * @param share - the share of the runs that must hold, rounded down to whole runs, but at least one
+ * @param share - the share of the runs that must meet the assertions in {@link statistically}, rounded down to whole
+ *   runs, but at least one. Any other error always fails the test
  */
 export function seededRuns(
   name: string,
@@ -25,19 +26,37 @@ export function seededRuns(
   // As many as one likes, on a machine as slow as it is.
   const options = isLong ? { timeout: eachMs * randomSeeds(count).length } : {};
   const runs = isLong ? count : Math.ceil(count / shortShare);
-  test(name, options, async () => {
-    const all = randomSeeds(runs);
-    let failuresLeft = all.length - Math.max(1, Math.floor(share * all.length));
-    for (const randomSeed of all) {
-      try {
-        await body(randomSeed);
-      } catch (error) {
-        if (failuresLeft-- > 0) continue;
-        const message = error instanceof Error ? error.message : String(error);
-        throw new Error(`${message}\n\nRepeat it with: ${repeatCommand(name, randomSeed)}`, { cause: error });
-      }
+  test(name, options, () => runSeeds(name, randomSeeds(runs), body, share));
+}
+
+/** The runs of one test of {@link seededRuns}. */
+export async function runSeeds(
+  name: string,
+  all: readonly number[],
+  body: (randomSeed: number) => void | Promise<void>,
+  share: number,
+): Promise<void> {
+  let missesLeft = all.length - Math.max(1, Math.floor(share * all.length));
+  for (const randomSeed of all) {
+    try {
+      await body(randomSeed);
+    } catch (error) {
+      if (error instanceof StatisticalMiss && missesLeft-- > 0) continue;
+      const message = error instanceof Error ? error.message : String(error);
+      throw new Error(`${message}\n\nRepeat it with: ${repeatCommand(name, randomSeed)}`, { cause: error });
     }
-  });
+  }
+}
+
+class StatisticalMiss extends Error {}
+
+/** Marks assertions that only a `share` of the runs must meet. A miss ends its run, so call this last. */
+export function statistically(assert: () => void): void {
+  try {
+    assert();
+  } catch (error) {
+    throw error instanceof chai.AssertionError ? new StatisticalMiss(error.message, { cause: error }) : error;
+  }
 }
 
 /** The shell command that runs the test of this name, in the file that is running now, with this number alone. */

@@ -4,7 +4,7 @@ import { worldRegions } from "../../src/sim/scenario/latency.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { at, corrupt, count, type ScenarioParts, scenario, slow, type Who } from "../../src/sim/scenario/scenario.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns, statistically } from "../seeded.js";
 
 /**
  * Everybody that anybody was told is dead, while these accuse everybody, in their own and in others' names, twice a second.
@@ -42,6 +42,7 @@ function deathsAmong(
     },
   );
   run.toEnd();
+  expect(run.report().violations).toEqual([]);
   const harmful = new Set(run.lives.filter(({ misdeed }) => misdeed !== undefined).map(({ number }) => number));
   expect(harmful.size).toBeGreaterThan(0);
   return { deaths: deaths.filter(({ peer }) => !harmful.has(peer)), suspicions };
@@ -76,7 +77,8 @@ describe("accusations that are made up", () => {
         config: { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
       };
       // Some 15 deaths a run if accusations of silence stayed as credible after three peers have refuted them.
-      expect(deathsAmong(16, count(1), randomSeed, lossy, "silent").deaths).toEqual([]);
+      const { deaths } = deathsAmong(16, count(1), randomSeed, lossy, "silent");
+      statistically(() => expect(deaths).toEqual([]));
     },
     { share: 0.8 },
   );

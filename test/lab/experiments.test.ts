@@ -18,7 +18,7 @@ import { addressOf, ExperimentWorld } from "../../lab/experiments/world.js";
 import { lackOf } from "../../lab/table.js";
 import { joinAddress } from "../../src/core/address.js";
 import { seededRandom } from "../../src/core/random.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns, statistically } from "../seeded.js";
 
 /** The figures of a small network, by name. */
 function measure(name: string, options: Partial<ExperimentOptions>): Map<string, ExperimentRow> {
@@ -132,7 +132,8 @@ describe("experiments in small networks", () => {
     6,
     (randomSeed) => {
       const rows = measure("maelstrom", { randomSeed, kinds: ["defaults", "tuned"] });
-      expect([...rows.values()].filter(({ met }) => met === false)).toEqual([]);
+      const unmet = [...rows.values()].filter(({ met }) => met === false);
+      expect(unmet.filter(({ figure }) => !figure.includes("max-latency"))).toEqual([]);
       expect(rows.get("3e-messages-per-operation-defaults")).toMatchObject({ peers: 25, published: 20, goal: 20 });
       const cost = (kind: string) => rows.get(`3d-messages-per-operation-${kind}`)!.median;
       // 24 deliveries for every other operation are the least there can be.
@@ -144,6 +145,7 @@ describe("experiments in small networks", () => {
         rows.get("max-last-delivery-ms-tuned")!.median,
       );
       expect(rows.get("median-last-delivery-ms-tuned")!.median).toBeGreaterThanOrEqual(200);
+      statistically(() => expect(unmet).toEqual([]));
     },
     // With rare comparisons, one run in sixteen has a message that is later than the limit.
     { share: 0.8 },

@@ -1,11 +1,12 @@
 /** A publisher with more to send than its uplink carries is late, but loses nothing and adds no work. */
 import { expect, test } from "vitest";
-import { runScenario, swarmScenario } from "../../src/sim/index.js";
+import { runScenario } from "../../src/sim/index.js";
 import { seededRuns } from "../seeded.js";
 import { ApiWorld } from "../support/api-world.js";
+import { regression } from "../support/regressions.js";
 
 /** Three peers, of which one publishes three times what its uplink carries, while neighbors dial each other anew. */
-const overfull = swarmScenario(67_000_670);
+const overfull = regression("full-uplink");
 
 function run(changes) {
   const trouble = [];

@@ -22,6 +22,7 @@ import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { seededRuns } from "../seeded.js";
+import { regression } from "../support/regressions.js";
 
 const quiet: ScenarioParts = {
   peers: 6,
@@ -243,36 +244,36 @@ describe("a swarm", () => {
   });
 
   // Machines that were suspended: taken for deaf, or suspected by a neighbor that did not tell them.
-  test.each([685, 727, 923, 6_848_278])("keeps all promises in its run %i", (number) => {
-    expect(runScenario(swarmScenario(number, { without: ["corrupt"] })).violations).toEqual([]);
+  test.each([1, 2, 3, 4])("keeps all promises around a suspended machine: %i", (number) => {
+    expect(runScenario(regression(`suspended-machine-${number}`)).violations).toEqual([]);
   });
 
   test("owes a newcomer no word of a message that a starved publisher has dated before its start", () => {
-    expect(runScenario(swarmScenario(52_001_647)).violations).toEqual([]);
+    expect(runScenario(regression("starved-publisher")).violations).toEqual([]);
   });
 
-  test.each([52_002_028, 62_002_771])("declares nobody dead when many undialable peers start together: %i", (seed) => {
-    expect(runScenario(swarmScenario(seed)).violations).toEqual([]);
+  test.each([1, 2])("declares nobody dead when many undialable peers start together: %i", (number) => {
+    expect(runScenario(regression(`undialable-start-${number}`)).violations).toEqual([]);
   });
 
   test("lets the only survivor find the undialable peers that have died while it was suspended", () => {
-    expect(runScenario(swarmScenario(67_002_321)).violations).toEqual([]);
+    expect(runScenario(regression("suspended-survivor")).violations).toEqual([]);
   });
 
   test("lets newcomers catch up whose search for more neighbors never pauses", () => {
-    expect(runScenario(swarmScenario(52_000_749)).violations).toEqual([]);
+    expect(runScenario(regression("endless-neighbor-search")).violations).toEqual([]);
   });
 
   test("buries a peer again whose record a member has replayed to newcomers", () => {
-    expect(runScenario(swarmScenario(52_002_540)).violations).toEqual([]);
+    expect(runScenario(regression("replayed-record")).violations).toEqual([]);
   });
 
   test("loses no direct message to a peer that restarted with its clock set back", () => {
-    expect(runScenario(swarmScenario(12_004_080, { peersMax: 8 })).violations).toEqual([]);
+    expect(runScenario(regression("clock-set-back")).violations).toEqual([]);
   });
 
   test("waits for a suspicion to pass where packets are lost to the end", () => {
-    const drawn = swarmScenario(3_054, { without: ["false-accuser"] });
+    const drawn = regression("lasting-packet-loss");
     expect(drawn.network.lossRate).toBeGreaterThan(0);
     expect(runScenario(drawn).violations).toEqual([]);
   });

@@ -18,6 +18,7 @@ import { shrinkScenario } from "../../src/sim/scenario/shrink.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import { seededRuns } from "../seeded.js";
+import { regression } from "../support/regressions.js";
 
 const small: ScenarioParts = { peers: 4, seeds: 1, forMs: 15_000, processors: { cores: "each" } };
 
@@ -112,7 +113,7 @@ test("shrinking drops the processors and their overloads, unless the failure nee
 });
 
 describe("peers that other programs crowd off their cores stay alive for peers that are not overloaded", () => {
-  const crowded = swarmScenario(30_385);
+  const crowded = regression("crowded-cores");
 
   test("in the run that has shown the fault", () => {
     expect(runScenario(crowded).violations).toEqual([]);
@@ -126,5 +127,5 @@ describe("peers that other programs crowd off their cores stay alive for peers t
 });
 
 test("undialable peers that all call each other at once on one core leave no suspect behind", () => {
-  expect(runScenario(swarmScenario(64_000_141)).violations).toEqual([]);
+  expect(runScenario(regression("undialable-on-one-core")).violations).toEqual([]);
 });

@@ -6,10 +6,9 @@ import { describe, expect, test } from "vitest";
 import { runScenario } from "../../src/sim/scenario/run.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import { seededRuns } from "../seeded.js";
+import { regression } from "../support/regressions.js";
 
 const runs = process.env.HEARSAY_LONG ? 3_000 : 10;
-/** For faults that were found in runs whose work takes no time. */
-const withoutOverload = { without: ["overload"] };
 
 describe("the swarm", () => {
   seededRuns("breaks no promise", runs, (randomSeed) => {
@@ -18,21 +17,21 @@ describe("the swarm", () => {
     expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);
   });
 
-  test.each([30_013_560, 30_002_475])("loses no last message in silence when histories are full (%i)", (number) => {
-    const drawn = swarmScenario(number, withoutOverload);
+  test.each([1, 2])("loses no last message in silence when histories are full (%i)", (number) => {
+    const drawn = regression(`full-histories-${number}`);
     const config = { ...drawn.config, broadcast: { straightPeersMax: 0 } };
     expect(runScenario({ ...drawn, config }).violations).toEqual([]);
   });
 
   test.each([
-    ["tells a newcomer of expired messages if a thawed peer brings earlier ones", 10_238],
-    ["lets a new network catch up while its neighbors keep changing", 10_306],
-    ["delivers the last unretained messages of a peer that has left once", 40_596],
-  ])("%s", (_what, number) => {
-    expect(runScenario(swarmScenario(number, withoutOverload)).violations).toEqual([]);
+    ["tells a newcomer of expired messages if a thawed peer brings earlier ones", "expired-before-thaw"],
+    ["lets a new network catch up while its neighbors keep changing", "changing-neighbors"],
+    ["delivers the last unretained messages of a peer that has left once", "unretained-before-leave"],
+  ])("%s", (_what, name) => {
+    expect(runScenario(regression(name)).violations).toEqual([]);
   });
 
   test("gives a peer time to refute if packet loss makes it suspect at the very end", () => {
-    expect(runScenario(swarmScenario(12_004_594, { peersMax: 8 })).violations).toEqual([]);
+    expect(runScenario(regression("late-suspicion")).violations).toEqual([]);
   });
 });

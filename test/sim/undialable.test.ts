@@ -8,7 +8,7 @@ import { SeedCore, seedDefaults } from "../../src/seed/seed-core.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
 import { VirtualPeer } from "../../src/sim/virtual-peer.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns, statistically } from "../seeded.js";
 import { ApiWorld } from "../support/api-world.js";
 import { addressOf, idOf } from "../support/numbered.js";
 
@@ -237,7 +237,9 @@ seededRuns(
   "in nine of ten runs, nobody is suspected when eight start at once beside the only peer that can be dialed",
   30,
   async (randomSeed) => {
-    expect((await Scene.spread(1, 8, randomSeed)).suspicions).toEqual([]);
+    const { suspicions } = await Scene.spread(1, 8, randomSeed);
+    expect(suspicions.filter((event) => event.startsWith("dead"))).toEqual([]);
+    statistically(() => expect(suspicions).toEqual([]));
   },
   { share: 0.9 },
 );

@@ -6,9 +6,9 @@ import type { Contact, PeerId } from "../../../src/core/identity.js";
 import { Stillness } from "../../../src/core/pace.js";
 import { runScenario } from "../../../src/sim/scenario/run.js";
 import { scenario } from "../../../src/sim/scenario/scenario.js";
-import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
 import { seededRuns } from "../../seeded.js";
 import { idOf } from "../../support/numbered.js";
+import { regression } from "../../support/regressions.js";
 import { partIo } from "../part-io.js";
 
 /** What one peer knows of partitions, and when it has told what. */
@@ -94,5 +94,5 @@ describe("a peer that only a seed knows", () => {
 });
 
 test("the end of a partition leaves nobody in a clique of its own", () => {
-  expect(runScenario(swarmScenario(403_858)).violations).toEqual([]);
+  expect(runScenario(regression("clique-after-partition")).violations).toEqual([]);
 });
