@@ -26,6 +26,7 @@ import { createHash } from "node:crypto";
 import type { Peer } from "../api/peer.js";
 import { ownTags } from "../api/peer-choice.js";
 import { userConfig } from "../api/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import { bridgeWith } from "../classic/bridge.js";
 import { type Address, joinAddress } from "../core/address.js";
 import type { PeerConfig, PeerTuning } from "../core/config.js";
@@ -143,6 +144,15 @@ export class TestNetwork implements AsyncDisposable {
 
   /** The same as {@link createTestNetwork}. */
   static async start(options: TestNetworkOptions): Promise<TestNetwork> {
+    warnOfUnknown("createTestNetwork", options, {
+      peers: true,
+      seeds: true,
+      randomSeed: true,
+      latencyMs: true,
+      lossRate: true,
+      processors: true,
+      config: true,
+    } satisfies OptionNames<TestNetworkOptions>);
     const { peers = 3, seeds = 0 } = options;
     for (const [name, count] of Object.entries({ peers, seeds })) {
       if (!Number.isInteger(count) || count < 0 || count > countMax) {
@@ -182,6 +192,12 @@ export class TestNetwork implements AsyncDisposable {
    * @throws HearsayError `bad-option` for invalid tags
    */
   addPeer(options: TestPeerOptions = {}): Peer {
+    warnOfUnknown("addPeer", options, {
+      tags: true,
+      observer: true,
+      maxPauseMs: true,
+      dialable: true,
+    } satisfies OptionNames<TestPeerOptions>);
     const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs);
     const address = addressOf(0, this.#peers.length);
     const testsAddress = options.dialable === false;
@@ -229,6 +245,7 @@ export class TestNetwork implements AsyncDisposable {
     what: PromiseLike<T> | (() => boolean | PromiseLike<boolean>),
     options: UntilOptions = {},
   ): Promise<T | undefined> {
+    warnOfUnknown("until", options, { limitMs: true } satisfies OptionNames<UntilOptions>);
     const { limitMs = untilLimitMs } = options;
     const end = this.#endOf(limitMs);
     const goal = new Goal<T>(what);
