@@ -59,7 +59,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     expect(await page.textContent(".caption")).toMatch(
       new RegExp(`^${peers} peers, 2 seeds, \\d+ links, all connected`),
     );
-    await page.waitForSelector('.legend:has-text("messages go straight")');
+    await page.waitForSelector('.legend:has-text("direct fan-out")');
     await page.waitForSelector('.legend:has-text("path of a message")');
     // Those for the graph, not only the one for messages.
     expect(await page.locator(".canvas canvas").count()).toBeGreaterThan(1);

@@ -68,7 +68,7 @@ export function publicTextFault(given: string, remedies: Remedies): string | und
     return "is a placeholder that was not replaced, so anybody can guess it: check the quoting or the template that sets it";
   }
   if (matches(sealed)) return "is still encrypted: decrypt it first";
-  if (messages.some(matches)) return "looks like a program's diagnostic output: remove it, and leave out 2>&1";
+  if (messages.some(matches)) return "is a program's diagnostic output: remove it, and leave out 2>&1";
   // A short word may be both a Redis password and, by chance, the name of a folder here.
   const mayBeFile = !hasKey(text) && !/^[\w-]{1,15}$/.test(text);
   if (isPathLike(text) || (mayBeFile && isVisibleFile(text))) return `is the name of a file: ${remedies.path}`;

@@ -169,9 +169,9 @@ test("the note of hearsay secret is skipped, before or after the secret, and is 
   }
   const wrapped = secret + note.replace(/(.{60,80}) /g, "$1\n");
   await expect(marksOf({ secret: { file: fileWith(wrapped) } })).rejects.toThrow(
-    /line 3 .* looks like a program's diagnostic output/,
+    /line 3 .* is a program's diagnostic output/,
   );
-  await expect(marksOf({ secret: note })).rejects.toThrow(/looks like a program's diagnostic output/);
+  await expect(marksOf({ secret: note })).rejects.toThrow(/is a program's diagnostic output/);
   await expect(marksOf({ secret: { file: fileWith(note) } })).rejects.toThrow(/there is no secret in/);
 });
 
