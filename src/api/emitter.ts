@@ -8,7 +8,7 @@
 
 import { Queue } from "../core/queue.js";
 import { closedError } from "./errors.js";
-import { HandlerQueue, type QueuedCall } from "./handler-queue.js";
+import { HandlerQueue, type QueuedCall, resumeMicrotasks } from "./handler-queue.js";
 import { HandlerSlices } from "./handler-slices.js";
 import { abortable, onAbort } from "./waiting.js";
 
@@ -96,12 +96,13 @@ export class Emitter<Events extends object> {
     return (this.#registrations.get(type)?.size ?? 0) > 0;
   }
 
-  emit<Type extends keyof Events>(type: Type, event: Events[Type]): void {
+  /** @param sender - see `QueuedCall.sender` */
+  emit<Type extends keyof Events>(type: Type, event: Events[Type], sender?: string): void {
     if (this.#isEnded) return;
     if (this.mirror?.has(type)) this.mirror.emit(type, event);
     if (this.#isHeld && this.#events.size >= heldMax) this.#events.shift();
     this.#events.push({ type, event });
-    this.#schedule();
+    this.#schedule(sender);
   }
 
   /** Keeps events for later listeners until {@link release}. */
@@ -124,27 +125,32 @@ export class Emitter<Events extends object> {
     this.#calls.push({ bytes: 0, run: () => this.#finish() });
   }
 
-  #schedule(): void {
-    for (; !this.#isHeld && this.#scheduled < this.#events.size; this.#scheduled++) this.#calls.push(this.#delivery());
+  #schedule(sender?: string): void {
+    for (; !this.#isHeld && this.#scheduled < this.#events.size; this.#scheduled++)
+      this.#calls.push(this.#delivery(sender));
   }
 
   /** Gives the oldest event to its listeners, one at a time. */
-  #delivery(): QueuedCall {
+  #delivery(sender: string | undefined): QueuedCall {
     let queued: Queued | undefined;
     let left: Registration[] | undefined;
     const call = {
+      sender,
       bytes: 0,
       hasMore: false,
-      run: (): boolean => {
+      run: (): number => {
         if (left === undefined) {
           this.#scheduled--;
           queued = this.#isHeld ? undefined : this.#events.shift();
-          if (queued === undefined) return false;
+          if (queued === undefined) return 0;
           left = [...(this.#registrations.get(queued.type) ?? [])].reverse();
         }
         const registration = left.pop();
         call.hasMore = left.length > 0;
-        return registration !== undefined && this.#call(registration, queued!);
+        const waiting = this.#waiting.size;
+        const isAsync = registration !== undefined && this.#call(registration, queued!);
+        // It has resolved a promise of `once`.
+        return this.#waiting.size < waiting ? resumeMicrotasks : Number(isAsync);
       },
     };
     return call;
@@ -165,9 +171,8 @@ export class Emitter<Events extends object> {
     return result instanceof Promise;
   }
 
-  #finish(): false {
+  #finish(): undefined {
     for (const reject of [...this.#waiting]) reject();
     for (const registrations of this.#registrations.values()) for (const { off } of registrations) off();
-    return false;
   }
 }

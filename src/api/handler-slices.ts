@@ -41,6 +41,7 @@ export class HandlerSlices {
   /** Undefined if the event loop has turned since the last slice began. */
   #sliceBegunAt: number | undefined;
   #sliceMs = sliceMs;
+  #isUnlimited = false;
 
   constructor(host: { readonly runner: PeerRunner | undefined }) {
     this.#host = host;
@@ -51,9 +52,15 @@ export class HandlerSlices {
     return this.#host.runner?.monotonicMs !== undefined;
   }
 
-  /** Whether tasks wait. */
-  get isBusy(): boolean {
-    return this.#tasks.size > 0;
+  /** While true, no slice ends. The core may call this. */
+  setUnlimited(isUnlimited: boolean): void {
+    this.#isUnlimited = isUnlimited;
+    if (isUnlimited && this.#state === "paused") this.#stepSoon(false);
+  }
+
+  /** See `PeerRunner.markActive`. */
+  markActive(): void {
+    this.#host.runner?.markActive?.();
   }
 
   /** Whether tasks wait for the next turn of the event loop. */
@@ -108,7 +115,7 @@ export class HandlerSlices {
     if (wasBusy) this.#handlersMs += now - this.#checkedAt;
     this.#checkedAt = now;
     if (this.#sliceBegunAt !== undefined) {
-      if (now - this.#sliceBegunAt >= this.#sliceMs) return !this.#wasPreempted();
+      if (now - this.#sliceBegunAt >= this.#sliceMs) return !this.#isUnlimited && !this.#wasPreempted();
       this.#sliceMs = Math.min(sliceMaxMs, this.#sliceMs + perCallMs);
       return false;
     }

@@ -16,7 +16,6 @@ import { Server } from "./calls/server.js";
 import { DrainHooks } from "./drain-hooks.js";
 import { Emitter } from "./emitter.js";
 import { closedError, HearsayError } from "./errors.js";
-import { HandlerQueue } from "./handler-queue.js";
 import { Interceptors } from "./interceptors.js";
 import { Listeners } from "./listeners.js";
 import { isPart, PartJoiner } from "./parts.js";
@@ -84,9 +83,7 @@ export class PeerInbox {
   readonly #inOrder = new Routes();
   readonly #inAnyOrder = new Routes();
   readonly schedule = new Schedule();
-  /** The calls of message and event listeners that wait. */
-  readonly handlerQueue: HandlerQueue = new HandlerQueue(this.schedule.slices);
-  readonly events = new Emitter<PeerEventMap>(this.handlerQueue);
+  readonly events = new Emitter<PeerEventMap>(this.schedule.queue);
   readonly interceptors = new Interceptors();
   readonly drainHooks = new DrainHooks(this.schedule);
   readonly counts = new TopicCounts();
@@ -220,11 +217,10 @@ export class PeerInbox {
 
   /** When `publish` resolves, this peer's own listeners have had the message. */
   #published(event: Extract<PeerEvent, { type: "published" }>): void {
-    const { publications, handlerQueue } = this;
-    const { slices } = this.schedule;
-    const mayBeQueued = slices.isBusy && slices.hasClock && event.batch.topics.some((one) => this.#inOrder.has(one));
-    const run = publications.published(event);
-    if (mayBeQueued) handlerQueue.push({ bytes: 0, run });
+    const { queue } = this.schedule;
+    const mayBeQueued = !queue.isEmpty && event.batch.topics.some((one) => this.#inOrder.has(one));
+    const run = this.publications.published(event);
+    if (mayBeQueued) queue.push({ bytes: 0, run });
     else run();
   }
 
@@ -251,7 +247,7 @@ export class PeerInbox {
   }
 
   #tell<Event extends ToldEvent>(event: Event): void {
-    this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]]);
+    this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]], senderOf(event));
   }
 
   /** A program that listens to nothing must still learn that it has lost data. */
@@ -259,6 +255,12 @@ export class PeerInbox {
     if (isLoss && !this.events.has(event.type)) this.warn(event.message);
     this.#tell(event);
   }
+}
+
+/** The peer whose later calls and replies must not overtake this event. */
+function senderOf(event: ToldEvent): string | undefined {
+  if (event.type === "gap") return event.origin;
+  return "peer" in event ? event.peer.id : undefined;
 }
 
 function isOfRequests(event: PeerEvent | StorageEvent): event is RequestEvent {

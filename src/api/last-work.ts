@@ -54,11 +54,11 @@ export class LastWork {
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */
   async close(refuseCalls: () => void): Promise<void> {
-    const { publications, server, maps, handlerQueue } = this.#inbox;
+    const { publications, server, maps, schedule } = this.#inbox;
     try {
       server.withdraw("closing");
       if (server.running > 0) await this.#settle(() => server.running === 0, patienceMs);
-      if (handlerQueue.isBehind) await this.#finishListeners();
+      if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
       // A process that was killed can't say goodbye.
       if (!this.#inbox.schedule.isEnded) {
@@ -73,7 +73,7 @@ export class LastWork {
       await this.#runner.close();
     }
     // More may have come during the waits above.
-    if (handlerQueue.isBehind) await this.#finishListeners();
+    if (schedule.queue.isBehind) await this.#finishListeners();
   }
 
   /** Waits for what others have sent before they knew of the drain, while it moves. @returns whether time ran out */
@@ -103,7 +103,7 @@ export class LastWork {
 
   /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
   async #finishListeners(): Promise<void> {
-    const isDone = this.#inbox.handlerQueue.watermark();
+    const isDone = this.#inbox.schedule.queue.watermark();
     const waitedMs = await this.#runner.settle(isDone, this.#leftMs ?? Number.POSITIVE_INFINITY);
     if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
   }

@@ -10,7 +10,6 @@
 import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import type { Added } from "./added.js";
-import type { HandlerQueue } from "./handler-queue.js";
 import type { Interceptors } from "./interceptors.js";
 import { isExpired } from "./message-note.js";
 import { copiesOf, type ReceivedMessage } from "./received-message.js";
@@ -71,7 +70,6 @@ export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "sig
 
 /** What listeners need of their peer. */
 export interface ListenerSources {
-  readonly handlerQueue: HandlerQueue;
   readonly interceptors: Interceptors;
   readonly schedule: Schedule;
 }
@@ -105,16 +103,18 @@ export class Listeners {
       dropped: 0,
       take: (message, publishedBy) => {
         if (publishedBy < since || message.origin === muted) return;
-        const { handlerQueue, schedule } = this.#sources;
+        const { schedule } = this.#sources;
         this.#queued++;
-        handlerQueue.push({
+        schedule.queue.push({
+          sender: message.origin,
           bytes: message.payload.length,
           run: () => {
             const before = this.#pending;
             this.#queued--;
             if (!isCancelled && !isExpired(message, schedule.clockMs))
               schedule.runner.isolated(() => this.#call(request, message, { publishedBy }));
-            return this.#pending > before;
+            // An async handler may compute after its first `await`, and that time belongs to the slice.
+            return this.#pending - before;
           },
         });
       },
@@ -139,7 +139,7 @@ export class Listeners {
     stopWatching = onAbort(signal, cancel);
     const drain = (): Promise<void> => {
       reader.end();
-      return new Promise((resolve) => this.#sources.handlerQueue.push({ bytes: 0, run: () => void resolve() }));
+      return new Promise((resolve) => this.#sources.schedule.queue.push({ bytes: 0, run: () => void resolve() }));
     };
     return Object.assign(cancel, { drain, ready: interest.ready });
   }

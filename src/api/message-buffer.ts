@@ -6,6 +6,7 @@
 
 import type { Batch, Content } from "../core/batch.js";
 import { Queue } from "../core/queue.js";
+import { backlogMax } from "./handler-queue.js";
 import { isExpired, readNote } from "./message-note.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";
 import type { TopicFilter } from "./topic-filter.js";
@@ -41,8 +42,9 @@ export class MessageBuffer {
   #pastCount = 0;
   #opened: ReceivedMessage[] = [];
   readonly #queue = new Queue<ReceivedMessage>();
-  /** The factor of the limits: see {@link stretch}. */
-  #scale = 1;
+  /** What does not count against the limits: see {@link exempt}. */
+  #exempt = 0;
+  #exemptBytes = 0;
   #bytes = 0;
 
   /** Takes those messages from `past` that match the filter, and have not expired at `startMs`. */
@@ -66,14 +68,21 @@ export class MessageBuffer {
     return this.lost > 0 && this.#limits.overflow === "error";
   }
 
-  /** Whether the queue has reached one of its limits, as they are without {@link stretch}. */
-  get isAtLimit(): boolean {
-    return this.#queue.size >= this.#limits.bufferMax || this.#bytes >= this.#limits.bufferMaxBytes;
+  /** Makes room for a message that waits because of the peer, and not because the subscriber is slow. */
+  exempt({ payload }: ReceivedMessage): void {
+    const { overflow, bufferMax, bufferMaxBytes } = this.#limits;
+    // Otherwise twice the backlog at which pauses end, because that limit takes effect only after an input.
+    const wantsNewest = overflow === "drop-oldest";
+    this.#exempt = Math.min(this.#exempt + 1, wantsNewest ? bufferMax : 2 * backlogMax.count);
+    this.#exemptBytes = Math.min(
+      this.#exemptBytes + payload.length,
+      wantsNewest ? bufferMaxBytes : 2 * backlogMax.bytes,
+    );
   }
 
-  /** Doubles the limits until the queue is empty, for a backlog that the peer has caused, and not the subscriber. */
-  stretch(): void {
-    this.#scale = 2;
+  /** Whether there is a message besides the newest `count`. Those from history are never among these. */
+  hasMoreThan(count: number): boolean {
+    return this.#pastCount > 0 || this.#queue.size > count;
   }
 
   /**
@@ -100,9 +109,11 @@ export class MessageBuffer {
       this.#pastCount--;
       return this.#opened.pop();
     }
-    if (this.#queue.size > 0) return this.#shiftQueue();
-    this.#scale = 1;
-    return undefined;
+    if (this.#queue.size === 0) return undefined;
+    const message = this.#shiftQueue();
+    this.#exempt = Math.min(this.#exempt, this.#queue.size);
+    this.#exemptBytes = Math.min(this.#exemptBytes, this.#bytes);
+    return message;
   }
 
   clear(): void {
@@ -130,7 +141,7 @@ export class MessageBuffer {
     const queued = this.#queue.size;
     if (queued === 0) return false;
     const { bufferMax, bufferMaxBytes } = this.#limits;
-    return queued >= bufferMax * this.#scale || this.#bytes + moreBytes > bufferMaxBytes * this.#scale;
+    return queued >= bufferMax + this.#exempt || this.#bytes + moreBytes > bufferMaxBytes + this.#exemptBytes;
   }
 
   #shiftQueue(): ReceivedMessage {

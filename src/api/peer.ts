@@ -700,10 +700,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     const { signal } = options;
     this.#mustBeOpen();
     await this.#until(() => this.#runner.call((core) => core.isCaughtUp), ["caught-up"], signal);
-    const { handlerQueue, schedule } = this.#inbox;
-    if (!handlerQueue.isBehind) return;
+    const { schedule } = this.#inbox;
+    if (!schedule.queue.isBehind) return;
     await schedule.wait(signal, ({ resolve }) => {
-      handlerQueue.push({ bytes: 0, run: () => void resolve() });
+      schedule.queue.push({ bytes: 0, run: () => void resolve() });
       return [];
     });
   }

@@ -87,9 +87,21 @@ export interface Asked {
   readonly staysOpen?: boolean;
   /** Whether it can take another peer. It then gets `no-handler` if this one goes before it has the question. */
   readonly isMovable?: boolean;
+  /** The `QueuedCall.group` of a plain answer. */
+  readonly group?: object | undefined;
+  /** Whether the replies to a control question reach the application. Others need no place in the `HandlerQueue`. */
+  readonly isForApplication?: boolean;
   answered(payload: Bytes, note: Note | undefined): void;
   /** @param message - for people: what went wrong */
   missing(reason: Miss, message: string, note: Note | undefined): void;
+}
+
+interface OpenQuestion {
+  readonly asked: Asked;
+  readonly to: PeerId;
+  readonly isOrdered: boolean;
+  /** Its replies in the `HandlerQueue`. */
+  queued: number;
 }
 
 interface HowToAsk {
@@ -111,7 +123,7 @@ export class Requests {
   /** Answers that were unconfirmed when this peer left. Read-only outside. */
   lostAnswers = 0;
   readonly #sending = new Map<number, Wait<undefined>>();
-  readonly #asked = new BusyMap<number, Asked>();
+  readonly #asked = new BusyMap<number, OpenQuestion>();
   readonly #schedule: Schedule;
   #lastToken = 0;
 
@@ -144,8 +156,8 @@ export class Requests {
   /** Asks one peer. The reply may come before this returns. @returns a token for {@link forget} */
   question(to: PeerId, orderingKey: OrderingKey, content: Content, answerWithinMs: number, asked: Asked): number {
     const token = ++this.#lastToken;
-    this.#asked.set(token, asked);
     const isControl = content.topic === controlTopic;
+    this.#asked.set(token, { asked, to, isOrdered: !isControl || asked.isForApplication === true, queued: 0 });
     this.#schedule.runner.call((core, now, publishedAt) =>
       core.send(now, {
         token,
@@ -167,6 +179,24 @@ export class Requests {
   /** Nobody waits for this reply any more. */
   forget(token: number): void {
     if (this.#asked.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
+  }
+
+  /**
+   * Like `Schedule.after`, but the replies to these questions that have arrived by then come first, and may cancel it.
+   */
+  timeout(delayMs: number, tokens: () => readonly number[], code: () => void): () => void {
+    let isCancelled = false;
+    const cancel = this.#schedule.after(delayMs, () => {
+      const replied = tokens()
+        .map((token) => this.#asked.current.get(token))
+        .find((open) => open?.queued);
+      if (replied === undefined) code();
+      else this.#schedule.queue.resume(replied.to, () => isCancelled || code());
+    });
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
   }
 
   /** Takes back a question that still waits for a link. @returns false if its peer may get it */
@@ -201,6 +231,7 @@ export class Requests {
       settle();
       const tokens = peers.map((peer) =>
         this.question(peer.id, "none", content, timeoutMs, {
+          group: Requests,
           answered(payload, note) {
             answers.push(new Answer(peer, payload, note));
             settle();
@@ -224,12 +255,20 @@ export class Requests {
 
   notify(event: RequestEvent): void {
     switch (event.type) {
-      case "answered":
-        this.#answered(event.token, event.message);
+      case "answered": {
+        const { token, message } = event;
+        const note = readNote(message.batch.notes?.[0]);
+        const hasExpired = isExpired(note, this.#schedule.clockMs);
+        const isPlain = message.kind === "answer" && note?.state === undefined && !hasExpired;
+        this.#inOrder(token, isPlain, () => this.#answered(token, message, note, hasExpired));
         break;
+      }
       case "unanswered": {
         const { token, reason } = event;
-        this.#take(token)?.missing(reason === "recalled" ? "no-handler" : reason, unanswered[reason], undefined);
+        const tell = (): void =>
+          this.#take(token)?.missing(reason === "recalled" ? "no-handler" : reason, unanswered[reason], undefined);
+        if (reason === "dead" || reason === "left") this.#inOrder(token, false, tell);
+        else tell();
         break;
       }
       default: {
@@ -249,23 +288,37 @@ export class Requests {
       this.#take(token)?.missing("closed", unanswered.closed, undefined);
   }
 
+  /** Tells the outcome of a question behind all that its peer has sent before. */
+  #inOrder(token: number, isPlain: boolean, tell: () => void): void {
+    const open = this.#asked.current.get(token);
+    if (!open?.isOrdered) {
+      tell();
+      return;
+    }
+    const settle = (): void => {
+      open.queued--;
+      tell();
+    };
+    open.queued++;
+    this.#schedule.queue.resume(open.to, settle, isPlain ? open.asked.group : undefined);
+  }
+
   #take(token: number): Asked | undefined {
-    const asked = this.#asked.current.get(token);
+    const asked = this.#asked.current.get(token)?.asked;
     this.#asked.current.delete(token);
     return asked;
   }
 
-  #answered(token: number, { kind, batch }: Direct): void {
-    const asked = this.#asked.current.get(token);
+  #answered(token: number, { kind, batch }: Direct, note: Note | undefined, hasExpired: boolean): void {
+    const asked = this.#asked.current.get(token)?.asked;
     if (asked === undefined) return;
     if (!asked.staysOpen) this.#asked.current.delete(token);
     const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
-    const note = readNote(batch.notes?.[0]);
     if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not started the call", note);
     else if (kind === "no-handler") asked.missing("no-handler", "it has no responder for this topic", note);
     else if (note?.state === "expired") asked.missing("expired", "the request had expired when it arrived", note);
     else if (kind !== "answer") asked.missing("failed", new TextDecoder().decode(payload), note);
-    else if (isExpired(note, this.#schedule.clockMs)) asked.missing("expired", "its answer had expired", note);
+    else if (hasExpired) asked.missing("expired", "its answer had expired", note);
     else asked.answered(payload, note);
   }
 }

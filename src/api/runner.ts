@@ -58,6 +58,8 @@ export interface PeerRunner {
   readonly isolated: (code: () => void) => void;
   /** Resolves when other work of the process has had its turn. */
   nextTurn(): Promise<void>;
+  /** Says that handlers wait for microtasks, so virtual time must not pass yet. */
+  readonly markActive?: () => void;
   /** A monotonic clock that also moves while code computes. Virtual time has none. */
   readonly monotonicMs?: () => number;
   /** The processor time of the process. Reading it takes a system call. */

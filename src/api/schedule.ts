@@ -1,5 +1,6 @@
 /** Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended. */
 import { closedError } from "./errors.js";
+import { HandlerQueue } from "./handler-queue.js";
 import { HandlerSlices } from "./handler-slices.js";
 import type { PeerRunner } from "./runner.js";
 import { abortable, type Wait } from "./waiting.js";
@@ -12,6 +13,8 @@ export class Schedule {
   isEnded = false;
   /** All calls of the application's handlers share these. */
   readonly slices: HandlerSlices = new HandlerSlices(this);
+  /** All that waits to reach the application. */
+  readonly queue: HandlerQueue = new HandlerQueue(this.slices);
   /** The inbox calls these last, when the core has ended. */
   readonly endListeners = new Set<() => void>();
 

@@ -116,13 +116,14 @@ export class Sender {
 
   send(to: string, topic: string, payload: Payload, options: SendOptions): Promise<void> {
     const parts = this.#contentsOf(topic, payload, options, false);
-    let hasFailed = false;
-    const sending = new Promise<void>((resolve) => {
+    const { queue } = this.#sources.schedule;
+    return new Promise<void>((resolve) => {
       const wait = {
         resolve: () => resolve(),
         reject(error: unknown): void {
-          hasFailed = true;
-          resolve(rejectionWithCaller(error));
+          const fail = (): void => resolve(rejectionWithCaller(error));
+          if ((error as HearsayError).code === "gone") queue.resume(to, fail, Sender);
+          else fail();
         },
       };
       if (parts.length === 1 && !this.#toOne.get(to)?.waiting) this.#sendTo(to)(parts[0]!, false, wait);
@@ -131,8 +132,6 @@ export class Sender {
         line.add(new Outgoing(line, parts, this.#sendTo(to), wait));
       }
     });
-    const turn = hasFailed ? this.#turnIfDue() : undefined;
-    return turn === undefined ? sending : sending.finally(() => turn);
   }
 
   enqueue(topic: string, payload: Payload, options: EnqueueOptions): Promise<Queued> {

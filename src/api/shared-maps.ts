@@ -137,7 +137,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   }
 
   changes(kind: Kind, name: string): Changes<SharedValue> {
-    const reader = this.#open[kind].addReader(name, this.#schedule.slices);
+    const reader = this.#open[kind].addReader(name, this.#schedule);
     if (this.#schedule.isEnded) reader.end();
     return reader;
   }
@@ -176,7 +176,8 @@ export class SharedMaps implements MapSource, StateWatcher {
     const isNeeded = readers.length > 0 || this.#open[kind].shows(map);
     const value = next !== undefined && isNeeded ? sharedValueOf(next, peer) : undefined;
     held.view = value;
-    for (const reader of readers) reader.add(held, { map, key, value, before });
+    const { origin } = next ?? held.entry;
+    for (const reader of readers) reader.add(held, { map, key, value, before }, origin, next?.value?.length ?? 0);
   }
 
   /** See {@link StateWatcher}. */

@@ -12,6 +12,7 @@ import type { Batch } from "../core/batch.js";
 import { abortError, HearsayError } from "./errors.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { isExpired } from "./message-note.js";
+import { ReaderGate } from "./reader-gate.js";
 import type { ReceivedMessage } from "./received-message.js";
 import { onlookers, type Routes, type Reader as TopicReader } from "./routes.js";
 import type { Schedule } from "./schedule.js";
@@ -122,7 +123,7 @@ export interface SubscriptionSources {
 
 type Next = IteratorResult<ReceivedMessage, undefined>;
 
-type Reader = Wait<Next | Promise<Next>>;
+type Reader = Wait<Next>;
 
 /** A {@link Subscription}, with the methods that the peer calls. */
 export class LiveSubscription implements Subscription, TopicReader {
@@ -131,8 +132,9 @@ export class LiveSubscription implements Subscription, TopicReader {
   readonly #sources: SubscriptionSources;
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
-  /** Calls of `next` that have their message, and wait for a slice. */
-  readonly #held: { readonly reader: Reader; readonly message: ReceivedMessage }[] = [];
+  readonly #gate: ReaderGate;
+  /** The newest messages of the buffer, whose turn has not come. */
+  #gated = 0;
   #stopListening: (() => void) | undefined;
   #untoldLosses = 0;
   /** No more messages will come. Those in the buffer can still be read. */
@@ -148,6 +150,13 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#sources = sources;
     this.filter = request.filter;
     this.#buffer = new MessageBuffer(request, past, request.filter, sources.schedule.clockMs());
+    this.#gate = new ReaderGate(sources.schedule, {
+      open: (count) => {
+        this.#gated -= count;
+      },
+      canWake: () => this.#readers.length > 0 && this.#buffer.hasMoreThan(this.#gated),
+      wake: () => this.#wake(),
+    });
     sources.routes.add(this);
     const { signal } = request;
     this.#stopListening = onAbort(signal, () => this.#fail(abortError(signal!)));
@@ -158,7 +167,7 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   get buffered(): number {
-    return this.#buffer.size + this.#held.length;
+    return this.#buffer.size;
   }
 
   get dropped(): number {
@@ -168,18 +177,14 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** Takes a message that came to the network at `arrivedAt`. */
   take(message: ReceivedMessage, arrivedAt: number): void {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
-    const { slices } = this.#sources.schedule;
-    if (this.#readers.length > 0) {
-      const reader = this.#readers.shift()!;
-      const isResumed = this.#held.length === 0 && slices.tryResume(reader.resolve, { done: false, value: message });
-      if (!isResumed) this.#hold(reader, message);
-      return;
+    const buffer = this.#buffer;
+    const waiting = this.#readers.length;
+    if (waiting > buffer.size || (waiting > 0 && this.#sources.schedule.slices.isPaused)) buffer.exempt(message);
+    const lost = buffer.add(message);
+    if (lost === 0 || this.request.overflow === "drop-oldest") {
+      this.#gated++;
+      this.#gate.add(message.origin, message.payload.length);
     }
-    const isPaused = this.#held.length > 0 && slices.isPaused;
-    if (isPaused) this.#buffer.stretch();
-    const lost = this.#buffer.add(message);
-    // A pause must not cause an overflow. Without pauses, the peer reads only as fast as the subscriber works.
-    if (isPaused && this.#buffer.isAtLimit) this.#release();
     if (lost === 0) return;
     // One event for all losses of a burst.
     if (this.#untoldLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
@@ -193,7 +198,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#stopListening?.();
     this.#sources.routes.remove(this);
     this.request.interest.end();
-    this.#dismissReaders();
+    this.#finishIfEmpty();
   }
 
   ready(options?: unknown): Promise<void> {
@@ -201,24 +206,18 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
-    let message = this.#buffer.shift();
-    while (isExpired(message, this.#sources.schedule.clockMs)) message = this.#buffer.shift();
-    const mustWait = this.#held.length > 0 || (this.#sources.schedule.slices.isOver() && !this.#buffer.isAtLimit);
-    if (message !== undefined) {
-      if (!mustWait) return Promise.resolve({ done: false, value: message });
-      return new Promise((resolve, reject) => this.#hold({ resolve, reject }, message));
-    }
-    // Calls of `next` settle in their order.
-    if (this.#isEnded || this.#buffer.isBroken) this.#release();
-    if (this.#buffer.isBroken && !this.#isOver) this.#fail(this.#overflowError());
+    const mustWait = this.#readers.length > 0 || this.#sources.schedule.slices.isOver();
+    const message = mustWait ? undefined : this.#read();
+    if (message !== undefined) return Promise.resolve({ done: false, value: message });
     const failure = this.#failure;
     if (failure !== undefined) {
       this.#failure = undefined;
       return Promise.reject(failure);
     }
-    if (this.#isEnded) return Promise.resolve(done);
     return new Promise((resolve, reject) => {
       this.#readers.push({ resolve, reject });
+      this.#gate.markWaiting();
+      this.#finishIfEmpty();
     });
   }
 
@@ -245,41 +244,45 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#untoldLosses = 0;
   }
 
-  #hold(reader: Reader, message: ReceivedMessage): void {
-    if (this.#held.push({ reader, message }) === 1) this.#sources.schedule.slices.run(() => this.#release());
-  }
-
-  #release(): void {
-    for (const { reader, message } of this.#held.splice(0)) {
-      reader.resolve(
-        isExpired(message, this.#sources.schedule.clockMs) ? this.next() : { done: false, value: message },
-      );
+  /** The oldest message that has not expired, if its turn has come. */
+  #read(): ReceivedMessage | undefined {
+    while (this.#buffer.hasMoreThan(this.#gated)) {
+      const message = this.#buffer.shift();
+      if (isExpired(message, this.#sources.schedule.clockMs)) continue;
+      this.#gate.markRead();
+      return message;
     }
+    return undefined;
   }
 
-  #dismissReaders(): void {
-    if (this.#readers.length > 0) this.#release();
-    for (const reader of this.#readers.splice(0)) reader.resolve(done);
+  #wake(): void {
+    while (this.#readers.length > 0) {
+      const value = this.#read();
+      if (value === undefined) break;
+      this.#readers.shift()!.resolve({ done: false, value });
+    }
+    this.#finishIfEmpty();
   }
 
-  /** Drops all messages that the application has not seen. */
-  #clear(): void {
-    this.#buffer.clear();
-    this.#readers.unshift(...this.#held.splice(0).map(({ reader }) => reader));
+  /** Tells the waiting calls of `next` if no message will come for them. */
+  #finishIfEmpty(): void {
+    if (this.#readers.length === 0 || this.#buffer.size > 0) return;
+    if (this.#buffer.isBroken && !this.#isOver) this.#fail(this.#overflowError());
+    if (this.#isEnded) for (const reader of this.#readers.splice(0)) reader.resolve(done);
   }
 
   #stop(): void {
     this.#isOver = true;
     this.#failure = undefined;
-    this.#clear();
-    this.#dismissReaders();
+    this.#buffer.clear();
     this.end();
+    this.#finishIfEmpty();
   }
 
   /** Rejects the first waiting call of `next`, or else the next one. */
   #fail(error: HearsayError): void {
     this.#isOver = true;
-    this.#clear();
+    this.#buffer.clear();
     const reader = this.#readers.shift();
     if (reader !== undefined) reader.reject(error);
     else this.#failure = error;

@@ -135,6 +135,7 @@ function runnerOf(
       void Promise.resolve().then(callback);
     },
     settle,
+    markActive: onActivity,
     isolated(code) {
       onActivity();
       code();

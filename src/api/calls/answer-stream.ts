@@ -85,7 +85,7 @@ export class AnswerStream {
         } else if (this.#end === "end") return;
         else if (this.#end !== undefined) throw withCurrentStack(this.#end.error);
         else {
-          const stopTimer = schedule.after(pieceMaxMs, () => this.#timeOut());
+          const stopTimer = this.#timeOutAfter(pieceMaxMs);
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
           });
@@ -102,7 +102,7 @@ export class AnswerStream {
   async whole(withinMs: number): Promise<Answer> {
     const pieces: Answer[] = [];
     let bytes = 0;
-    const stopTimer = this.#sources.schedule.after(withinMs, () => this.#timeOut());
+    const stopTimer = this.#timeOutAfter(withinMs);
     try {
       for await (const piece of this.read(Number.POSITIVE_INFINITY)) {
         pieces.push(piece);
@@ -130,6 +130,7 @@ export class AnswerStream {
     // The number in the note keeps the replies to all credits in order.
     const content = { ...contentOf({ type: "next", call, upTo }), note: writeNote({ call }) };
     const token = this.#sources.requests.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
+      isForApplication: true,
       staysOpen: this.#pullsAhead === 0,
       answered: (payload, itsNote) => {
         credit.isUsed ||= (itsNote?.position ?? upTo) >= upTo;
@@ -153,6 +154,11 @@ export class AnswerStream {
       this.#pieces.push({ answer: new Answer(this.#peer, payload, note), position: this.#receivedUpTo });
     }
     this.#wake?.();
+  }
+
+  #timeOutAfter(delayMs: number): () => void {
+    const tokens = (): number[] => this.#credits.toArray().map(({ token }) => token);
+    return this.#sources.requests.timeout(delayMs, tokens, () => this.#timeOut());
   }
 
   #timeOut(): void {

@@ -74,6 +74,7 @@ export function errorOf(
 export abstract class Call<Result> implements Asked {
   readonly promise: Promise<Result>;
   readonly isMovable = true;
+  readonly group: object = this.constructor;
   protected readonly request: CallRequest;
   protected readonly sources: CallSources;
   /** The provider that has the open question. */
@@ -123,7 +124,8 @@ export abstract class Call<Result> implements Asked {
   protected begin(): void {
     const { topic, timeoutMs, signal } = this.request;
     this.sources.open.set(this.request.note.call, this);
-    this.#stopTimer = this.sources.schedule.after(timeoutMs, () => {
+    const tokens = (): number[] => [this.token];
+    this.#stopTimer = this.sources.requests.timeout(timeoutMs, tokens, () => {
       const who = this.provider === undefined ? "no peer has taken" : `${this.provider.peer.address} has not finished`;
       this.fail(new HearsayError("timeout", `${who} the call on ${JSON.stringify(topic)} within ${timeoutMs} ms`));
     });

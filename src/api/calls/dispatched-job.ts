@@ -179,6 +179,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     this.#leaveQueue();
     const content = contentOf({ type: "result", call: this.number });
     const token = requests.question(worker.peer.id, "none", content, Number.POSITIVE_INFINITY, {
+      isForApplication: true,
       answered: (payload, note) =>
         ended(() => {
           const other = this.provider;

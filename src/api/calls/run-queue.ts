@@ -1,8 +1,8 @@
 /**
- * Calls responders and workers in the order of arrival, within the slices of `handler-slices.ts`.
- * It also measures how long handlers block, and so knows how long a new call would wait.
+ * Calls responders and workers at their places in the `HandlerQueue`, and sheds those that would be too late.
+ * It measures how long handlers block, and so knows how long a new call would wait.
  */
-import { Queue } from "../../core/queue.js";
+import type { QueuedCall } from "../handler-queue.js";
 import type { Schedule } from "../schedule.js";
 
 /** A wait up to this is no backlog: it is about one slice. */
@@ -12,7 +12,6 @@ const microtasksBetween = 4;
 /** That gives each reply a write of its own. So handlers that have proved to be cheap begin in groups. */
 const cheapMs = 0.25;
 const cheapCallsMin = 32;
-const groupSize = 8;
 /** The rest of a caller's timeout is left for the network, and for errors of the estimate. */
 const timeoutShare = 0.9;
 /**
@@ -65,41 +64,52 @@ export interface Task {
 }
 
 /** A task in the queue. */
-export interface QueuedTask {
-  /** Undefined once it has left the queue. */
+export interface QueuedTask extends QueuedCall {
+  /** Undefined while the place is only reserved, and once the task has left the queue. */
   task: Task | undefined;
-  readonly addedAt: number;
+  addedAt: number;
+  group: HandlerCost | undefined;
+  hasMore: boolean;
 }
 
 /** The calls that wait for the event loop. */
 export class RunQueue {
   readonly #schedule: Schedule;
-  readonly #tasks = new Queue<QueuedTask>();
+  readonly #reserved = new Map<object, QueuedTask>();
   /** Without those that were removed. */
   #size = 0;
   #bytes = 0;
   /** The sum of the mean costs of all tasks. */
   #waitMs = 0;
-  /** When a slice first ended with tasks left. Undefined again once the queue is empty. */
+  /** When a task first found others waiting for a slice. Undefined again once the queue is empty. */
   #backlogSince: number | undefined;
-  #isWorking = false;
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule;
   }
 
-  /** Adds a task, or refuses it at once. */
-  add(task: Task): QueuedTask | undefined {
+  /**
+   * Keeps the place of a question that has just arrived, and has no task yet. The core may call this.
+   *
+   * @param onTurn - called when the place is next: the last chance to {@link add} its task
+   */
+  reserve(question: object, sender: string, onTurn: () => void): void {
+    this.#reserved.set(question, this.#push({ question, sender, onTurn }));
+  }
+
+  /** Adds a task, or refuses it at once. It gets the place of its question, unless that has passed. */
+  add(task: Task, question?: object): QueuedTask | undefined {
     const now = this.#now();
+    if (this.#size > 0 && this.#schedule.slices.isPaused) this.#backlogSince ??= now;
     if (this.#isFullFor(task, now)) {
       task.refuse();
       return undefined;
     }
-    const queued: QueuedTask = { task, addedAt: now };
-    this.#tasks.push(queued);
+    const queued = (question && this.#reserved.get(question)) ?? this.#push();
+    queued.task = task;
+    queued.addedAt = now;
+    queued.group = task.cost.isCheap ? task.cost : undefined;
     this.#count(task, 1);
-    if (!this.#isWorking) this.#schedule.slices.run(() => void this.#work());
-    this.#isWorking = true;
     return queued;
   }
 
@@ -107,6 +117,7 @@ export class RunQueue {
   remove(queued: QueuedTask): void {
     if (queued.task !== undefined) this.#count(queued.task, -1);
     queued.task = undefined;
+    if (this.#size === 0) this.#backlogSince = undefined;
   }
 
   #isFullFor({ timeoutMs, cost, bytes }: Task, now: number): boolean {
@@ -130,32 +141,38 @@ export class RunQueue {
     return this.#schedule.runner.monotonicMs?.() ?? 0;
   }
 
-  async #work(): Promise<void> {
-    const { slices } = this.#schedule;
-    let grouped = 0;
-    while (this.#tasks.size > 0 && !this.#schedule.isEnded) {
-      const queued = this.#tasks.shift()!;
-      const cost = queued.task?.cost;
-      const startedAt = this.#now();
-      const outcome = this.#begin(queued, startedAt);
-      if (outcome === "async" && !(cost!.isCheap && ++grouped < groupSize && this.#size > 0)) {
-        grouped = 0;
-        for (let count = 0; count < microtasksBetween; count++) await undefined;
-      }
-      if (outcome !== "skipped") this.#measure(cost!, this.#now() - startedAt);
-      if (slices.isOver() && this.#size > 0) {
-        this.#backlogSince ??= startedAt;
-        await new Promise<void>((resolve) => slices.run(resolve));
-      }
-    }
-    this.#isWorking = false;
-    this.#backlogSince = undefined;
+  #push(reservation?: { readonly question: object; readonly sender: string; onTurn(): void }): QueuedTask {
+    let cost: HandlerCost | undefined;
+    let startedAt = 0;
+    const queued: QueuedTask = {
+      sender: reservation?.sender,
+      mayPass: true,
+      bytes: 0,
+      group: undefined,
+      hasMore: false,
+      task: undefined,
+      addedAt: 0,
+      run: () => {
+        reservation?.onTurn();
+        cost = queued.task?.cost;
+        startedAt = this.#now();
+        const outcome = this.#begin(queued, startedAt);
+        if (outcome === "skipped") cost = undefined;
+        // A question whose handler was replaced has a new task by now.
+        queued.hasMore = queued.task !== undefined;
+        if (reservation !== undefined && !queued.hasMore) this.#reserved.delete(reservation.question);
+        return outcome === "async" ? microtasksBetween : 0;
+      },
+      settle: () => void (cost && this.#measure(cost, this.#now() - startedAt)),
+    };
+    this.#schedule.queue.push(queued);
+    return queued;
   }
 
   #begin(queued: QueuedTask, now: number): ReturnType<Task["begin"]> {
     const { task, addedAt } = queued;
     this.remove(queued);
-    if (task === undefined) return "skipped";
+    if (task === undefined || this.#schedule.isEnded) return "skipped";
     const { timeoutMs = Number.POSITIVE_INFINITY, cost } = task;
     const waitedMs = now - addedAt;
     if (waitedMs <= negligibleWaitMs || waitedMs + cost.meanMs <= timeoutShare * timeoutMs) return task.begin();

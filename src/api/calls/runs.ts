@@ -11,7 +11,7 @@ import { PieceWindows } from "./piece-windows.js";
 import type { LiveQuestion, QuestionHandler, Reply, Returned, Worker } from "./question.js";
 import { RecentResults, type SentReply } from "./recent-results.js";
 import { type ReturnedStream, streamOf } from "./returned-stream.js";
-import { HandlerCost, type QueuedTask, RunQueue } from "./run-queue.js";
+import { HandlerCost, type QueuedTask, RunQueue, type Task } from "./run-queue.js";
 
 /** A responder or worker. */
 export interface Handler {
@@ -122,6 +122,11 @@ export class Runs {
     this.#sources.requests.reply(question, "no-handler", noBytes, state && writeNote({ state }));
   }
 
+  /** See {@link RunQueue.reserve}. */
+  reserve(question: LiveQuestion, onTurn: () => void): void {
+    this.#queue.reserve(question, question.origin, onTurn);
+  }
+
   /** Calls the handler when it is the question's turn, and replies. */
   accept(question: LiveQuestion, handler: Handler): void {
     const run = new Run(question, handler);
@@ -189,14 +194,15 @@ export class Runs {
 
   #enqueue(run: Run): void {
     const { question, handler } = run;
-    run.queued = this.#queue.add({
+    const task: Task = {
       cost: handler.cost,
       bytes: question.payload.length,
       // A job has its slot, and that bounds their number.
       timeoutMs: handler.kind === "work" ? undefined : (question.timeoutMs ?? defaultTimeoutMs),
       begin: () => this.#begin(run),
       refuse: () => this.#refuseBusy(run),
-    });
+    };
+    run.queued = this.#queue.add(task, question);
   }
 
   #refuseBusy(run: Run): void {

@@ -146,9 +146,13 @@ export class Server {
     });
   }
 
-  /** Questions have come. The handlers run when the core has finished. */
+  /** Questions have come. They take their places now, and find their handlers when the core has finished. */
   take(batch: Batch): void {
-    this.#arrivalsOf(batch.origin).push(...LiveQuestion.allOf(batch));
+    const arrivals = this.#arrivalsOf(batch.origin);
+    for (const question of LiveQuestion.allOf(batch)) {
+      arrivals.push(question);
+      if (question.topic !== controlTopic) this.runs.reserve(question, () => this.#routeAll(arrivals));
+    }
   }
 
   /** A process has died or left. Not for code that the core has called. */
@@ -224,6 +228,7 @@ export class Server {
   }
 
   #routeAll(list: Arrival[]): void {
+    if (list.length === 0) return;
     const { schedule } = this.#sources;
     schedule.runner.isolated(() => {
       for (const arrival of list.splice(0)) {

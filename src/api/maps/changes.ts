@@ -1,5 +1,7 @@
 /** The changes of a shared map, for one reader. */
-import type { HandlerSlices } from "../handler-slices.js";
+import { Queue } from "../../core/queue.js";
+import { ReaderGate } from "../reader-gate.js";
+import type { Schedule } from "../schedule.js";
 
 /** A change of one key. */
 export interface Change<Value> {
@@ -12,27 +14,36 @@ export interface Change<Value> {
   readonly before: Value | undefined;
 }
 
+type Next<Value> = IteratorResult<Change<Value>, undefined>;
+
 /** Changes as an async iterator. A slow reader gets only the latest change of each key, which limits their number. */
 export class Changes<Value> implements AsyncIterableIterator<Change<Value>, undefined, void> {
   readonly #pending = new Map<object, Change<Value>>();
   /** One cursor serves all reads. A new one would walk over all deleted places of the map again. */
   readonly #cursor = this.#pending.entries();
   readonly #end: () => void;
-  readonly #slices: HandlerSlices;
+  readonly #schedule: Schedule;
+  readonly #gate: ReaderGate;
+  /** Changes whose turn has not come. Merged into an earlier change of their key, they would overtake messages. */
+  readonly #gated = new Queue<{ readonly place: object; readonly change: Change<Value> }>();
   /** Calls of `next` that wait. */
-  #waiting: (() => void)[] = [];
+  readonly #waiting: (() => void)[] = [];
   #isEnded = false;
 
-  constructor(end: () => void, slices: HandlerSlices) {
+  constructor(end: () => void, schedule: Schedule) {
     this.#end = end;
-    this.#slices = slices;
+    this.#schedule = schedule;
+    this.#gate = new ReaderGate(schedule, {
+      open: (count) => this.#open(count),
+      canWake: () => this.#waiting.length > 0 && this.#pending.size > 0,
+      wake: () => this.#wake(),
+    });
   }
 
   /** Adds a change. `place`: identifies the entry, because presence may have one key at several peers. */
-  add(place: object, change: Change<Value>): void {
-    const earlier = this.#pending.get(place);
-    this.#pending.set(place, earlier === undefined ? change : { ...change, before: earlier.before });
-    this.#wake();
+  add(place: object, change: Change<Value>, sender: string, bytes: number): void {
+    this.#gated.push({ place, change });
+    this.#gate.add(sender, bytes);
   }
 
   /** Ends the iterator after the waiting changes. */
@@ -41,26 +52,39 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
     this.#wake();
   }
 
-  async next(): Promise<IteratorResult<Change<Value>, undefined>> {
-    if (this.#slices.isOver()) await new Promise<void>((resolve) => this.#slices.run(resolve));
-    while (this.#pending.size === 0 && !this.#isEnded) {
-      await new Promise<void>((resolve) => {
-        this.#waiting.push(resolve);
-      });
-    }
+  async next(): Promise<Next<Value>> {
+    if (this.#schedule.slices.isOver() && this.#pending.size > 0) await this.#wait();
+    while (this.#pending.size === 0 && (!this.#isEnded || this.#gated.size > 0)) await this.#wait();
     if (this.#pending.size === 0) return { done: true, value: undefined };
     const [place, value] = this.#cursor.next().value!;
     this.#pending.delete(place);
+    this.#gate.markRead();
     return { done: false, value };
   }
 
-  #wake(): void {
-    for (const resolve of this.#waiting.splice(0)) {
-      if (!this.#slices.tryResume(resolve, undefined)) this.#slices.run(resolve);
+  #open(count: number): void {
+    for (let left = Math.min(count, this.#gated.size); left > 0; left--) {
+      const { place, change } = this.#gated.shift()!;
+      const earlier = this.#pending.get(place);
+      this.#pending.set(place, earlier === undefined ? change : { ...change, before: earlier.before });
     }
   }
 
-  async return(): Promise<IteratorResult<Change<Value>, undefined>> {
+  #wait(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      this.#gate.markWaiting();
+    });
+  }
+
+  #wake(): void {
+    if (this.#waiting.length === 0) return;
+    this.#gate.markRead();
+    for (const resolve of this.#waiting.splice(0)) resolve();
+  }
+
+  async return(): Promise<Next<Value>> {
+    this.#gated.takeAll();
     this.#pending.clear();
     this.#end();
     this.end();

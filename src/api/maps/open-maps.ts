@@ -1,6 +1,6 @@
 /** The maps of one kind that an application uses, and the readers of their changes. */
 import { HearsayError } from "../errors.js";
-import type { HandlerSlices } from "../handler-slices.js";
+import type { Schedule } from "../schedule.js";
 import { checkTopic, isBroad } from "../topic.js";
 import { Changes } from "./changes.js";
 import type { SharedValue } from "./values.js";
@@ -40,11 +40,11 @@ export class OpenMaps<View extends object> {
     return this.#namesFor(map).some((name) => this.#views.has(name));
   }
 
-  addReader(name: string, slices: HandlerSlices): Reader {
+  addReader(name: string, schedule: Schedule): Reader {
     const readers = this.#readers.get(name) ?? new Set();
     const reader: Reader = new Changes(() => {
       if (readers.delete(reader) && readers.size === 0) this.#readers.delete(name);
-    }, slices);
+    }, schedule);
     this.#readers.set(name, readers.add(reader));
     return reader;
   }
