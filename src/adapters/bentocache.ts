@@ -1,8 +1,8 @@
 /** Adapter for `bentocache`: when one process changes a value, all other processes drop their copy, without Redis. */
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
+import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer } from "../index.js";
 import { Messenger } from "./messenger.js";
-import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Prefix of each topic. It keeps these messages apart from others in the network. */
 const prefix = "bus/";
@@ -13,8 +13,12 @@ const prefix = "bus/";
  * @param options - `peer`: a running peer, which stays open when the cache disconnects. The others are bentocache's own
  */
 export function hearsayBusDriver({ peer, ...options }: { readonly peer: Peer } & BusOptions): CreateBusDriverResult {
-  warnOfUnknownOptions("hearsayBusDriver", options, ["peer", "retryQueue"]);
-  warnOfUnknownOptions("retryQueue of hearsayBusDriver", options.retryQueue, ["enabled", "maxSize", "retryInterval"]);
+  warnOfUnknown("hearsayBusDriver", options, { peer: true, retryQueue: true });
+  warnOfUnknown("retryQueue of hearsayBusDriver", options.retryQueue, {
+    enabled: true,
+    maxSize: true,
+    retryInterval: true,
+  });
   return { options, factory: () => new HearsayTransport(peer, true) };
 }
 
@@ -60,7 +64,7 @@ export class HearsayTransport implements BusDriver {
       this.#note(payload);
       return busId === this.#id ? undefined : () => callback(payload);
     };
-    this.#messenger.listen(prefix + channel, read, { signal });
+    signal.addEventListener("abort", this.#messenger.listen(prefix + channel, read));
     // The lost messages may have named any key.
     const clear = () => {
       for (const namespace of this.#prefixes.size > 0 ? this.#prefixes : ["bentocache"]) {
@@ -76,8 +80,10 @@ export class HearsayTransport implements BusDriver {
   }
 
   async disconnect(): Promise<void> {
-    for (const channel of this.#channels.keys()) void this.unsubscribe(channel);
+    const channels = [...this.#channels.values()];
+    this.#channels.clear();
     await this.#messenger.close();
+    for (const channel of channels) channel.abort();
   }
 
   /** Each namespace begins with the store's prefix. */

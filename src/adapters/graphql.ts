@@ -1,9 +1,9 @@
 /** Adapter for `graphql-subscriptions`: subscribers at each server get the events of all servers, without Redis. */
 import { PubSubEngine } from "graphql-subscriptions";
+import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";
-import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Options of {@link HearsayPubSub}. */
 export interface HearsayPubSubOptions {
@@ -39,14 +39,14 @@ interface Source {
   end(): void;
 }
 
-const optionNames: readonly (keyof HearsayPubSubOptions)[] = [
-  "history",
-  "prefix",
-  "reviver",
-  "serializer",
-  "deserializer",
-  "triggerTransform",
-];
+const optionNames: OptionNames<HearsayPubSubOptions> = {
+  history: true,
+  prefix: true,
+  reviver: true,
+  serializer: true,
+  deserializer: true,
+  triggerTransform: true,
+};
 
 /** Marks an event that is no text. */
 const bytesHeaders = { "content-type": "application/octet-stream" };
@@ -71,7 +71,7 @@ export class HearsayPubSub extends PubSubEngine {
   /** @throws TypeError if `reviver` and `deserializer` are both given */
   constructor(peer: Peer, options: HearsayPubSubOptions = {}) {
     super();
-    warnOfUnknownOptions("HearsayPubSub", options, optionNames);
+    warnOfUnknown("HearsayPubSub", options, optionNames);
     if (options.reviver && options.deserializer) {
       throw new TypeError("Reviver and deserializer can't be used together");
     }
@@ -100,7 +100,7 @@ export class HearsayPubSub extends PubSubEngine {
   ): Promise<number> {
     const { history = "none" } = this.#options;
     // A transform may read any option.
-    if (!this.#options.triggerTransform) warnOfUnknownOptions("HearsayPubSub.subscribe", options, ["pattern"]);
+    if (!this.#options.triggerTransform) warnOfUnknown("HearsayPubSub.subscribe", options, { pattern: true });
     const asked = options as HearsaySubscribeOptions;
     const trigger = this.#options.triggerTransform?.(triggerName, asked) ?? triggerName;
     const isPattern = asked.pattern === true;
@@ -120,10 +120,15 @@ export class HearsayPubSub extends PubSubEngine {
     const read = (content: Buffer, { headers }: ReceivedMessage) => {
       const isBytes = headers["content-type"] === bytesHeaders["content-type"];
       const payload = this.#valueOf(isBytes ? content : content.toString());
-      return () => {
-        // A subscriber's error must not keep the event from the others. It becomes an unhandled rejection.
-        for (const subscriber of [...subscribers.values()]) void (async () => subscriber(payload))();
+      const call = async (subscriber: Subscriber): Promise<void> => {
+        try {
+          await subscriber(payload);
+        } catch (error) {
+          // A subscriber's error must not keep the event from the others. It becomes an unhandled rejection.
+          void Promise.reject(error);
+        }
       };
+      return () => Promise.all([...subscribers.values()].map(call));
     };
     const options = { match: isPattern ? "glob" : "exact", history: this.#options.history } as const;
     const end = this.#messenger.listen(isPattern ? topic.replace(/[\\?[]/g, "\\$&") : topic, read, options);
@@ -174,7 +179,7 @@ export class HearsayPubSub extends PubSubEngine {
     return this.asyncIterableIterator<Payload>(triggers, options);
   }
 
-  /** Ends all subscriptions, and waits until queued events are sent. The peer stays open. */
+  /** Ends all subscriptions after the events that have arrived, and waits until queued events are sent. The peer stays open. */
   close(): Promise<void> {
     this.#sources.clear();
     return this.#messenger.close();

@@ -1,5 +1,5 @@
 /** How adapters send and receive: messages of up to 64 MiB, in a form that the adapters of 0.2 read and write too. */
-import type { Delivery, EnqueueOptions, MessageListenOptions, Peer, ReceivedMessage } from "../index.js";
+import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../index.js";
 
 /**
  * The adapters of 0.2 divide large messages themselves. A part has a byte of flags, its number, and up to 900,000
@@ -12,11 +12,18 @@ const isLast = 2;
 const partsMax = 75;
 /** Longest wait of `publish` for a confirmation. */
 const confirmMs = 100;
+/** Nobody publishes or answers on this topic. */
+const barrierTopic = "$adapters/barrier";
+/** Longest wait of `roundTrip`. A frozen peer must not hold up a shutdown. */
+const roundTripMaxMs = 1_000;
 
 /** Sends and receives for one adapter. The peer stays open when it closes. */
 export class Messenger {
   readonly #peer: Peer;
   readonly #unconfirmed = new Set<Promise<unknown>>();
+  readonly #listeners = new Set<Listening>();
+  /** A listener that has ended. Its `drain` still waits for the peer's queue. */
+  #barrier: Listening | undefined;
   #stop = new AbortController();
   #lastError: unknown;
   /** Resolves when no message was confirmed for a while. */
@@ -82,7 +89,7 @@ export class Messenger {
   listen(
     topic: string,
     read: (content: Buffer, message: ReceivedMessage, delivery: Delivery) => (() => unknown) | undefined,
-    options?: MessageListenOptions,
+    options?: Omit<MessageListenOptions, "signal">,
   ): () => void {
     const begun = new Map<string, Uint8Array[]>();
     const handle = (message: ReceivedMessage, delivery: Delivery) => {
@@ -95,14 +102,45 @@ export class Messenger {
       }
       return call?.();
     };
-    return this.#peer.listen(topic, handle, { match: "exact", signal: this.signal, ...options });
+    const listener = this.#peer.listen(topic, handle, { match: "exact", ...options });
+    this.#listeners.add(listener);
+    return () => {
+      this.#listeners.delete(listener);
+      listener();
+    };
   }
 
-  /** Ends all listeners, and waits until each queued message is confirmed or has failed. It can be used again. */
+  /** Resolves when all that the peer has received so far has been handed to its handlers. Listeners stay. */
+  async delivered(): Promise<void> {
+    // `listen` throws if the peer is closed.
+    if (this.#peer.peers().length > 0) this.#barrier ??= this.#peer.listen(barrierTopic, () => {});
+    await this.#barrier?.drain();
+  }
+
+  /** Like {@link delivered}, and includes what is on its way: each peer's refusal comes after its earlier requests. */
+  async roundTrip(): Promise<void> {
+    await Promise.allSettled([this.#peer.ask(barrierTopic, "", { timeoutMs: roundTripMaxMs })]);
+    await this.delivered();
+  }
+
+  /** Resolves when each message that is queued now is confirmed or has failed. */
+  async flush(): Promise<void> {
+    await Promise.all(this.#unconfirmed);
+  }
+
+  /**
+   * Ends all listeners after the messages that the peer has received, and then flushes. It can be used again.
+   * Only `Peer.drain` waits for the promises of handlers, because a handler may await this call.
+   */
   async close(): Promise<void> {
     this.#stop.abort();
     this.#stop = new AbortController();
-    await Promise.all(this.#unconfirmed);
+    // They stay in the set until then, so that a second call waits too.
+    const drained = Array.from(this.#listeners, (listener) =>
+      listener.drain().then(() => this.#listeners.delete(listener)),
+    );
+    await Promise.all(drained);
+    await this.flush();
   }
 }
 

@@ -5,9 +5,9 @@
  * dies, its entry disappears, and Moleculer is told.
  */
 import { Discoverers, Transporters } from "moleculer";
+import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, Presence } from "../index.js";
 import { Messenger } from "./messenger.js";
-import { warnOfUnknownOptions } from "./unknown-options.js";
 
 type Registry = Parameters<Discoverers.Base["init"]>[0];
 
@@ -17,8 +17,9 @@ interface WithBroker {
 }
 
 interface Packet {
+  readonly type: string;
   readonly target?: string | null;
-  readonly payload: { readonly stream?: boolean; readonly seq?: number };
+  readonly payload: { readonly stream?: boolean; readonly seq?: number; readonly services?: readonly unknown[] };
 }
 
 /** Finds the peers of all nodes in a namespace. Used from a broker's start to its stop. */
@@ -108,13 +109,17 @@ export class HearsayTransporter extends Transporters.Base {
 
   /** Queues a packet for its target node, or for all nodes. If the target is gone, `Roll` fails the calls to it. */
   override async send(topic: string, bytes: Buffer, { packet }: Record<string, unknown>): Promise<void> {
-    const { target, payload } = packet as Packet;
+    const { type, target, payload } = packet as Packet;
+    // It is published, and would overtake direct responses. Their calls would then fail.
+    if (type === "DISCONNECT") await this.#messenger.flush();
     // If the target's peer is unknown, the packet is published. Only that node listens to this topic.
     const to = target == null ? undefined : this.#roll?.peerOf(target);
     const queued = this.#messenger.send(topic, bytes, { to });
     // Moleculer listens to a stream only when its first packet is sent. Any wait would lose the stream's start.
     if (payload.stream && payload.seq === 0) queued.catch(this.#messenger.warn);
     else await queued;
+    // With this packet a broker begins to stop. Soon after it is sent, the broker drops all events and requests.
+    if (type === "INFO" && target == null && payload.services?.length === 0) await this.#messenger.roundTrip();
   }
 }
 
@@ -131,7 +136,7 @@ export class HearsayDiscoverer extends Discoverers.Local {
     super(options);
     // Moleculer has a default for each option, so this list fits the installed version.
     const { opts: defaults } = new Discoverers.Local() as unknown as { readonly opts: object };
-    warnOfUnknownOptions("HearsayDiscoverer", options, Object.keys(defaults));
+    warnOfUnknown("HearsayDiscoverer", options, defaults);
     this.#peer = peer;
   }
 

@@ -1,10 +1,10 @@
 /** For Aedes, and whatever else takes an `mqemitter`: MQTT brokers in several processes act as one, without Redis. */
 import { randomUUID } from "node:crypto";
 import localEmitter from "mqemitter";
+import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";
-import { warnOfUnknownOptions } from "./unknown-options.js";
 
 type LocalOptions = NonNullable<Parameters<typeof localEmitter>[0]>;
 
@@ -22,15 +22,15 @@ export interface MQEmitter extends localEmitter.MQEmitter {
   close(done?: () => void): void;
 }
 
-const optionNames: readonly (keyof MQEmitterOptions)[] = [
-  "peer",
-  "topic",
-  "concurrency",
-  "matchEmptyLevels",
-  "separator",
-  "wildcardOne",
-  "wildcardSome",
-];
+const optionNames: OptionNames<MQEmitterOptions> = {
+  peer: true,
+  topic: true,
+  concurrency: true,
+  matchEmptyLevels: true,
+  separator: true,
+  wildcardOne: true,
+  wildcardSome: true,
+};
 
 /** More levels than this are an error to `mqemitter`. */
 const levelsMax = 100;
@@ -42,11 +42,12 @@ const levelsMax = 100;
  * waits up to 100 ms until another peer has it. It gets the error of a message that only the listeners here heard.
  */
 export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOptions): MQEmitter {
-  warnOfUnknownOptions("mqemitter", options, optionNames);
+  warnOfUnknown("mqemitter", options, optionNames);
   const emitter = localEmitter(options) as MQEmitter;
   const { emit, close } = emitter;
   const id = randomUUID();
   const separator = options.separator ?? "/";
+  let isClosed = false;
 
   const messenger = new Messenger(peer);
   const publish = async (message: localEmitter.Message) => {
@@ -58,13 +59,24 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
     emit.call(emitter, message, async () => done((await failure) ?? undefined));
   };
 
+  /** Resolves when the listeners are done. They also get what had arrived before `close`, which `emit` would refuse. */
+  const deliver = (message: localEmitter.Message): Promise<unknown> =>
+    new Promise((resolve) => {
+      Object.assign(emitter, { closed: false });
+      try {
+        emit.call(emitter, message, resolve);
+      } finally {
+        Object.assign(emitter, { closed: isClosed });
+      }
+    });
   messenger.listen(topic, (content) => {
     const { from, message } = read(content);
     if (message.topic.split(separator).length > levelsMax) throw new TypeError("its topic has too many levels");
     // Listeners here have heard it from `emit`.
-    return () => from !== id && emit.call(emitter, message);
+    return () => from !== id && deliver(message);
   });
   emitter.close = (done = () => {}) => {
+    isClosed = true;
     const flushed = messenger.close();
     close.call(emitter, () => void flushed.then(() => done()));
   };

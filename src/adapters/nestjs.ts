@@ -13,9 +13,11 @@ import {
   Server,
   type WritePacket,
 } from "@nestjs/microservices";
-import type { Peer, PeerEventMap, ReceivedMessage } from "../index.js";
+import type { Observable } from "rxjs";
+import { warnOfUnknown } from "../api/unknown-options.js";
+import type { Peer, PeerEventMap, Present, ReceivedMessage } from "../index.js";
+import { holdDrain } from "./drain.js";
 import { Messenger } from "./messenger.js";
-import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Binds a handler to this transport only: `@MessagePattern("sum", hearsayTransport)`. */
 export const hearsayTransport: symbol = Symbol.for("hearsay");
@@ -28,7 +30,7 @@ export interface HearsayOptions {
 
 /** Further options of {@link ServerHearsay}. */
 export interface HearsayServerOptions extends HearsayOptions {
-  /** Whether `close` waits until all received requests and events are handled. Default: false. */
+  /** Whether `close` waits until the handlers of all received requests and events have finished. Default: false. */
   readonly gracefulShutdown?: boolean;
   /** Longest wait of `close`, in milliseconds. Default: 10,000. */
   readonly gracePeriod?: number;
@@ -71,6 +73,12 @@ interface Packet extends ReadPacket {
   readonly metadata?: Record<string, string>;
 }
 
+/** The reply that ends a call. */
+interface LastReply extends WritePacket {
+  /** The number of replies before it, by which the client notices a loss. Releases up to 0.4 don't send it. */
+  readonly earlier?: number;
+}
+
 /** Presence map of all servers. Each key is a server's number, a space, and a pattern that the server answers. */
 const patternsMap = "nestjs/patterns";
 /** Prefix of the topic for a server's requests. The server's number follows. */
@@ -85,6 +93,8 @@ const looksMax = 100;
 
 /** Number of the newest server in this process. Servers may share a peer, and their numbers keep them apart. */
 let lastServer = 0;
+/** The entries that a draining peer has withdrawn. Its own clients still use them, to finish their work. */
+const withdrawn = new WeakMap<Peer, Present[]>();
 
 /**
  * Handles requests and events:
@@ -97,10 +107,11 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   readonly #options: HearsayServerOptions;
   /** Requests and events that are still being handled. */
   readonly #unfinished = new Set<Promise<unknown>>();
+  #stopAnswering: (() => void) | undefined;
 
   constructor(options: HearsayServerOptions) {
     super();
-    warnOfUnknownOptions("ServerHearsay", options, ["peer", "gracefulShutdown", "gracePeriod"]);
+    warnOfUnknown("ServerHearsay", options, { peer: true, gracefulShutdown: true, gracePeriod: true });
     this.#peer = options.peer;
     this.#messenger = new Messenger(options.peer);
     this.#options = options;
@@ -120,15 +131,16 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
 
   /** Takes no more requests: clients ask another server. Received ones are still answered while the peer is open. */
   async close(): Promise<void> {
-    void this.#messenger.close();
-    const { gracefulShutdown = false, gracePeriod = 10_000 } = this.#options;
-    if (!gracefulShutdown) return;
-    // No server has this number. Each peer's refusal comes after the requests that it has already sent to this one.
-    const roundTrip = this.#peer.ask(`${requestTopic}0`, "", { timeoutMs: 1_000 });
-    await Promise.race([
-      Promise.allSettled([roundTrip, ...this.#unfinished]),
-      sleep(gracePeriod, undefined, { ref: false }),
-    ]);
+    const { gracePeriod = 10_000 } = this.#options;
+    await Promise.race([this.#finish(), sleep(gracePeriod, undefined, { ref: false })]);
+  }
+
+  async #finish(): Promise<void> {
+    const stopAnswering = this.#stopAnswering;
+    await this.#messenger.close();
+    stopAnswering?.();
+    // Requests that are on their way must be refused before the peer closes, or they fail.
+    if (this.#options.gracefulShutdown) await Promise.allSettled([this.#messenger.roundTrip(), ...this.#unfinished]);
   }
 
   override on<Type extends keyof HearsayEvents>(type: Type, listener: HearsayEvents[Type]): void {
@@ -143,15 +155,25 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   #begin(): void {
     const { signal } = this.#messenger;
     const id = ++lastServer;
-    const stop = this.#peer.answer(requestTopic + id, (question) => this.#answer(question));
+    this.#stopAnswering = this.#peer.answer(requestTopic + id, (question) =>
+      this.#answer(question).finally(holdDrain(this.#peer)),
+    );
     const patterns = this.#peer.presence(patternsMap);
     const answered = [...this.messageHandlers].filter(([, receiver]) => receiver.isEventHandler !== true);
-    for (const [pattern] of answered) patterns.track(`${id} ${pattern}`);
-    signal.addEventListener("abort", () => {
-      stop();
+    const keys = answered.map(([pattern]) => `${id} ${pattern}`);
+    const withdraw = (): void => {
       // `untrack` throws if the peer is closed. Its entries are gone then.
-      if (this.#peer.peers().length > 0) for (const [pattern] of answered) patterns.untrack(`${id} ${pattern}`);
+      if (this.#peer.peers().length > 0) for (const key of keys) patterns.untrack(key);
+    };
+    signal.addEventListener("abort", withdraw);
+    for (const key of keys) patterns.track(key);
+    const removeHook = this.#peer.onDrain(async () => {
+      const own = patterns.list().filter(({ key, peer }) => peer.isSelf && keys.includes(key));
+      withdrawn.set(this.#peer, [...(withdrawn.get(this.#peer) ?? []), ...own]);
+      withdraw();
+      await this.#messenger.roundTrip();
     });
+    signal.addEventListener("abort", removeHook);
     this.#messenger.listen(eventTopic, (json, message) => {
       const packet = JSON.parse(json.toString()) as Packet;
       if (this.getHandlerByPattern(packet.pattern) === null) return undefined;
@@ -163,9 +185,20 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   /** Resolves with the last reply. Earlier replies are sent one by one, each after the previous one has arrived. */
   async #answer(question: ReceivedMessage): Promise<string> {
     const packet = question.json<Packet>();
-    const send = (reply: WritePacket) =>
-      this.#peer.send(question.origin, replyTopic, JSON.stringify({ ...reply, id: packet.id }));
-    return JSON.stringify(await this.#handle(packet, question, send));
+    let earlier = 0;
+    let sending = Promise.resolve();
+    // After one failure, no later reply goes out.
+    const send = (reply: WritePacket): Promise<void> => {
+      sending = sending.then(async () => {
+        const json = JSON.stringify({ ...reply, id: packet.id });
+        await (await this.#peer.enqueue(replyTopic, json, { to: question.origin })).sent;
+        earlier++;
+      });
+      return sending;
+    };
+    const last = await this.#handle(packet, question, send);
+    await sending;
+    return JSON.stringify({ ...last, earlier } satisfies LastReply);
   }
 
   /** Runs a handler to its end, which `close` waits for. Resolves with the last reply, and sends the others. */
@@ -199,11 +232,13 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
 export class ClientHearsay extends ClientProxy<HearsayEvents> {
   readonly #peer: Peer;
   readonly #messenger: Messenger;
+  /** Calls of `emit` whose events are not sent yet. */
+  readonly #emitting = new Set<Promise<void>>();
   #isConnected = false;
 
   constructor(options: HearsayOptions) {
     super();
-    warnOfUnknownOptions("ClientHearsay", options, ["peer"]);
+    warnOfUnknown("ClientHearsay", options, { peer: true });
     const { peer } = options;
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
@@ -222,8 +257,22 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
     await this.#peer.presence(patternsMap).ready();
   }
 
-  /** Closes the client. Requests that still wait for a reply fail. */
+  /** Sends an event. NestJS first awaits `connect`, so `close` would not know of it yet. */
+  // biome-ignore lint/suspicious/noExplicitAny: the signature of `ClientProxy.emit`.
+  override emit<Result = any, Input = any>(pattern: unknown, data: Input): Observable<Result> {
+    const result = super.emit<Result, Input>(pattern, data);
+    const emitted: Promise<void> = new Promise<void>((resolve) =>
+      result.subscribe({ complete: resolve, error: resolve }),
+    ).then(() => {
+      this.#emitting.delete(emitted);
+    });
+    this.#emitting.add(emitted);
+    return result;
+  }
+
+  /** Closes the client, after its events are sent. Requests whose reply has not arrived fail. */
   async close(): Promise<void> {
+    await Promise.all([...this.#emitting, this.#messenger.delivered()]);
     this.#isConnected = false;
     const waiting = [...this.routingMap.values()];
     this.routingMap.clear();
@@ -242,12 +291,23 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
 
   protected override publish(packet: ReadPacket, callback: (reply: WritePacket) => void): () => void {
     const request = this.assignPacketId(packet);
-    const end = (reply: WritePacket) => {
+    let received = 0;
+    const end = ({ earlier = 0, ...last }: LastReply): void => {
+      const lost = earlier - received;
+      const reply =
+        lost > 0
+          ? { err: new Error(`request ${this.normalizePattern(packet.pattern)} has lost ${lost} of its values`) }
+          : last;
       if (this.routingMap.delete(request.id)) callback({ ...reply, isDisposed: true });
     };
-    this.routingMap.set(request.id, callback);
+    this.routingMap.set(request.id, (reply: WritePacket) => {
+      received++;
+      callback(reply);
+    });
     const stop = new AbortController();
-    this.#ask(request, stop.signal).then(end, (error: unknown) => end({ err: error }));
+    void this.#ask(request, stop.signal)
+      .then(end, (error: unknown) => end({ err: error }))
+      .finally(holdDrain(this.#peer));
     return () => {
       this.routingMap.delete(request.id);
       stop.abort();
@@ -265,13 +325,13 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
   }
 
   /** Resolves with the last reply. If a server closes before it gets the request, another server is asked. */
-  async #ask(packet: ReadPacket, signal: AbortSignal): Promise<WritePacket> {
+  async #ask(packet: ReadPacket, signal: AbortSignal): Promise<LastReply> {
     const pattern = this.normalizePattern(packet.pattern);
     const request = JSON.stringify({ ...packet, pattern });
     const patterns = this.#peer.presence(patternsMap);
     const closed = new Set<string>();
     for (let looks = 1; ; ) {
-      const able = patterns.list().filter(({ key, peer }) => {
+      const able = [...patterns.list(), ...(withdrawn.get(this.#peer) ?? [])].filter(({ key, peer }) => {
         return key.slice(key.indexOf(" ") + 1) === pattern && !closed.has(peer.id + key);
       });
       const server = able[Math.floor(Math.random() * able.length)];

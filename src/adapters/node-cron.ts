@@ -4,8 +4,10 @@
  * For each run, one peer decides: the owner of the run's key (see `Peer.owner`). The first process that asks the owner
  * may run the task. The owner publishes its decision. So if another peer becomes the owner, it gives the same answer.
  */
+import type { ChildProcess } from "node:child_process";
 import * as cron from "node-cron";
 import type { Peer, PeerId, Presence, Question } from "../index.js";
+import { holdDrain } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 const topic = "node-cron";
@@ -40,6 +42,8 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   /** For each run, the id of the peer that may run it. */
   readonly #runners = new Map<string, string>();
   readonly #deciding = new Map<string, Promise<void>>();
+  /** The unfinished runs of this process, each with the functions that let a drain go on. */
+  readonly #running = new Map<string, (() => void)[]>();
   readonly #ready: Promise<unknown>;
 
   /** @throws HearsayError `bad-option` if the peer already has a coordinator; `closed` */
@@ -61,15 +65,48 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   }
 
   /**
-   * Whether this process may run the task. Always false while its peer drains.
+   * Whether this process may run the task. False if its peer drains before it has asked. Otherwise the drain waits for
+   * the decision, and for the run until {@link onComplete}: no other process would repeat it.
    *
    * @param key - names one run: the task and its planned time
    * @throws HearsayError `closed`; Error if the deciding peer does not answer. `node-cron` then skips the run
    */
   async shouldRun(key: string): Promise<boolean> {
     await this.#ready;
+    if (this.#peer.isDraining) return false;
+    const release = holdDrain(this.#peer);
+    try {
+      const isElected = await this.#isElected(key);
+      if (isElected) this.#track(key);
+      return isElected;
+    } finally {
+      release();
+    }
+  }
+
+  /** `node-cron` calls this when a run has finished or failed. */
+  onComplete(key: string): void {
+    const releases = this.#running.get(key);
+    releases?.shift()?.();
+    if (releases?.length === 0) this.#running.delete(key);
+  }
+
+  #track(key: string): void {
+    const release = holdDrain(this.#peer);
+    const complete = (): void => this.onComplete(key);
+    // `node-cron` reports no completion if the process of a background task ends first.
+    const child = processOf(key)?.once("exit", complete);
+    const end = (): void => {
+      child?.off("exit", complete);
+      release();
+    };
+    this.#running.set(key, [...(this.#running.get(key) ?? []), end]);
+  }
+
+  /** It goes on during a drain: an owner that has not answered may still have chosen this process. */
+  async #isElected(key: string): Promise<boolean> {
     const passedOver = new Set<PeerId>();
-    while (!this.#peer.isDraining) {
+    for (;;) {
       const to = this.#ownerOf(key, passedOver);
       const timeoutMs = (passedOver.size === 0 && to !== this.#peer.id && this.#shortWaitMs(key)) || answerMaxMs;
       const { answers, missing } = await this.#peer.ask(topic, key, { to, timeoutMs });
@@ -79,7 +116,6 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
       if (!isOver || to === this.#peer.id) throw new Error(`the peer that decides who runs ${key} failed: ${message}`);
       passedOver.add(to);
     }
-    return false;
   }
 
   /** Returns the id of the peer that may run: the first that has asked, and still waits. */
@@ -125,6 +161,12 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     if (this.#runners.size > runsMax) this.#runners.delete(this.#runners.keys().next().value!);
     return this.#runners.get(key)!;
   }
+}
+
+/** The child process of the run's task, if that is a background task. */
+function processOf(key: string): ChildProcess | undefined {
+  const task = [...cron.getTasks().values()].find(({ name }) => `${name}:` === key.slice(0, -24));
+  return (task as { readonly forkProcess?: ChildProcess } | undefined)?.forkProcess;
 }
 
 /** The time at the end of a run's key. NaN if there is none. */

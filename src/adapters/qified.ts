@@ -1,9 +1,9 @@
 /** Adapter for `qified`, which `cacheable` uses: caches in several processes stay the same, without Redis. */
 import type { Message, MessageProvider, TopicHandler } from "qified";
+import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { Messenger } from "./messenger.js";
 import { CacheWrites } from "./qified/cache-writes.js";
-import { warnOfUnknownOptions } from "./unknown-options.js";
 
 /** Options of {@link HearsayMessageProvider}. */
 export interface HearsayMessageProviderOptions {
@@ -25,7 +25,7 @@ export class HearsayMessageProvider implements MessageProvider {
   readonly #stops = new Map<string, AbortController>();
 
   constructor(peer: Peer, options: HearsayMessageProviderOptions = {}) {
-    warnOfUnknownOptions("HearsayMessageProvider", options, ["id", "prefix"]);
+    warnOfUnknown("HearsayMessageProvider", options, { id: true, prefix: true });
     const { id = "hearsay", prefix = "qified/" } = options;
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
@@ -48,10 +48,10 @@ export class HearsayMessageProvider implements MessageProvider {
       const message = JSON.parse(json.toString()) as Omit<Message, "providerId">;
       return this.#writes.accept(topic, message.data, received) ? () => this.#tell(topic, message) : undefined;
     };
-    this.#messenger.listen(this.#prefix + topic, read, { signal });
+    signal.addEventListener("abort", this.#messenger.listen(this.#prefix + topic, read));
     // The lost messages may have changed any key.
     const forget = () => {
-      for (const key of this.#writes.keysDeletedBy(topic)) this.#tell(topic, { id: `gap:${key}`, data: { key } });
+      for (const key of this.#writes.keysDeletedBy(topic)) void this.#tell(topic, { id: `gap:${key}`, data: { key } });
     };
     this.#peer.on("gap", forget, { signal });
   }
@@ -66,15 +66,16 @@ export class HearsayMessageProvider implements MessageProvider {
   }
 
   async disconnect(): Promise<void> {
+    await this.#messenger.delivered();
     for (const topic of this.#stops.keys()) void this.unsubscribe(topic);
     await this.#messenger.close();
   }
 
   /** Errors of subscribers become warnings and never end the process, as with qified's other providers. */
-  #tell(topic: string, message: Omit<Message, "providerId">): void {
+  #tell(topic: string, message: Omit<Message, "providerId">): Promise<unknown> {
     const warn = (error: unknown) => process.emitWarning(`a subscriber of qified failed: ${error}`, "HearsayWarning");
-    for (const subscriber of this.subscriptions.get(topic) ?? []) {
-      (async () => subscriber.handler({ ...message, providerId: this.id }))().catch(warn);
-    }
+    const call = async (subscriber: TopicHandler): Promise<void> =>
+      subscriber.handler({ ...message, providerId: this.id });
+    return Promise.all((this.subscriptions.get(topic) ?? []).map((subscriber) => call(subscriber).catch(warn)));
   }
 }

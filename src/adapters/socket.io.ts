@@ -10,12 +10,12 @@ import type {
   Session,
   SocketId,
 } from "socket.io-adapter";
+import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer } from "../index.js";
 import { Adapter, ClusterAdapter, MessageType } from "./socket.io/library.js";
 import { eventPacket, type KeptSession, type ServerMessage, type WrittenOptions } from "./socket.io/messages.js";
 import type { Seen } from "./socket.io/recovery.js";
 import { type NamespaceListener, Servers } from "./socket.io/servers.js";
-import { warnOfUnknownOptions } from "./unknown-options.js";
 
 export { Emitter } from "./socket.io/emitter.js";
 
@@ -48,7 +48,7 @@ export interface HearsayAdapter extends ClusterAdapterType {
  * The peer stays open when the server is closed.
  */
 export function createAdapter(peer: Peer, options: HearsayAdapterOptions = {}): (namespace: unknown) => HearsayAdapter {
-  warnOfUnknownOptions("createAdapter", options, ["key", "requestsTimeout", "retain"]);
+  warnOfUnknown("createAdapter", options, { key: true, requestsTimeout: true, retain: true });
   const { key = "socket.io", requestsTimeout = 5_000, retain = true } = options;
   const servers = new WeakMap<object, Servers>();
   // Socket.IO calls it with `new`, which an arrow function does not take.

@@ -15,7 +15,10 @@ export interface RedisServer extends AsyncDisposable {
   readonly url: string;
   /** The port that it listens on. 0 for a Unix socket. */
   readonly port: number;
-  /** Disconnects all clients, frees the port, and waits until another peer has their messages, or warns. The peer stays open. */
+  /**
+   * Gives the clients what the peer has received, disconnects them, and frees the port. Waits until another peer has
+   * their messages, or warns. The peer stays open.
+   */
   close(): Promise<void>;
 }
 

@@ -95,6 +95,7 @@ export class Server implements Host {
   async #close(): Promise<void> {
     // These lines are the last ones, so the limit of lines must not hide them.
     const tellLoss = (line: string): void => queueMicrotask(() => this.#settings.onWarning(line));
+    await this.hub.bridge.delivered();
     const clients = [...this.clients];
     for (const client of clients) client.end();
     // `start` reports a listener that has failed.

@@ -2,6 +2,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { BlockList, isIP } from "node:net";
 import { createSecureContext } from "node:tls";
+import { warnOfUnknown } from "../api/unknown-options.js";
 import { HearsayError } from "../index.js";
 import { isDenial } from "../net/permissions.js";
 import { guarded } from "../net/process-warning.js";
@@ -48,7 +49,8 @@ export async function settingsOf(options: RedisOptions): Promise<Settings> {
   if (publishCount !== "local" && publishCount !== "network") {
     throw badOption(`publishCount must be "local" or "network", not ${JSON.stringify(publishCount)}`);
   }
-  warnOfUnknownFields(options, onWarning);
+  warnOfUnknown("tls of serveRedis", tls, { cert: true, key: true }, options.onWarning);
+  warnOfUnknown("password of serveRedis", options.password, { file: true }, options.onWarning);
   const place = placeOf(options);
   const password = await passwordOf(options.password, onWarning);
   if ("host" in place && !isLoopback(place.host) && !insecure && (password === undefined || tls === undefined)) {
@@ -70,19 +72,6 @@ function checkTypes(options: RedisOptions): void {
     if (value !== undefined && !wanted.includes(type))
       throw badOption(`${name} must be of type ${wanted}, not ${type}`);
   }
-}
-
-/** Releases up to 0.4 accepted them. Somebody who passes `tls.requestCert` must learn that it has no effect. */
-function warnOfUnknownFields(options: RedisOptions, warn: Settings["onWarning"]): void {
-  const check = (option: "tls" | "password", known: readonly string[]): void => {
-    const value = options[option];
-    if (typeof value !== "object" || ArrayBuffer.isView(value)) return;
-    for (const name of Object.keys(value).filter((one) => !known.includes(one))) {
-      warn(`serveRedis ignores the unknown option "${option}.${name}"; ${option} takes ${known.join(", ")}`);
-    }
-  };
-  check("tls", ["cert", "key"]);
-  check("password", ["file"]);
 }
 
 function placeOf({ path, host, port }: RedisOptions): Settings["place"] {

@@ -1,7 +1,13 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import cron from "node-cron";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { HearsayRunCoordinator } from "../../src/adapters/node-cron.js";
 import { createPeer, createTestNetwork, type TestNetwork } from "../../src/index.js";
+import { stateOf } from "../support/api-world.js";
+import { atEnd } from "../support/cleanup.js";
 
 const runs = Array.from({ length: 30 }, (_, index) => `backup:${index}`);
 
@@ -88,6 +94,24 @@ describe("of all processes one may run it", () => {
     await network.until(draining);
   });
 
+  test.each(["lives", "dies"])(
+    "and a drain waits for the runs that it has asked for, if another peer %s",
+    async (fate) => {
+      const [leaving, staying] = coordinators as [HearsayRunCoordinator, HearsayRunCoordinator];
+      if (fate === "dies") network.freeze(network.peers[5]!);
+      const asked = Promise.all(runs.map((run) => leaving.shouldRun(run)));
+      await pass(0);
+      const drained = network.peers[2]!.drain();
+      expect(await network.until(asked)).toEqual(runs.map(() => true));
+      expect((await winners([staying])).flat()).toEqual([]);
+      for (const run of runs.slice(1)) leaving.onComplete(run);
+      await pass(10_000);
+      expect(await stateOf(drained)).toBe("pending");
+      leaving.onComplete(runs[0]!);
+      await network.until(drained);
+    },
+  );
+
   test("in each part of a split network", async () => {
     network.partition(network.peers.slice(0, 4));
     expect((await winners(coordinators)).map(({ length }) => length)).toEqual(runs.map(() => 2));
@@ -151,6 +175,28 @@ describe("of all processes one may run it", () => {
     await pass(1_000);
     expect((await winners([others[0]!, ...late])).flat()).toEqual([]);
   });
+});
+
+test("a drain waits for running tasks, but not for a background task whose process has ended", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-cron-"));
+  atEnd(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "task.mjs");
+  writeFileSync(file, "export function task() { process.exit(); }");
+  const peer = await createPeer({ listen: { host: "127.0.0.1" } });
+  const options = { distributed: true, runCoordinator: new HearsayRunCoordinator(peer) };
+  const background = cron.schedule("* * * * * *", file, { ...options, name: "background" });
+  await new Promise((resolve) => background.once("execution:started", resolve));
+  let running = 0;
+  const work = async (): Promise<void> => {
+    running++;
+    await sleep(500);
+    running--;
+  };
+  const task = cron.schedule("* * * * * *", work, { ...options, name: "slow" });
+  await expect.poll(() => running).toBeGreaterThan(0);
+  await task.destroy();
+  await peer.drain();
+  expect(running).toBe(0);
 });
 
 test("tasks of node-cron run once in two processes", async () => {

@@ -38,7 +38,7 @@ const calls: Record<string, (more: object) => unknown> = {
 test.each(Object.entries(calls))("%s warns once of an unknown option, without its value", (name, call) => {
   const warn = spyOnWarnings();
   for (const more of [{}, { password: "hunter2" }, { password: "hunter2" }]) call(more);
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(`${name}.*"password"`), "HearsayWarning"]]);
+  expect(warn.mock.calls.map(([message]) => message)).toEqual([expect.stringMatching(`${name}.*"password"`)]);
   expect(warn.mock.calls[0]![0]).not.toContain("hunter2");
 });
 
@@ -52,5 +52,5 @@ test("serveRedis warns of unknown fields of tls and password", async () => {
   const onWarning = vi.fn();
   const options = { tls: { cert: "", key: "", requestCert: true }, password: { file: "", user: "a" } };
   await expect(serveRedis(peer, { port: 0, onWarning, ...options })).rejects.toThrow("cannot read the file");
-  expect(onWarning.mock.calls.join()).toMatch(/"tls.requestCert".*"password.user"/);
+  expect(onWarning.mock.calls.join()).toMatch(/tls.*"requestCert".*password.*"user"/);
 });

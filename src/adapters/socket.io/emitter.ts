@@ -1,7 +1,7 @@
 /** Sends to the clients of Socket.IO servers, from a process that is no server. */
 import type { Room } from "socket.io-adapter";
+import { warnOfUnknown } from "../../api/unknown-options.js";
 import type { Peer } from "../../index.js";
-import { warnOfUnknownOptions } from "../unknown-options.js";
 import { MessageType } from "./library.js";
 import { eventPacket, type ServerMessage, type WrittenOptions } from "./messages.js";
 import { Servers } from "./servers.js";
@@ -25,7 +25,7 @@ export class Emitter<Events extends Record<keyof Events, (...args: never[]) => u
 
   /** @param options - `key`: that of the servers. Default: `socket.io` */
   constructor(peer: Peer, options: { readonly key?: string } = {}) {
-    warnOfUnknownOptions("Emitter", options, ["key"]);
+    warnOfUnknown("Emitter", options, { key: true });
     const { key = "socket.io" } = options;
     this.servers = new Servers(peer, key);
   }

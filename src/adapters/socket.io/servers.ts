@@ -54,8 +54,11 @@ export class Servers {
     this.#namespaces.set(namespace, listener);
   }
 
-  /** Ends that. With the last namespace, it resolves when the others know. */
+  /** Ends that, after the messages that have arrived. With the last namespace, it resolves when the others know. */
   async leave(namespace: string, listener: NamespaceListener): Promise<void> {
+    await this.#messenger.delivered();
+    // The goodbye is published, and would overtake direct responses. Their requests would then end without them.
+    await this.#messenger.flush();
     if (this.#namespaces.get(namespace) !== listener) return;
     this.#namespaces.delete(namespace);
     this.tell({ uid: this.id, nsp: namespace, type: MessageType.ADAPTER_CLOSE });

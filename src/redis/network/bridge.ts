@@ -1,9 +1,9 @@
 /** Carries messages between the Redis clients of a peer and the network. */
-import type { Gap, Peer, PeerId, ReceivedMessage } from "../../index.js";
+import type { Gap, Listening, Peer, PeerId, ReceivedMessage } from "../../index.js";
 import { type Binary, bytesOf, copyOf } from "../resp/binary.js";
 import type { ChannelKind, Subscriptions } from "../subscriptions.js";
 import { Outbox, type Publisher } from "./outbox.js";
-import { topicOf, Unwrapper, wrap } from "./wrapping.js";
+import { reservedPrefix, topicOf, Unwrapper, wrap } from "./wrapping.js";
 
 /** The bridge of one peer. */
 export class Bridge {
@@ -12,6 +12,8 @@ export class Bridge {
   readonly outbox: Outbox;
   readonly #peer: Peer;
   readonly #subscriptions: Subscriptions;
+  /** Nothing is published on its topic. Its `drain` waits for the peer's queue, also when the peer is closed. */
+  readonly #barrier: Listening;
   readonly #unwrapper = new Unwrapper();
   /** The publishers of new messages, while the peer fetches the earlier ones. Undefined after that. */
   #heardEarly: Set<PeerId> | undefined = new Set();
@@ -27,6 +29,7 @@ export class Bridge {
     // All topics, and not only the subscribed ones. Publishers would hold the others back, and send them behind the
     // next SUBSCRIBE. This way a subscription begins without a word to any peer, and a frozen one can't delay it.
     peer.listen("*", (message, { publishedBy }) => this.#received(message, publishedBy), { signal });
+    this.#barrier = peer.listen(`${reservedPrefix}end`, () => {}, { signal });
     peer.on("gap", (gap) => this.#lost(gap, warn), { signal });
     const endStart = () => {
       this.#heardEarly = undefined;
@@ -44,6 +47,11 @@ export class Bridge {
     else for (const wrapped of wrap(kind, name, payload)) this.outbox.add(publisher, wrapped.topic, wrapped.payload);
     this.published++;
     return this.#subscriptions.deliver(kind, name, payload, Number.POSITIVE_INFINITY);
+  }
+
+  /** Resolves when the subscribers have been given all that the peer has received so far. */
+  delivered(): Promise<void> {
+    return this.#barrier.drain();
   }
 
   #topicOf(name: Binary): string | undefined {
