@@ -117,8 +117,6 @@ export default [
     ...common,
     input: entries,
     plugins: [embedDashboard(), withoutUnusedParts(), minifyPackages(), declarations("dist")],
-    // Only the command line gains by loading the metrics late.
-    checks: { ...common.checks, ineffectiveDynamicImport: false },
     output: {
       ...commonJs,
       // Without a group, the bundler's helpers land in the chunk of the admin endpoint, and every entry loads it.

@@ -10,7 +10,7 @@ import dashboardFiles from "./dashboard-files.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";
 import { firstPage } from "./first-page.js";
 import { type Access, Guard, isOpen } from "./guard.js";
-import type { EndpointMetrics } from "./metrics.js";
+import { type EndpointMetrics, endpointMetrics } from "./metrics.js";
 import type { MetricsRegistry } from "./metrics-registry.js";
 import { describeRoutes } from "./openapi.js";
 import { Overview } from "./overview.js";
@@ -74,10 +74,10 @@ const streamHeaders = { ...safety, "Cache-Control": "no-store, no-transform", "X
 export function createApplication(subject: Subject, access: Access, options: ApplicationOptions): Application {
   const { registry, webFolder, onError = () => {} } = options;
   const stream = new EventStream(subject, streamHeaders, { ...streamLimits, ...options.stream });
-  // Loaded at the first request for metrics: many endpoints are never scraped.
-  let measuring: Promise<EndpointMetrics> | undefined;
-  const metrics = () => {
-    measuring ??= import("./metrics.js").then((module) => module.endpointMetrics(subject, stream, registry));
+  // Many endpoints are never scraped. The module is not loaded late: an import that fails with EMFILE fails forever.
+  let measuring: EndpointMetrics | undefined;
+  const metrics = async () => {
+    measuring ??= endpointMetrics(subject, stream, registry);
     return measuring;
   };
   const askers = { overview: new Overview(subject), topics: new Topics() };
@@ -89,8 +89,7 @@ export function createApplication(subject: Subject, access: Access, options: App
     fetch: async (request) => application.fetch(request, {}),
     async close() {
       stream.close();
-      // A failure to load them was reported to the request that asked.
-      (await measuring?.catch(() => undefined))?.close();
+      measuring?.close();
     },
   };
 }
