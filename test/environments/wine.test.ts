@@ -72,27 +72,29 @@ describe.skipIf(!node)("under Wine", () => {
     return printed();
   }
 
-  /** Saves the README's program that contains a string. @returns its file */
-  function readmeProgram(part: string, port = 0): string {
-    const blocks = readFileSync("README.md", "utf8").matchAll(/^```js\n(.*?)^```$/gms);
+  /** Saves a page's program that contains a string. @returns its file */
+  function programOf(page: string, part: string, port = 0): string {
+    const blocks = readFileSync(page, "utf8").matchAll(/^```js\n(.*?)^```$/gms);
     const code = Array.from(blocks, ([, block]) => block!).find((block) => block.includes(part));
     expect(code, `the program with ${part}`).toBeDefined();
-    const name = `readme-${started}.mjs`;
+    const name = `program-${started}.mjs`;
     writeFileSync(join(options.cwd, name), code!.replace("7946", String(port)));
     return name;
   }
 
-  test("the README's programs for one process run", async () => {
-    expect(await outputOf(readmeProgram("new order:"))).toBe("new order: tea\n");
-    expect(await outputOf(readmeProgram('"price"'))).toBe("{ item: 'tea', cents: 300 }\nsmall-cat.png\n");
+  test("the README's example runs, and so do requests and jobs", async () => {
+    expect(await outputOf(programOf("README.md", "new order:"))).toBe("new order: tea\n");
+    expect(await outputOf(programOf("docs/guides/choosing.md", '"price"'))).toBe(
+      "tea\ntea costs 3\nmail sent to ann\n",
+    );
   });
 
-  test("the README's two processes reach each other", async () => {
+  test("the two processes of the quick start reach each other", async () => {
     const [port] = await freePorts(1);
-    const listener = start(readmeProgram("port: 7946", port));
+    const listener = start(programOf("docs/start.md", "port: 7946", port));
     const probe = await createPeer({ peers: [`127.0.0.1:${port}`] });
     await probe.ready({ atLeast: 2 }).finally(() => probe.close());
-    expect(await outputOf(readmeProgram("127.0.0.1:7946", port))).toBe("alive: 2\n");
+    expect(await outputOf(programOf("docs/start.md", "127.0.0.1:7946", port))).toBe("alive: 2\n");
     await expect.poll(listener.printed).toBe("forget user:42\n");
   });
 
