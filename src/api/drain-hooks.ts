@@ -5,13 +5,18 @@ import type { Schedule } from "./schedule.js";
 /** See `Peer.onDrain`. The signal fires when the peer has closed, so that nothing waits for the hook any more. */
 export type DrainHook = (signal: AbortSignal) => unknown;
 
+/** One function may be added twice. */
+interface Entry {
+  readonly hook: DrainHook;
+}
+
 /** The drain hooks of one peer. */
 export class DrainHooks {
   /** What hooks have thrown. */
   readonly errors: unknown[] = [];
   readonly #schedule: Schedule;
-  readonly #waiting = new Set<{ readonly hook: DrainHook }>();
-  #running = 0;
+  readonly #waiting = new Set<Entry>();
+  readonly #running = new Set<Entry>();
   /** Undefined until the drain begins. */
   #signal: AbortSignal | undefined;
 
@@ -21,7 +26,13 @@ export class DrainHooks {
 
   /** Number of hooks that have not finished. */
   get unfinished(): number {
-    return this.#waiting.size + this.#running;
+    return this.#waiting.size + this.#running.size;
+  }
+
+  /** Makes a function that says whether the hooks that are unfinished now have finished. */
+  watermark(): () => boolean {
+    const open = [...this.#waiting, ...this.#running];
+    return () => !open.some((entry) => this.#waiting.has(entry) || this.#running.has(entry));
   }
 
   /** @returns a function that removes the hook, unless it has been called */
@@ -46,19 +57,19 @@ export class DrainHooks {
     this.#schedule.soon(() => {
       for (const entry of this.#waiting) {
         this.#waiting.delete(entry);
-        this.#schedule.runner.isolated(() => void this.#call(entry.hook, signal));
+        this.#schedule.runner.isolated(() => void this.#call(entry, signal));
       }
     });
   }
 
-  async #call(hook: DrainHook, signal: AbortSignal): Promise<void> {
-    this.#running++;
+  async #call(entry: Entry, signal: AbortSignal): Promise<void> {
+    this.#running.add(entry);
     try {
-      await hook(signal);
+      await entry.hook(signal);
     } catch (error) {
       if (!signal.aborted) this.errors.push(error);
     } finally {
-      this.#running--;
+      this.#running.delete(entry);
     }
   }
 }

@@ -71,6 +71,11 @@ export class HandlerQueue {
     return () => this.#finished >= count;
   }
 
+  /** Resolves when all calls that wait now have been made. */
+  flush(): Promise<void> {
+    return new Promise((resolve) => this.push({ bytes: 0, run: () => void resolve() }));
+  }
+
   get isEmpty(): boolean {
     return this.#places.size === 0;
   }

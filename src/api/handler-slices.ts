@@ -42,6 +42,8 @@ export class HandlerSlices {
   #sliceBegunAt: number | undefined;
   #sliceMs = sliceMs;
   #isUnlimited = false;
+  /** The turn that ends the current slice. */
+  #turn: Promise<void> | undefined;
 
   constructor(host: { readonly runner: PeerRunner | undefined }) {
     this.#host = host;
@@ -71,6 +73,11 @@ export class HandlerSlices {
   /** Whether the slice is used up. Call it between two handlers: the time since the last call counts as theirs. */
   isOver(): boolean {
     return this.#check(true);
+  }
+
+  /** Like {@link isOver}, for code that makes a backlog, and so always pauses. @returns the turn to wait for */
+  turnIfOver(): Promise<void> | undefined {
+    return this.#check(true, false) ? this.#turn : undefined;
   }
 
   /**
@@ -109,13 +116,13 @@ export class HandlerSlices {
     void Promise.resolve(followsTask).then(this.#step);
   }
 
-  #check(wasBusy: boolean): boolean {
+  #check(wasBusy: boolean, isUnlimited: boolean = this.#isUnlimited): boolean {
     const now = this.#host.runner?.monotonicMs?.();
     if (now === undefined) return false;
     if (wasBusy) this.#handlersMs += now - this.#checkedAt;
     this.#checkedAt = now;
     if (this.#sliceBegunAt !== undefined) {
-      if (now - this.#sliceBegunAt >= this.#sliceMs) return !this.#isUnlimited && !this.#wasPreempted();
+      if (now - this.#sliceBegunAt >= this.#sliceMs) return !isUnlimited && !this.#wasPreempted();
       this.#sliceMs = Math.min(sliceMaxMs, this.#sliceMs + perCallMs);
       return false;
     }
@@ -134,7 +141,8 @@ export class HandlerSlices {
     this.#processorMs = this.#othersMs >= slowTurnMs ? runner.processorMs?.() : undefined;
     this.#sliceBegunAt = now;
     this.#sliceMs = sliceMs;
-    void runner.nextTurn().then(() => {
+    this.#turn = runner.nextTurn();
+    void this.#turn.then(() => {
       const turnedAt = runner.monotonicMs!();
       this.#othersMs = turnedAt - now - this.#handlersMs;
       this.#handlersMs = 0;

@@ -40,9 +40,14 @@ export class LastWork {
     const isSynced = schedule.isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
     await this.#settle(() => server.isWithdrawalKnown && isSynced(), watchersMaxMs, watchersMaxMs);
     const isCutOff = await this.#finishDownloads();
-    // Until then the handlers may need what listeners keep up to date.
-    await this.#settle(() => calls() === 0, Number.POSITIVE_INFINITY);
-    listeners.end();
+    // Until then the handlers may need what listeners keep up to date. Later calls may come from listeners, without end.
+    const begun = [caller.watermark(), drainHooks.watermark()];
+    await this.#settle(() => server.runs.calls === 0 && begun.every((isDone) => isDone()), Number.POSITIVE_INFINITY);
+    listeners.unsubscribe();
+    this.#admitMessages((topic) => listeners.admits(topic));
+    const areCalled = schedule.queue.watermark();
+    await this.#settle(() => areCalled() && calls() + listeners.pending === 0, Number.POSITIVE_INFINITY);
+    this.#admitMessages(() => false);
     await this.#settle(() => calls() + listeners.running === 0, Number.POSITIVE_INFINITY);
     let unfinished = schedule.isEnded ? 0 : calls() + listeners.running + Number(isCutOff);
     await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
@@ -58,6 +63,7 @@ export class LastWork {
     try {
       server.withdraw("closing");
       if (server.running > 0) await this.#settle(() => server.running === 0, patienceMs);
+      this.#admitMessages(() => false);
       if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
       // A process that was killed can't say goodbye.
@@ -66,6 +72,8 @@ export class LastWork {
         // Flushes of maps have a time limit of their own.
         if (maps.isUsed) await maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
         if (this.#unconfirmed > 0) await this.#flushMessages();
+        // Replies that have arrived must not end as `closed`.
+        if (schedule.queue.isBehind) await this.#finishListeners();
       }
       if (!this.#inbox.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
     } finally {
@@ -74,6 +82,11 @@ export class LastWork {
     }
     // More may have come during the waits above.
     if (schedule.queue.isBehind) await this.#finishListeners();
+  }
+
+  /** From now on, the core confirms only such direct messages. The senders of others get `gone`. */
+  #admitMessages(admits: (topic: string) => boolean): void {
+    if (!this.#inbox.schedule.isEnded) this.#runner.call((core) => core.admitMessages(admits));
   }
 
   /** Waits for what others have sent before they knew of the drain, while it moves. @returns whether time ran out */
@@ -103,7 +116,10 @@ export class LastWork {
 
   /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
   async #finishListeners(): Promise<void> {
-    const isDone = this.#inbox.schedule.queue.watermark();
+    const { queue, slices } = this.#inbox.schedule;
+    // Without slices that takes only microtasks, and virtual time may stand still.
+    if (!slices.hasClock) return queue.flush();
+    const isDone = queue.watermark();
     const waitedMs = await this.#runner.settle(isDone, this.#leftMs ?? Number.POSITIVE_INFINITY);
     if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
   }

@@ -74,11 +74,21 @@ export interface ListenerSources {
   readonly schedule: Schedule;
 }
 
+/** The state of one listener. */
+interface LiveListener extends Reader {
+  /** Open promises of its handler. */
+  pending: number;
+  /** During a drain it takes `direct` messages only, or `none`. */
+  takes: "all" | "direct" | "none";
+  /** Takes no further published messages. */
+  unsubscribe(): void;
+}
+
 /** The listeners of one peer. */
 export class Listeners {
   readonly #sources: ListenerSources;
   readonly #routes: Routes;
-  readonly #all = new Set<Reader>();
+  readonly #all = new Set<LiveListener>();
   #queued = 0;
   #pending = 0;
 
@@ -92,17 +102,25 @@ export class Listeners {
     return this.#queued + this.#pending;
   }
 
+  /** Calls whose promise is open. */
+  get pending(): number {
+    return this.#pending;
+  }
+
   /** Starts a listener. It gets the messages of `past` first. */
   add(request: ListenRequest, past: readonly Batch[]): Listening {
     const { filter, muted, since, interest, signal } = request;
     let isCancelled = false;
     let stopWatching: (() => void) | undefined;
-    const reader: Reader = {
+    const reader: LiveListener = {
+      pending: 0,
+      takes: "all",
       filter,
       buffered: 0,
       dropped: 0,
       take: (message, publishedBy) => {
         if (publishedBy < since || message.origin === muted) return;
+        if (reader.takes !== "all" && !message.isDirect) return;
         const { schedule } = this.#sources;
         this.#queued++;
         schedule.queue.push({
@@ -112,7 +130,7 @@ export class Listeners {
             const before = this.#pending;
             this.#queued--;
             if (!isCancelled && !isExpired(message, schedule.clockMs))
-              schedule.runner.isolated(() => this.#call(request, message, { publishedBy }));
+              schedule.runner.isolated(() => this.#call(reader, request, message, { publishedBy }));
             // An async handler may compute after its first `await`, and that time belongs to the slice.
             return this.#pending - before;
           },
@@ -122,6 +140,11 @@ export class Listeners {
         if (!this.#all.delete(reader)) return;
         this.#routes.remove(reader);
         stopWatching?.();
+        reader.unsubscribe();
+      },
+      unsubscribe() {
+        if (reader.takes !== "all") return;
+        reader.takes = "direct";
         interest.end();
       },
     };
@@ -137,19 +160,41 @@ export class Listeners {
       }
     }
     stopWatching = onAbort(signal, cancel);
+    const { pacing, queue } = this.#sources.schedule;
     const drain = (): Promise<void> => {
       reader.end();
-      return new Promise((resolve) => this.#sources.schedule.queue.push({ bytes: 0, run: () => void resolve() }));
+      return pacing.paceUnordered(queue.flush());
     };
-    return Object.assign(cancel, { drain, ready: interest.ready });
+    return Object.assign(cancel, {
+      drain,
+      ready: (...options: Parameters<typeof interest.ready>) => pacing.paceUnordered(interest.ready(...options)),
+    });
   }
 
-  /** Takes no further messages. Those that have come are still handled. */
-  end(): void {
-    for (const reader of this.#all) reader.end();
+  /** The present listeners take no further published messages. Those that have come are still handled. */
+  unsubscribe(): void {
+    for (const listener of this.#all) listener.unsubscribe();
   }
 
-  #call({ handler, onError }: ListenRequest, message: ReceivedMessage, delivery: Delivery): void {
+  /**
+   * After {@link unsubscribe}: whether a direct message may be confirmed. A running handler may depend on it. But a
+   * listener whose calls overlap might never be idle, so its messages are refused from the first overlap on.
+   */
+  admits(topic: string): boolean {
+    for (const listener of this.#all) {
+      if (listener.takes === "all" || !listener.filter.matches(topic)) continue;
+      if (listener.pending > 0) listener.takes = "none";
+      if (listener.takes === "none") return false;
+    }
+    return true;
+  }
+
+  #call(
+    listener: LiveListener,
+    { handler, onError }: ListenRequest,
+    message: ReceivedMessage,
+    delivery: Delivery,
+  ): void {
     let result: unknown;
     try {
       result = this.#sources.interceptors.handling("listen", message, () => handler(message, delivery));
@@ -158,8 +203,12 @@ export class Listeners {
     }
     if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function") return;
     this.#pending++;
+    listener.pending++;
     void Promise.resolve(result)
       .catch(onError === undefined ? undefined : (error) => onError(error, message))
-      .finally(() => this.#pending--);
+      .finally(() => {
+        this.#pending--;
+        listener.pending--;
+      });
   }
 }

@@ -38,10 +38,10 @@ import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { Followers } from "./followers.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
-import type { Interceptor } from "./interceptors.js";
+import type { Interceptor, OutgoingCall } from "./interceptors.js";
 import { LastWork } from "./last-work.js";
 import type { Listening, MessageHandler, MessageListenOptions } from "./listeners.js";
-import { noteOf, writeNote } from "./message-note.js";
+import { type NoteOptions, noteOf, writeNote } from "./message-note.js";
 import { checkNames, choice } from "./option-names.js";
 import { ownerOf } from "./ownership.js";
 import { withWholes } from "./parts.js";
@@ -51,7 +51,7 @@ import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
 import type { Published } from "./publications.js";
 import type { Answer, Answers } from "./requests.js";
 import type { PeerRunner } from "./runner.js";
-import type { Queued } from "./sender.js";
+import { inBursts, type Queued } from "./sender.js";
 import type { Latest, LatestOptions, Presence } from "./shared-maps.js";
 import type { ReaderInterest, SubscribeOptions, Subscription, SubscriptionRequest } from "./subscription.js";
 import { checkTopic } from "./topic.js";
@@ -158,7 +158,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     payload: PayloadOf<ValueOf<Topics[Topic]>>,
     options: PublishOptions = {},
   ): Promise<Published> {
-    return this.#inbox.interceptors.sending("publish", topic, payload, options, (checked) => {
+    return this.#sending("publish", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.publish);
       this.#mayPublish(checked);
       return this.#inbox.sender.publish(topic, payload, checked);
@@ -178,7 +178,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     payload: PayloadOf<ValueOf<Topics[Topic]>>,
     options: EnqueueOptions = {},
   ): Promise<Queued> {
-    return this.#inbox.interceptors.sending("enqueue", topic, payload, options, (checked) => {
+    return this.#sending("enqueue", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.enqueue);
       this.#mayPublish(checked);
       return this.#inbox.sender.enqueue(topic, payload, checked);
@@ -201,7 +201,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     payload: PayloadOf<ValueOf<Topics[Topic]>>,
     options: SendOptions = {},
   ): Promise<void> {
-    return this.#inbox.interceptors.sending("send", topic, payload, options, (checked) => {
+    return this.#sending("send", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.send);
       this.#mustBeOpen();
       if (typeof to !== "string") throw new HearsayError("gone", "the receiver must be the id of a native peer");
@@ -230,7 +230,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     ...rest: PayloadAnd<ValueOf<Topics[Topic]>, RequestOptions>
   ): Promise<Answer<AnswerOf<Topics[Topic]>>>;
   request(topic: string, payload: Uint8Array | string = "", options: RequestOptions = {}): Promise<Answer> {
-    return this.#inbox.interceptors.sending("request", topic, payload, options, (checked) => {
+    return this.#sending("request", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.request);
       this.#mustKnowAll("request");
       return this.#inbox.caller.request(topic, payload, checked);
@@ -252,7 +252,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): AsyncGenerator<Answer, void, void> {
     const begun: Promise<Answer | AnswerStream>[] = [];
     try {
-      const first = await this.#inbox.interceptors.sending("request", topic, payload, options, (checked) => {
+      const first = await this.#sending("request", topic, payload, options, (checked) => {
         checkNames(checked, optionsOf.request);
         this.#mustKnowAll("requestStream");
         begun.push(this.#inbox.caller.begin(topic, payload, checked));
@@ -284,7 +284,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     ...rest: PayloadAnd<ValueOf<Topics[Topic]>, DispatchOptions>
   ): Promise<Answer<AnswerOf<Topics[Topic]>>>;
   dispatch(topic: string, payload: Uint8Array | string = "", options: DispatchOptions = {}): Promise<Answer> {
-    return this.#inbox.interceptors.sending("dispatch", topic, payload, options, (checked) => {
+    return this.#sending("dispatch", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.dispatch);
       this.#mustKnowAll("dispatch");
       return this.#inbox.caller.dispatch(topic, payload, checked);
@@ -329,7 +329,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options?: AskOptions,
   ): Promise<Answers<AnswerOf<Topics[Topic]>>>;
   ask(topic: string, payload: Uint8Array | string = "", options: AskOptions = {}): Promise<Answers> {
-    return this.#inbox.interceptors.sending("ask", topic, payload, options, (checked) => {
+    return this.#sending("ask", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.ask);
       const { to, where, timeoutMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
@@ -361,11 +361,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError as a rejection: `bad-topic`, `bad-option`, `aborted`, `closed`; `timeout` if the list may lack
    *   a peer
    */
-  async findPeers(options: FindOptions): Promise<NativePeerState[]> {
-    checkNames(options, optionsOf.findPeers);
-    this.#mustBeOpen();
-    const isListed = isWanted(options.where);
-    return findPeers(this.#inbox, () => this.#present().filter(isListed), options);
+  findPeers(options: FindOptions): Promise<NativePeerState[]> {
+    return this.#paced(async () => {
+      checkNames(options, optionsOf.findPeers);
+      this.#mustBeOpen();
+      const isListed = isWanted(options.where);
+      return findPeers(this.#inbox, () => this.#present().filter(isListed), options);
+    });
   }
 
   /**
@@ -388,10 +390,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *
    * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
    */
-  async topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
-    checkNames(options, optionsOf.topics);
-    this.#mustBeOpen();
-    return topicsOf(this.#inbox.requests, this.#present(), options);
+  topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
+    return this.#paced(async () => {
+      checkNames(options, optionsOf.topics);
+      this.#mustBeOpen();
+      return topicsOf(this.#inbox.requests, this.#present(), options);
+    });
   }
 
   /** What this peer does with each topic: at most 1,000, the most used first. It needs no network. */
@@ -621,7 +625,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   once<Type extends keyof PeerEventMap>(type: Type, options?: ListenOptions): Promise<PeerEventMap[Type]> {
     checkEvent(type);
     warnOfUnknown("once", options, { signal: true }, this.#runner.warn);
-    return this.#inbox.events.once(type, options);
+    return this.#inbox.schedule.pacing.paceUnordered(this.#inbox.events.once(type, options));
   }
 
   /** True if no other peer is linked or known. False if this peer is closed. */
@@ -674,18 +678,20 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @returns the living peers
    * @throws HearsayError as a rejection: `bad-option`; `aborted`; `closed` if the peer is closed first
    */
-  async ready(options: ReadyOptions = {}): Promise<PeerState[]> {
-    warnOfUnknown("ready", options, { atLeast: true, signal: true }, this.#runner.warn);
-    const { atLeast = 2, signal } = options;
-    checkedCount("atLeast", atLeast);
-    this.#mustBeOpen();
-    // The count comes first: a list for each join would cost the square of the network's size.
-    const isEnough = () =>
-      this.#isDirectoryKnown &&
-      this.#runner.call((core) => core.present + core.neighbors().length >= atLeast) &&
-      this.peers({ where: { status: "alive" } }).length >= atLeast;
-    await this.#until(isEnough, ["joined", "join", "alive", "link"], signal);
-    return this.peers({ where: { status: "alive" } });
+  ready(options: ReadyOptions = {}): Promise<PeerState[]> {
+    return this.#paced(async () => {
+      warnOfUnknown("ready", options, { atLeast: true, signal: true }, this.#runner.warn);
+      const { atLeast = 2, signal } = options;
+      checkedCount("atLeast", atLeast);
+      this.#mustBeOpen();
+      // The count comes first: a list for each join would cost the square of the network's size.
+      const isEnough = () =>
+        this.#isDirectoryKnown &&
+        this.#runner.call((core) => core.present + core.neighbors().length >= atLeast) &&
+        this.peers({ where: { status: "alive" } }).length >= atLeast;
+      await this.#until(isEnough, ["joined", "join", "alive", "link"], signal);
+      return this.peers({ where: { status: "alive" } });
+    });
   }
 
   /**
@@ -695,16 +701,18 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
-  async caughtUp(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
-    warnOfUnknown("caughtUp", options, { signal: true }, this.#runner.warn);
-    const { signal } = options;
-    this.#mustBeOpen();
-    await this.#until(() => this.#runner.call((core) => core.isCaughtUp), ["caught-up"], signal);
-    const { schedule } = this.#inbox;
-    if (!schedule.queue.isBehind) return;
-    await schedule.wait(signal, ({ resolve }) => {
-      schedule.queue.push({ bytes: 0, run: () => void resolve() });
-      return [];
+  caughtUp(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
+    return this.#paced(async () => {
+      warnOfUnknown("caughtUp", options, { signal: true }, this.#runner.warn);
+      const { signal } = options;
+      this.#mustBeOpen();
+      await this.#until(() => this.#runner.call((core) => core.isCaughtUp), ["caught-up"], signal);
+      const { schedule } = this.#inbox;
+      if (!schedule.queue.isBehind) return;
+      await schedule.wait(signal, ({ resolve }) => {
+        schedule.queue.push({ bytes: 0, run: () => void resolve() });
+        return [];
+      });
     });
   }
 
@@ -801,6 +809,26 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** The same as {@link close}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** Makes a call that sends something, through the interceptors. */
+  #sending<Options extends NoteOptions, Result>(
+    kind: OutgoingCall["kind"],
+    topic: string,
+    payload: Uint8Array | string,
+    options: Options,
+    send: (options: Options) => Promise<Result>,
+  ): Promise<Result> {
+    const { interceptors, schedule } = this.#inbox;
+    const promise = interceptors.sending(kind, topic, payload, options, send);
+    // The messages of a burst share one promise.
+    if (kind === "enqueue" && inBursts in Object(options)) return promise;
+    const isMessage = kind === "publish" || kind === "send" || kind === "enqueue";
+    return isMessage ? schedule.pacing.paceMessage(promise) : schedule.pacing.pace(promise);
+  }
+
+  #paced<Result>(call: () => Promise<Result>): Promise<Result> {
+    return this.#inbox.schedule.pacing.paceUnordered(call());
   }
 
   /** Native peers that are alive or suspect, this one included. */

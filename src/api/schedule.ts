@@ -1,4 +1,5 @@
 /** Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended. */
+import { CallPacing } from "./call-pacing.js";
 import { closedError } from "./errors.js";
 import { HandlerQueue } from "./handler-queue.js";
 import { HandlerSlices } from "./handler-slices.js";
@@ -15,6 +16,8 @@ export class Schedule {
   readonly slices: HandlerSlices = new HandlerSlices(this);
   /** All that waits to reach the application. */
   readonly queue: HandlerQueue = new HandlerQueue(this.slices);
+  /** Every promise of the API goes through this. */
+  readonly pacing: CallPacing = new CallPacing(this.slices);
   /** The inbox calls these last, when the core has ended. */
   readonly endListeners = new Set<() => void>();
 

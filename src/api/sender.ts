@@ -64,9 +64,6 @@ type Payload = Uint8Array | string;
  */
 export const inBursts: unique symbol = Symbol.for("hearsay.inBursts");
 
-/** A check of the slice may cost a `setImmediate`, which single messages should rarely pay. */
-const callsPerCheck = 4;
-
 /** Sends the messages of one peer. */
 export class Sender {
   readonly #sources: SenderSources;
@@ -76,9 +73,6 @@ export class Sender {
   /** By receiver. None of them is empty. */
   readonly #toOne = new Map<string, SendLine>();
   readonly #unsent = new Map<string, { topic: string; to: string | undefined; count: number; error: HearsayError }>();
-  #immediateCalls = 0;
-  /** Resolves after the next turn of the event loop, while callers wait for that. */
-  #turn: Promise<void> | undefined;
   /** The result of the newest burst. */
   #burstQueued!: Promise<Queued>;
 
@@ -148,7 +142,7 @@ export class Sender {
     const message = new Outgoing(line, parts, transmit, queued);
     if (line.hasRoom) {
       line.add(message);
-      return this.#turnIfDue()?.then(() => queued) ?? Promise.resolve(queued);
+      return Promise.resolve(queued);
     }
     return abortable(signal, ({ resolve, reject }) => {
       const { onUnheard } = queued;
@@ -185,17 +179,6 @@ export class Sender {
     };
     this.#burstQueued = promise;
     return new Burst(open, () => resolve(last));
-  }
-
-  /** A loop that awaits calls which settle at once would never let the event loop turn. */
-  #turnIfDue(): Promise<void> | undefined {
-    const { slices, runner } = this.#sources.schedule;
-    if (this.#turn === undefined && ++this.#immediateCalls % callsPerCheck === 0 && slices.isOver()) {
-      this.#turn = runner.nextTurn().then(() => {
-        this.#turn = undefined;
-      });
-    }
-    return this.#turn;
   }
 
   get #lines(): SendLine[] {

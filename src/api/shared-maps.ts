@@ -143,7 +143,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   }
 
   ready(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
-    return this.#schedule.wait(signal, ({ resolve }) => {
+    return this.#wait(signal, ({ resolve }) => {
       const check = (): void => {
         const isHere = isBroad(name) ? this.#state.isKnown : this.#state.isReady(kind, name);
         if (isHere && (kind === "presence" || this.#kept.get(name)?.isRead !== false)) resolve();
@@ -155,7 +155,7 @@ export class SharedMaps implements MapSource, StateWatcher {
   }
 
   flush(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
-    return this.#schedule.wait(signal, ({ resolve, reject }) => {
+    return this.#wait(signal, ({ resolve, reject }) => {
       const { runner } = this.#schedule;
       const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
       const sent = new Promise<FlushOutcome>((end) => runner.call(({ state }, now) => state.flushes.begin(now, end)));
@@ -234,6 +234,10 @@ export class SharedMaps implements MapSource, StateWatcher {
   end(): void {
     for (const { snapshot } of this.#kept.values()) snapshot.stop();
     for (const maps of Object.values(this.#open)) maps.end();
+  }
+
+  #wait(...how: Parameters<Schedule["wait"]>): Promise<void> {
+    return this.#schedule.pacing.paceUnordered(this.#schedule.wait(...how));
   }
 
   /** The unconfirmed keys of `latest` maps, by map. It stops at the first key of map number `mapsMax`. */

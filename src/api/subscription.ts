@@ -202,7 +202,7 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   ready(options?: unknown): Promise<void> {
-    return this.request.interest.ready(options);
+    return this.#paced(this.request.interest.ready(options));
   }
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
@@ -212,7 +212,10 @@ export class LiveSubscription implements Subscription, TopicReader {
     const failure = this.#failure;
     if (failure !== undefined) {
       this.#failure = undefined;
-      return Promise.reject(failure);
+      return this.#paced(Promise.reject(failure));
+    }
+    if (this.#isEnded && this.#buffer.size === 0 && (this.#isOver || !this.#buffer.isBroken)) {
+      return this.#paced(Promise.resolve(done));
     }
     return new Promise((resolve, reject) => {
       this.#readers.push({ resolve, reject });
@@ -223,12 +226,12 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   return(): Promise<IteratorResult<ReceivedMessage, undefined>> {
     this.#stop();
-    return Promise.resolve(done);
+    return this.#paced(Promise.resolve(done));
   }
 
   throw(error?: unknown): Promise<IteratorResult<ReceivedMessage, undefined>> {
     this.#stop();
-    return Promise.reject(error);
+    return this.#paced(Promise.reject(error));
   }
 
   [Symbol.asyncIterator](): this {
@@ -237,6 +240,10 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop();
+  }
+
+  #paced<Result>(promise: Promise<Result>): Promise<Result> {
+    return this.#sources.schedule.pacing.paceUnordered(promise);
   }
 
   #reportLosses(): void {

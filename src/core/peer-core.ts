@@ -177,6 +177,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
+  /** Refuses the direct messages whose topic fails this test, or an earlier one. It is no input. */
+  admitMessages(admits: (topic: string) => boolean): void {
+    this.#parts.sessions.admitMessages(admits);
+  }
+
   /** The open questions. Ending one is no input. */
   get questions(): Pick<Questions, "delete" | "withdraw"> {
     return this.#parts.sessions.context.questions;

@@ -48,6 +48,8 @@ export class CoreStandIn implements PeerRequests {
     this.sent.push(request);
   }
 
+  admitMessages(): void {}
+
   setEntry(): undefined {}
 
   restoreEntries(): void {}

@@ -75,6 +75,13 @@ export class Caller {
     return this.#sources.open.current.size;
   }
 
+  /** Makes a function that says whether the calls that are open now have finished. */
+  watermark(): () => boolean {
+    const { open } = this.#sources;
+    const numbers = [...open.current.keys()];
+    return () => !numbers.some((number) => open.current.has(number));
+  }
+
   /** The jobs that wait for a worker, by topic. */
   waitingJobs(): { topic: string; waitingJobs: number }[] {
     return Array.from(this.#queues, ([topic, { ordinary, isolated }]) => ({

@@ -55,11 +55,15 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
   async next(): Promise<Next<Value>> {
     if (this.#schedule.slices.isOver() && this.#pending.size > 0) await this.#wait();
     while (this.#pending.size === 0 && (!this.#isEnded || this.#gated.size > 0)) await this.#wait();
-    if (this.#pending.size === 0) return { done: true, value: undefined };
+    if (this.#pending.size === 0) return this.#done();
     const [place, value] = this.#cursor.next().value!;
     this.#pending.delete(place);
     this.#gate.markRead();
     return { done: false, value };
+  }
+
+  #done(): Promise<Next<Value>> {
+    return this.#schedule.pacing.paceUnordered(Promise.resolve({ done: true, value: undefined }));
   }
 
   #open(count: number): void {
@@ -88,7 +92,7 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
     this.#pending.clear();
     this.#end();
     this.end();
-    return { done: true, value: undefined };
+    return this.#done();
   }
 
   [Symbol.asyncIterator](): this {

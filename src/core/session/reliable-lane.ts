@@ -6,6 +6,9 @@
  * A reply goes to the process that has asked, whatever the directory says: the asker may be too new to be listed, or
  * be taken for dead and still wait. An answer that can't be delivered becomes a short failure, which is parked until
  * the asker is back.
+ *
+ * A peer that shuts down refuses a message with a `no-handler` reply. Acks are cumulative, so they stay below that
+ * message until its sender has dropped it. Releases up to 0.4 ignore the reply, and fail the message at the goodbye.
  */
 
 import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
@@ -121,6 +124,8 @@ export class ReliableLane {
   readonly #bulk = new Queue<Entry>();
   readonly #lastOfKey = new Map<OrderingKey, Entry>();
   readonly #slices = new SliceWindow(limits.windowBytes);
+  /** The numbers of refused messages that their sender may still hold. */
+  readonly #refused = new Queue<number>();
   #writtenOn: Route | undefined;
   /** The payload that was acknowledged within {@link rateMs} before the last ack, and the time of that ack. */
   #recentBytes = 0;
@@ -212,7 +217,7 @@ export class ReliableLane {
       this.#unackedBytes = 0;
       // Earlier numbers were acknowledged or given up, so the receiver must not wait for them.
       const first = (queue.first?.batch ?? broken("frames are numbered in order")).seq;
-      const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard: this.receivedSeq, batch };
+      const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard: this.#ackSeq, batch };
       // The signature keeps a relay from forging frames in this peer's name.
       this.#context.send(route, isRelayed ? this.#context.self.signatures.sign(frame) : frame);
     }
@@ -236,13 +241,18 @@ export class ReliableLane {
     if (queue.size > 0) this.#restart(now);
   }
 
-  /** A frame has come. @returns its message, unless it is a duplicate, will be retransmitted, or awaits more slices */
-  receive(now: number, route: Route, frame: Direct): Direct | undefined {
+  /** A frame has come. @returns its message, unless it is a duplicate, is refused, or awaits more slices */
+  receive(now: number, route: Route, frame: Direct, admits: (topic: string) => boolean): Direct | undefined {
     const { batch, first, kind } = frame;
     this.receivedSeq = Math.max(this.receivedSeq, first - 1);
+    while (this.#refused.first !== undefined && this.#refused.first < first) this.#refused.shift();
     const isNext = batch.seq === this.receivedSeq + 1 && (kind !== "question" || this.replies.count < limits.replies);
     const taken = isNext ? this.joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
     if (taken !== "refused") this.receivedSeq = lastOfBatch(batch);
+    const message = typeof taken === "string" ? undefined : taken;
+    const isRefused = message?.kind === "message" && message.about === 0 && !batch.topics.every(admits);
+    if (isRefused) this.#refused.push(batch.seq);
+    if (message?.kind === "no-handler") this.#dropRefused(now, message.about);
     this.#unackedBytes += batch.payloadBytes;
     // The sender's windows grow with these acks, and that of slices measures their delay.
     const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
@@ -251,9 +261,10 @@ export class ReliableLane {
     this.#ackRoute = route;
     this.acked(now, frame.heard);
     this.resume(now);
+    if (isRefused) this.#refuse(now, batch);
     this.sendAckBy(now);
     if (this.#ackAt !== never) this.#remote.schedule();
-    return typeof taken === "string" ? undefined : taken;
+    return isRefused ? undefined : message;
   }
 
   /** Sends an ack that could not be piggybacked, if it is due by then. */
@@ -269,7 +280,7 @@ export class ReliableLane {
       toEpoch,
       by: contact.id,
       byEpoch,
-      seq: this.receivedSeq,
+      seq: this.#ackSeq,
     });
   }
 
@@ -306,6 +317,27 @@ export class ReliableLane {
       this.#queue.push(this.#count(this.#entryOf(reply, undefined), 1));
     }
     this.isParked &&= this.#queue.size > 0;
+  }
+
+  get #ackSeq(): number {
+    return this.#refused.first === undefined ? this.receivedSeq : this.#refused.first - 1;
+  }
+
+  #refuse(now: number, { seq, topics, publishedAt }: Batch): void {
+    const contents = [{ topic: topics[0]!, payload: new Uint8Array(0) }];
+    this.send(now, { kind: "no-handler", about: seq, orderingKey: "none", contents, publishedAt }, () => {});
+  }
+
+  /** Fails the message with this number, if there is one. Refusals come in order, so all before it was accepted. */
+  #dropRefused(now: number, seq: number): void {
+    for (let index = 0; ; index++) {
+      const entry = this.#queue.at(index);
+      if (entry?.batch === undefined || entry.batch.seq > seq) return;
+      if (entry.batch.seq < seq || entry.messages.kind !== "message") continue;
+      this.#tell(now, entry, "gone");
+      this.acked(now, lastOfBatch(entry.batch));
+      return;
+    }
   }
 
   get #isDead(): boolean {

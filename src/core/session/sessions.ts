@@ -60,6 +60,7 @@ export class Sessions {
   readonly #preparations = new Budget(preparationsPerSecond, 1);
   #ownSeq = 0;
   #hasLeft = false;
+  #admits: (topic: string) => boolean = () => true;
 
   constructor(self: PartSelf, sources: SessionSources, io: PartIo<SessionEvent>) {
     this.#io = io;
@@ -112,6 +113,12 @@ export class Sessions {
       else session.reliable.send(now, request, token);
     }
     this.#setTimer();
+  }
+
+  /** Refuses the messages whose topic fails this test, or an earlier one. */
+  admitMessages(admits: (topic: string) => boolean): void {
+    const earlier = this.#admits;
+    this.#admits = (topic) => earlier(topic) && admits(topic);
   }
 
   /** Opens a link that no message waits for, if the budget allows. Later messages to that peer need no handshake. */
@@ -195,7 +202,7 @@ export class Sessions {
       const { origin: id, epoch: itsEpoch, address } = frame.batch;
       if (id === contact.id) return;
       const session = this.table.open({ id, epoch: itsEpoch, address });
-      const message = session.reliable.receive(now, route, frame);
+      const message = session.reliable.receive(now, route, frame, this.#admits);
       if (message !== undefined) this.#deliver(now, session.key, message);
     }
     this.#setTimer();
@@ -228,6 +235,10 @@ export class Sessions {
   }
 
   #sendToSelf(now: number, { token, to, kind, about, contents, publishedAt }: DirectRequest): void {
+    if (kind === "message" && !contents.every(({ topic }) => this.#admits(topic))) {
+      this.#settle(now, token, "gone");
+      return;
+    }
     const { contact, epoch } = this.context.self;
     const seq = this.#ownSeq + 1;
     const batch = new NewBatch({ origin: to, epoch, seq, publishedAt, address: contact.address }, contents);

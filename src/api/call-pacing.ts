@@ -1,0 +1,63 @@
+/**
+ * Lets the event loop turn in a loop that awaits calls of the API. Many calls settle without I/O: when the peer is
+ * alone or closed, addresses itself, or rejects an argument. Such a loop would run in microtasks forever.
+ *
+ * The time between calls counts towards the handlers' slice. When that is over, a call still does its work at once,
+ * but its promise settles only after the next turn.
+ */
+import type { HandlerSlices } from "./handler-slices.js";
+
+/** A check of the slice may cost a `setImmediate`, which single calls should rarely pay. */
+const callsPerCheck = 4;
+
+/** The pacing of one peer. */
+export class CallPacing {
+  readonly #slices: HandlerSlices;
+  #calls = 0;
+  /** Set from the end of a slice until the event loop has turned. */
+  #turn: Promise<void> | undefined;
+  /** Open promises that {@link paceMessage} has wrapped. */
+  #wrappedMessages = 0;
+
+  constructor(slices: HandlerSlices) {
+    this.#slices = slices;
+  }
+
+  /** Always adds one microtask, so replies reach the application in their order, whichever of their calls were due. */
+  pace<Result>(promise: Promise<Result>): Promise<Result> {
+    return this.#wrap(promise, this.#dueTurn(), 0);
+  }
+
+  /** For messages, where a second promise costs too much. It is left out unless it is needed to keep the order. */
+  paceMessage<Result>(promise: Promise<Result>): Promise<Result> {
+    const turn = this.#dueTurn();
+    return turn === undefined && this.#wrappedMessages === 0 ? promise : this.#wrap(promise, turn, 1);
+  }
+
+  /** For a promise that keeps no order with others. Unless a turn is due, it is returned as it is. */
+  paceUnordered<Result>(promise: Promise<Result>): Promise<Result> {
+    const turn = this.#dueTurn();
+    return turn === undefined ? promise : this.#wrap(promise, turn, 0);
+  }
+
+  #dueTurn(): Promise<void> | undefined {
+    if (this.#turn === undefined && ++this.#calls % callsPerCheck === 0) {
+      this.#turn = this.#slices.turnIfOver()?.then(() => {
+        this.#turn = undefined;
+      });
+    }
+    return this.#turn;
+  }
+
+  #wrap<Result>(promise: Promise<Result>, turn: Promise<void> | undefined, messages: 0 | 1): Promise<Result> {
+    this.#wrappedMessages += messages;
+    const delayed = (): Promise<Result> | undefined => {
+      this.#wrappedMessages -= messages;
+      return turn === this.#turn ? turn?.then(() => promise) : undefined;
+    };
+    return promise.then(
+      (result) => delayed() ?? result,
+      (error: unknown) => delayed() ?? Promise.reject(error),
+    );
+  }
+}

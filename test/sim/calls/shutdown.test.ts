@@ -1,0 +1,110 @@
+/** What a peer confirms and finishes while it drains or closes. */
+import { expect, test } from "vitest";
+import { codeOf, peersOf } from "./scene.js";
+
+const pair = () => peersOf(2, { isSettlingByItself: false });
+
+test.each([
+  { end: "drain", reader: "listen", bytes: 1, isOld: false },
+  { end: "drain", reader: "listen", bytes: 1, isOld: true },
+  { end: "drain", reader: "listen", bytes: 1_200_000, isOld: false },
+  { end: "drain", reader: "subscribe", bytes: 1, isOld: false },
+  { end: "close", reader: "listen", bytes: 1, isOld: false },
+  { end: "close", reader: "subscribe", bytes: 1, isOld: false },
+] as const)("exactly the confirmed messages are handled: %o", async ({ end, reader, bytes, isOld }) => {
+  const { world, peers } = await pair();
+  const [sender, receiver] = peers;
+  // Releases up to 0.4 ignore a reply to a message, as today's does with any other kind of reply.
+  if (isOld)
+    world.alter = (one) => (one.type === "direct" && one.kind === "no-handler" ? { ...one, kind: "failure" } : one);
+  const handled: number[] = [];
+  const handle = ({ payload }: { payload: Uint8Array }): Promise<void> => {
+    handled.push(payload[0]!);
+    return world.sleep(1_000);
+  };
+  const read = async (): Promise<void> => {
+    if (reader === "listen") receiver.listen("t", handle);
+    else for await (const message of receiver.subscribe("t")) await handle(message);
+  };
+  const ends = [read()];
+  const codes: string[] = [];
+  for (let step = 0; step < 10; step++) {
+    if (step === 2) ends.push(receiver[end]());
+    const sending = sender.send(receiver.id, "t", new Uint8Array(bytes).fill(step), { inParts: true });
+    void codeOf(sending).then((code) => Object.assign(codes, { [step]: code }));
+    await world.until(world.sleep(300));
+    if (!isOld) expect(codes[step]).toBeDefined();
+  }
+  await world.until(Promise.all(ends));
+  expect(new Set(codes)).toEqual(new Set(["resolved", "gone"]));
+  expect(handled).toEqual(codes.flatMap((code, step) => (code === "resolved" ? step : [])));
+});
+
+test("behind refused messages, a running handler still gets replies and the messages of an idle listener", async () => {
+  const { world, peers } = await pair();
+  const [sender, receiver] = peers;
+  const seen: string[] = [];
+  sender.answer("lookup", () => sender.send(receiver.id, "value", "value").then(() => "reply"));
+  receiver.listen("value", async (message) => seen.push(message.text()));
+  receiver.listen("t", async () => {
+    await world.sleep(1_000);
+    seen.push(await codeOf(receiver.send(receiver.id, "t", "")));
+    seen.push((await receiver.request("lookup")).text());
+  });
+  await world.until(sender.send(receiver.id, "t", ""));
+  const draining = receiver.drain();
+  await world.until(world.sleep(500));
+  const moreThanWindow = Array.from({ length: 100 }, () => codeOf(sender.send(receiver.id, "t", "x".repeat(10_000))));
+  await world.until(draining);
+  expect(new Set(await Promise.all(moreThanWindow))).toEqual(new Set(["gone"]));
+  expect(seen).toEqual(["gone", "value", "reply"]);
+});
+
+test.each(["publish", "send"])("a drain ends while each %s causes a request that overlaps the next", async (how) => {
+  const { world, peers } = await pair();
+  const [sender, receiver] = peers;
+  sender.answer("slow", () => world.sleep(500));
+  receiver.listen("t", () => receiver.request("slow"));
+  const outcomes: string[] = [];
+  for (let step = 0; step < 30; step++) {
+    if (step === 5) void codeOf(receiver.drain()).then((code) => outcomes.push(code));
+    void codeOf(how === "send" ? sender.send(receiver.id, "t", "") : sender.publish("t", ""));
+    await world.until(world.sleep(100));
+  }
+  expect(outcomes).toEqual(["resolved"]);
+});
+
+test("drain waits for its hooks, also for late ones, and then rejects with the error of one", async () => {
+  const { world, peers } = await pair();
+  const [peer] = peers;
+  const seen: string[] = [];
+  peer.onDrain(() => seen.push("removed"))();
+  peer.onDrain(async () => {
+    await world.sleep(1_000);
+    peer.onDrain(() => world.sleep(1_000).then(async () => seen.push(await codeOf(peer.publish("t", "")))));
+    throw new Error("the hook has failed");
+  });
+  await expect(world.until(peer.drain())).rejects.toThrow("the hook has failed");
+  expect(seen).toEqual(["resolved"]);
+});
+
+test("the signal of a hook fires at the timeout", async () => {
+  const { world, peers } = await pair();
+  const signals: AbortSignal[] = [];
+  peers[0].onDrain((signal) => new Promise(() => signals.push(signal)));
+  expect(await world.until(codeOf(peers[0].drain({ timeoutMs: 1_000 })))).toBe("timeout");
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
+});
+
+test("a handler may await close, which first makes the queued calls", async () => {
+  const { world, peers } = await pair();
+  const [peer] = peers;
+  const seen: string[] = [];
+  peer.listen("t", async (message) => {
+    if (message.text() === "stop") await peer.close();
+    seen.push(message.text());
+  });
+  for (const text of ["stop", "a", "b"]) void peer.send(peer.id, "t", text);
+  await world.run(100);
+  expect(seen).toEqual(["a", "b", "stop"]);
+});
