@@ -320,7 +320,7 @@ export class EventRouter {
         if (event.change === "alive") parts.straight.subscriptionTimes.appeared(now, event.record.id);
         else if (event.change === "dead" || event.change === "leave") {
           parts.straight.subscriptionTimes.ended(event.record.id);
-          this.#checkLastMember(now, event.record);
+          this.#checkLastMember(now);
         }
         break;
       case "distrusted":
@@ -470,19 +470,19 @@ export class EventRouter {
     if (reason === "unresponsive" && record !== undefined) parts.suspicion.accuse(now, record, "unresponsive");
     else if (how !== "parted") parts.checker.check(now, neighbor.contact.id, hasSpoken);
     this.#callRelayIfAlone(now);
-    if (record?.epoch === neighbor.epoch) this.#checkLastMember(now, record);
+    if (record?.epoch === neighbor.epoch) this.#checkLastMember(now);
   }
 
   /**
    * Ends the waits for another peer if this was the last one. The search for neighbors would find that out much later:
    * dials to the addresses of deleted machines only time out.
    */
-  #checkLastMember(now: number, { hasLeft }: PeerRecord): void {
+  #checkLastMember(now: number): void {
     const { holdsAll, topics, directory, overlay, publisher, state } = this.#parts;
     const isLast = directory.table.present === 1 && !directory.own.hasLeft && overlay.neighbors.length === 0;
     if (!isLast || !holdsAll || !topics.knowsPeers) return;
     publisher.lastPeerEnded(now);
-    state.flushes.lastPeerEnded(hasLeft);
+    state.flushes.lastPeerEnded();
     overlay.becomeAlone(now);
   }
 

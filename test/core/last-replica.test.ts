@@ -10,21 +10,21 @@ function withWork(peer: Peer): Peer {
   return peer;
 }
 
-/** Each call, and its outcome after a graceful shutdown and after a crash. */
-const calls: [name: string, call: (peer: Peer, other: Peer) => Promise<unknown>, left: string, dead: string][] = [
-  ["publish", (peer) => peer.publish("news", ""), "timeout", "timeout"],
-  ["publish with allowAlone", (peer) => peer.publish("news", "", { allowAlone: true }), "ok", "ok"],
-  ["publish with retain: false", (peer) => peer.publish("news", "", { retain: false }), "ok", "ok"],
-  ["send", (peer, other) => peer.send(other.id, "news", ""), "gone", "gone"],
-  ["ask", (peer) => peer.ask("price", ""), "ok", "ok"],
-  ["ready of a subscription", (peer) => peer.subscribe("weather").ready(), "ok", "ok"],
-  ["flush", (peer) => withWork(peer).latest("settings").flush(), "ok", "timeout"],
-  ["close", (peer) => withWork(peer).close(), "ok", "ok"],
-  ["drain", (peer) => withWork(peer).drain(), "ok", "ok"],
+/** Each call, and its outcome. */
+const calls: [name: string, call: (peer: Peer, other: Peer) => Promise<unknown>, expected: string][] = [
+  ["publish", (peer) => peer.publish("news", ""), "timeout"],
+  ["publish with allowAlone", (peer) => peer.publish("news", "", { allowAlone: true }), "ok"],
+  ["publish with retain: false", (peer) => peer.publish("news", "", { retain: false }), "ok"],
+  ["send", (peer, other) => peer.send(other.id, "news", ""), "gone"],
+  ["ask", (peer) => peer.ask("price", ""), "ok"],
+  ["ready of a subscription", (peer) => peer.subscribe("weather").ready(), "ok"],
+  ["flush", (peer) => withWork(peer).latest("settings").flush(), "timeout"],
+  ["close", (peer) => withWork(peer).close(), "ok"],
+  ["drain", (peer) => withWork(peer).drain(), "ok"],
 ];
 
 describe.each(["left", "dead"])("when the other replica is %s", (end) => {
-  test.each(calls)("%s settles within a second", async (_name, call, left, dead) => {
+  test.each(calls)("%s settles within a second", async (_name, call, expected) => {
     const world = new ApiWorld({ isSettlingByItself: false });
     const [peer, other] = [world.add(), world.add()];
     for (const one of [peer, other]) {
@@ -39,7 +39,7 @@ describe.each(["left", "dead"])("when the other replica is %s", (end) => {
       (error) => error.code,
     );
     await world.run(1_000);
-    expect(await stateOf(outcome)).toBe(end === "dead" ? dead : left);
+    expect(await stateOf(outcome)).toBe(expected);
   });
 });
 

@@ -75,9 +75,10 @@ export class Flushes {
     for (const flush of this.#open) if (!flush.hadKeeper) this.#end(flush, "alone");
   }
 
-  /** The last other member has ended. One that counts as dead may only be cut off, and then lacks the writes. */
-  lastPeerEnded(hasLeft: boolean): void {
-    for (const flush of this.#open) this.#end(flush, hasLeft || this.unconfirmed.size === 0 ? "alone" : "timeout");
+  /** The last other member has ended, so no confirmation will come. */
+  lastPeerEnded(): void {
+    this.alone();
+    for (const flush of this.#open) this.#end(flush, this.unconfirmed.size === 0 ? "confirmed" : "timeout");
   }
 
   timeout(now: number): void {
