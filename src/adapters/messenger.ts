@@ -1,4 +1,6 @@
 /** How adapters send and receive: messages of up to 64 MiB, in a form that the adapters of 0.2 read and write too. */
+
+import { redactPayload } from "../api/redaction.js";
 import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../index.js";
 
 /**
@@ -98,7 +100,8 @@ export class Messenger {
         const content = contentOf(message, begun);
         call = content && read(content, message, delivery);
       } catch (error) {
-        warn(`message ${message.id} on "${message.topic}" can't be read: ${error}`);
+        const reason = redactPayload(String(error), message.payload);
+        warn(`message ${message.id} on "${message.topic}" can't be read: ${reason}`);
       }
       return call?.();
     };
@@ -159,7 +162,7 @@ function contentOf(message: ReceivedMessage, begun: Map<string, Uint8Array[]>): 
   return undefined;
 }
 
-/** Topics, and the payloads that a parser's error quotes, come from others: they must not control a terminal. */
+/** Topics come from others: they must not control a terminal. */
 function warn(text: string): void {
   const escaped = (character: string): string => `\\x${character.codePointAt(0)!.toString(16).padStart(2, "0")}`;
   process.emitWarning(text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escaped), "HearsayWarning");

@@ -1,5 +1,8 @@
 /** Adapter for `qified`, which `cacheable` uses: caches in several processes stay the same, without Redis. */
+
+import { inspect } from "node:util";
 import type { Message, MessageProvider, TopicHandler } from "qified";
+import { redactPayload } from "../api/redaction.js";
 import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { Messenger } from "./messenger.js";
@@ -73,7 +76,11 @@ export class HearsayMessageProvider implements MessageProvider {
 
   /** Errors of subscribers become warnings and never end the process, as with qified's other providers. */
   #tell(topic: string, message: Omit<Message, "providerId">): Promise<unknown> {
-    const warn = (error: unknown) => process.emitWarning(`a subscriber of qified failed: ${error}`, "HearsayWarning");
+    const warn = (error: unknown) => {
+      // Not `JSON.stringify`, which throws if a subscriber has made the data circular.
+      const data = inspect(message.data, { depth: null, maxArrayLength: null, maxStringLength: null });
+      process.emitWarning(`a subscriber of qified failed: ${redactPayload(String(error), data)}`, "HearsayWarning");
+    };
     const call = async (subscriber: TopicHandler): Promise<void> =>
       subscriber.handler({ ...message, providerId: this.id });
     return Promise.all((this.subscriptions.get(topic) ?? []).map((subscriber) => call(subscriber).catch(warn)));

@@ -243,7 +243,10 @@ class NamespaceAdapter extends ClusterAdapter implements HearsayAdapter, Namespa
       this.#servers.tell({ uid: this.uid, nsp: this.nsp.name, type: "session", session });
     } catch (error) {
       // Socket.IO calls this when a client goes away: nobody could catch it.
-      process.emitWarning(`a client can't recover, since its socket.data is no JSON: ${error}`, "HearsayWarning");
+      process.emitWarning(
+        `a client can't recover, since its socket.data can't be serialized as JSON: ${error}`,
+        "HearsayWarning",
+      );
     }
   }
 

@@ -6,9 +6,11 @@ const searchedMaxBytes = 1_048_576;
 /** Shorter words, such as "is" or "0", would match by chance. */
 const words = /[\p{L}\p{N}]{3,}/gu;
 /** What `JSON.parse` quotes in Node.js and Deno, and in Bun. The excerpt may begin or end inside a word. */
-const parserExcerpt = /(?:Unexpected token |").*(?= is not valid JSON)|(?<=JSON Parse error: ).*/s;
+const parserExcerpt = /(?:Unexpected token |").{0,200}(?= is not valid JSON)|(?<=JSON Parse error: ).*/s;
 /** Field names belong to the schema, and an error is of little use without them. */
 const fieldNames = /"[a-z_]+"\s*:/gi;
+/** These reveal nothing, and without them an error may say the opposite. */
+const keptWords: ReadonlySet<string> = new Set(["not", "cannot", "the", "and", "for", "null", "undefined"]);
 const jsonEscapes = /\\(?:u([\da-f]{4})|[bfnrt])/gi;
 const decoder = new TextDecoder();
 
@@ -31,7 +33,7 @@ export function redactPayload(message: string, payload: Uint8Array | string): st
   const isQuoted = (word: string): boolean => quoted.has(word) || (word.length >= 8 && raw.includes(word));
   return message
     .split(parserExcerpt, 2)
-    .map((part) => part.replace(words, (word) => (isQuoted(word) ? placeholder : word)))
+    .map((part) => part.replace(words, (word) => (isQuoted(word) && !keptWords.has(word) ? placeholder : word)))
     .join(placeholder)
     .replace(/\[payload\](?:.{0,4}\[payload\])+/g, placeholder);
 }

@@ -106,7 +106,7 @@ async function passwordOf(given: RedisOptions["password"], warn: Settings["onWar
   if (Buffer.byteLength(password) > passwordMaxBytes) throw badOption("the Redis password is longer than 16 KiB");
   const remedies = {
     path: "give the password itself, or name its file with password: { file } or --redis-password-file",
-    pem: 'use a random text, such as one from "hearsay secret"',
+    pem: 'use a random string, such as one from "hearsay secret"',
   };
   checkCredential(password, given === undefined ? passwordVariable : "the Redis password", remedies, warn);
   return password;

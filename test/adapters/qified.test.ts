@@ -70,15 +70,15 @@ describe("the provider", () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
     const provider = providerAt(here);
     const { heard, subscriber } = listener();
-    const failing = { handler: () => Promise.reject(new Error("it failed")) };
+    const failing = { handler: () => Promise.reject(new Error("it failed for zoe")) };
     await provider.subscribe("news", failing);
     await provider.subscribe("news", subscriber);
     await there.publish("qified/news", "not-json{");
-    await providerAt(there).publish("news", message);
+    await providerAt(there).publish("news", { ...message, data: { user: "zoe" } });
     await expect.poll(() => heard).toHaveLength(1);
     expect(warned.mock.calls.map(([text]) => String(text))).toEqual([
-      expect.stringContaining("can't be read"),
-      expect.stringContaining("it failed"),
+      expect.stringContaining("can't be read: SyntaxError: [payload] is not valid JSON"),
+      expect.stringContaining("it failed for [payload]"),
     ]);
     warned.mockRestore();
   });
