@@ -10,7 +10,7 @@ import type { NativePeerState } from "../peer-choice.js";
 import { Answer } from "../requests.js";
 import { onAbort } from "../waiting.js";
 import { type CallRequest, type CallSources, errorOf } from "./call.js";
-import { contentOf } from "./control.js";
+import { contentOf, streamEnded } from "./control.js";
 
 /** The window begins with room for so many pieces like the first. It doubles whenever the reader has to wait. */
 const firstWindowPieces = 16;
@@ -137,7 +137,8 @@ export class AnswerStream {
         this.#take(payload, itsNote);
       },
       missing: (reason, message, itsNote) => {
-        this.fail(errorOf(reason, message, topic, this.#peer, itsNote));
+        if (message !== streamEnded) this.fail(errorOf(reason, message, topic, this.#peer, itsNote));
+        else this.fail(errorOf("dead", "it has restarted, or has declared this peer dead", topic, this.#peer));
         this.#sources.providers.unanswered(this.#peer, reason);
       },
     });

@@ -5,6 +5,9 @@ import { json } from "../payload.js";
 /** No responder of the application gets its questions. A peer of release 0.2 answers them with `no-handler`. */
 export const controlTopic = "hearsay/calls";
 
+/** The failure that answers a credit for a stream that the responder no longer has. All releases send this text. */
+export const streamEnded = "its stream has ended";
+
 /** A question on {@link controlTopic}. */
 export type Control =
   /**

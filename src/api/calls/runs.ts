@@ -7,6 +7,7 @@ import { redactPayload } from "../redaction.js";
 import { AbsentCallers } from "./absent-callers.js";
 import { defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
+import { streamEnded } from "./control.js";
 import { PieceWindows } from "./piece-windows.js";
 import type { LiveQuestion, QuestionHandler, Reply, Returned, Worker } from "./question.js";
 import { RecentResults, type SentReply } from "./recent-results.js";
@@ -70,7 +71,6 @@ const errorCharactersMax = 1_000;
 /** A piece counts as this much larger than its payload and headers, so that limits in bytes also limit the count. */
 const pieceOverheadBytes = 1_024;
 const noBytes = new Uint8Array(0);
-const streamEnded = "its stream has ended";
 
 /** The questions and jobs that one peer works on. */
 export class Runs {

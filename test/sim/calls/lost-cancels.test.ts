@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { Providers } from "../../../src/api/calls/providers.js";
 import type { Question } from "../../../src/api/calls/question.js";
 import { Server } from "../../../src/api/calls/server.js";
-import { codeOf, peersOf } from "./scene.js";
+import { codeOf, pause, peersOf } from "./scene.js";
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -91,4 +91,18 @@ test("a stream ends that an interceptor has begun and dropped", async () => {
   await world.run(100);
   expect([...open]).toEqual([]);
   await world.until(Promise.all([caller.drain(), server.drain()]));
+});
+
+test.each(["has restarted", "took it for dead"])("a slow reader gets gone if its responder %s", async (what) => {
+  const { world, call } = await scene();
+  const stream = await call();
+  // Now it has no open credit that could fail.
+  await stream.next();
+  if (what === "has restarted") world.start(1);
+  else await pause(world, 0, 15_000);
+  await world.run(5_000);
+  const readAll = async () => {
+    for await (const piece of stream) expect(piece.text()).toBe("piece");
+  };
+  expect(await world.until(codeOf(readAll()))).toBe("gone");
 });

@@ -277,7 +277,7 @@ describe("streams", () => {
     await world.until(world.sleep(1_000));
     const before = got.length;
     await pause(world, 0, 15_000);
-    expect(await world.until(reading)).toBe("failed");
+    expect(await world.until(reading)).toBe("gone");
     expect(got.length).toBeGreaterThan(before);
     expect(got).toEqual([...got.keys()]);
   });
