@@ -161,7 +161,13 @@ export class SharedMaps implements MapSource, StateWatcher {
       const sent = new Promise<FlushOutcome>((end) => runner.call(({ state }, now) => state.flushes.begin(now, end)));
       Promise.all([sent, saved]).then(([outcome]) => {
         if (outcome !== "timeout") resolve();
-        else reject(new HearsayError("timeout", `no other peer has confirmed the writes within ${flushTimeoutMs} ms`));
+        else
+          reject(
+            new HearsayError(
+              "timeout",
+              `no other peer has confirmed the writes within ${flushTimeoutMs} ms, or the last one has ended`,
+            ),
+          );
       }, reject);
       return [];
     });

@@ -77,7 +77,8 @@ function hasCause(history: History, { plan, caller, called, runs, ...call }: Cal
       return isDisconnected || plan.timeoutMs !== undefined || isOverloaded();
     case "timeout":
       if (isDisconnected || plan.timeoutMs !== undefined) return true;
-      return isQuestion ? isOverloaded() : isAlone && hadEnding(history, called.at, settled.at, endedAbruptly);
+      // Nobody confirms a message or a write that crosses the goodbye of the last other peer.
+      return isQuestion ? isOverloaded() : isAlone && hadEnding(history, called.at, settled.at, () => true);
     case "gone":
       if (isDisconnected) return true;
       // A successful drain fails no request and no job.
