@@ -90,6 +90,19 @@ const cwd = projectWith({
     peer.answer("work", work);
     await Promise.all(Array.from({ length: 30 }, () => peer.request("work")));
     console.log(reads);
+    const calls = [
+      () => peer.ask("nobody"),
+      () => peer.request("work"),
+      () => peer.publish("nobody", "", { allowAlone: true }),
+      () => peer.ready(),
+    ];
+    for (const call of calls) {
+      let hasFired = false;
+      setTimeout(() => (hasFired = true), 5);
+      const before = reads;
+      client.write("x");
+      while (reads === before || !hasFired) await call();
+    }
     process.exit();`,
   "mock-timers.mjs": `
     import { mock } from "node:test";
@@ -130,7 +143,7 @@ describe.each(Object.entries<Runtime>({ "Node.js": [process.execPath], ...others
     expect(stdout).toBe("true 192.0.2.1\nfalse\n");
   });
 
-  test("sockets are read between slow handlers", async () => {
+  test("sockets are read between slow handlers, and during loops of awaited calls", async () => {
     // Each of the 30 handlers writes once, and outlasts a slice.
     expect(Number((await run(...runtime, "turns.mjs")).stdout)).toBeGreaterThan(10);
   });
