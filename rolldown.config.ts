@@ -6,7 +6,7 @@ import { esmExternalRequirePlugin } from "rolldown/plugins";
 import { declarations } from "./build/declarations.js";
 import { embedDashboard } from "./build/embed-dashboard.js";
 import { minifyPackages } from "./build/minify-packages.js";
-import { isPackage, licenses, withoutUnusedParts } from "./build/packages.js";
+import { isPackage, isRequireShim, licenses, packageNameOf, withoutUnusedParts } from "./build/packages.js";
 import packageJson from "./package.json" with { type: "json" };
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
@@ -104,7 +104,8 @@ export default [
           },
           {
             name: "packages",
-            test: /[/\\]node_modules[/\\]/,
+            // With their shims: in a chunk of ours, those would make the two chunks import each other.
+            test: (id) => packageNameOf(id) !== undefined || isRequireShim(id),
             entriesAware: true,
             includeDependenciesRecursively: false,
           },

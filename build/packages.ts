@@ -24,6 +24,11 @@ export function packageNameOf(id: string): string | undefined {
   return packageFolderOf(id)?.replace(/.*\/node_modules\//, "");
 }
 
+/** Whether the bundler has generated a module for a package's `require` of a module of Node.js. */
+export function isRequireShim(id: string): boolean {
+  return id.includes("builtin:esm-external-require-");
+}
+
 /**
  * Leaves out the parts of prom-client that Hearsay does not use. One of them loads `node:cluster` late on purpose,
  * because some application servers forbid it, and the bundle would load it at once.

@@ -5,7 +5,6 @@
 import dns from "node:dns";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
-import { warnOnce } from "./process-warning.js";
 
 type Permission = { readonly name: "net"; readonly host: string } | { readonly name: "read"; readonly path: string };
 type DenoPermissions = Record<"querySync" | "requestSync", (permission: Permission) => { readonly state: string }>;
@@ -38,16 +37,6 @@ export function isVisibleFile(path: string): boolean {
     return (deno === undefined || deno.querySync({ name: "read", path }).state === "granted") && existsSync(path);
   } catch {
     return false;
-  }
-}
-
-/** An environment variable. One that Deno does not let this process read counts as unset, with a warning. */
-export function readVariable(name: string): string | undefined {
-  try {
-    return process.env[name];
-  } catch {
-    warnOnce('HEARSAY_ variables that this process may not read are ignored: run Deno with --allow-env="HEARSAY_*"');
-    return undefined;
   }
 }
 

@@ -7,7 +7,7 @@
 import { HearsayError } from "../api/errors.js";
 import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress, parseWireAddress } from "../core/address.js";
 import { maxPauseLimitMs } from "../core/max-pause.js";
-import { readVariable } from "../net/permissions.js";
+import { readVariable } from "../net/read-variable.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 import { warnOfQuotes } from "../net/security/quotes.js";
 

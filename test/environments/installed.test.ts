@@ -117,11 +117,7 @@ describe("npm install hearsay", () => {
       const chunks = join(folder, "node_modules/hearsay/lib");
       const names = (await readdir(chunks, { recursive: true })).filter((name) => name.endsWith(type));
       const code = (await Promise.all(names.map((name) => readFile(join(chunks, name), "utf8")))).join("");
-      const parts = [
-        "//#region src/runtime/create-peer.ts",
-        "* Starts a peer, and",
-        "function createPeer(options = {}) {\n",
-      ];
+      const parts = ["// src/runtime/create-peer.ts", "* Starts a peer, and", "function createPeer(options = {}) {\n"];
       expect(parts.filter((part) => !code.includes(part))).toEqual([]);
     },
   );

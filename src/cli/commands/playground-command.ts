@@ -2,7 +2,6 @@
 
 import type { AddressInfo } from "node:net";
 import { Command } from "commander";
-import { listen } from "../../net/listen.js";
 import { packageFile } from "../../observe/package-files.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine } from "../exit-codes.js";
@@ -39,6 +38,7 @@ async function runPlayground(options: PlaygroundCommandOptions): Promise<number>
     );
   }
   const server = fileServer(folder);
+  const { listen } = await import("../../net/listen.js");
   await listen(server, { host: loopback, port: options.port });
   const { port } = server.address() as AddressInfo;
   const address = `http://${loopback}:${port}/`;

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../api/errors.js";
 import { checkNames } from "../../api/option-names.js";
 import { warnOfUnknown } from "../../api/unknown-options.js";
-import { readVariable } from "../permissions.js";
+import { readVariable } from "../read-variable.js";
 import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
 import type { Identity } from "./keys.js";
