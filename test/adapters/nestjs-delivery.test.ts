@@ -117,6 +117,21 @@ test("while a server's peer drains, no request fails: another server takes over"
   await Promise.all([drained, ...callers]);
 });
 
+test("a steady flow of events does not keep a drain from ending, and their handlers can read streams", async () => {
+  const rows = new ServerHearsay({ peer: here });
+  rows.addHandler("rows", async () => of(1, 2, 3));
+  rows.listen(() => {});
+  const [reader, results] = [new ClientHearsay({ peer: there }), [] as Promise<unknown>[]];
+  await serve(() => {
+    results.push(sleep(50).then(() => lastValueFrom(reader.send("rows", "").pipe(toArray()))));
+    return results.at(-1);
+  });
+  const timer = setInterval(() => client.emit("event", ""), 10);
+  await expect.poll(() => results.length).toBeGreaterThan(10);
+  await there.drain().finally(() => clearInterval(timer));
+  expect(await Promise.all(results)).toEqual(results.map(() => [1, 2, 3]));
+});
+
 test("a job that a drain waits for can still call a server of its own peer", async () => {
   await serve((text) => text, here);
   let drained: Promise<void> | undefined;
