@@ -45,6 +45,7 @@ function ended(iterator: AsyncIterator<unknown>): () => Promise<unknown> {
 }
 
 const rounds = 120;
+const roundMs = 2;
 
 async function scene() {
   const [peer] = (await linkedPeers(1)) as [Peer];
@@ -52,7 +53,12 @@ async function scene() {
   peer.work("own", () => "");
   const real = performance.now.bind(performance);
   const loop = { rounds: 0, sinceTurn: 0, mostInOneTurn: 0 };
-  const spy = vi.spyOn(performance, "now").mockImplementation(() => real() + loop.rounds);
+  const spy = vi.spyOn(performance, "now").mockImplementation(() => real() + loop.rounds * roundMs);
+  // Without CPU time, the rounds would look like preemption, which extends a slice after a slow turn.
+  const cpu = vi
+    .spyOn(process, "cpuUsage")
+    .mockImplementation(() => ({ user: loop.rounds * roundMs * 1_000, system: 0 }));
+  onTestFinished(() => cpu.mockRestore());
   onTestFinished(() => spy.mockRestore());
   /** @returns whether the loop goes on */
   const round = (): boolean => {
