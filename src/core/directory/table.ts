@@ -271,13 +271,14 @@ export class DirectoryTable implements Members {
 
   #tellPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {
     const wasPresent = before === "alive" || before === "suspect";
+    const isNewProcess = known === undefined || known.epoch !== record.epoch;
+    // The peer has restarted. Its earlier process is gone, even if nobody noticed, and even if the new one has left too.
+    if (isNewProcess && wasPresent) this.#changed(now, "dead", known!);
     if (record.hasLeft) {
-      if (wasPresent) this.#changed(now, "leave", record);
+      if (wasPresent && !isNewProcess) this.#changed(now, "leave", record);
       return;
     }
-    if (known === undefined || known.epoch !== record.epoch) {
-      // The peer has restarted. Its earlier process is gone, even if nobody noticed.
-      if (wasPresent) this.#changed(now, "dead", known!);
+    if (isNewProcess) {
       this.#changed(now, "join", record);
       return;
     }
