@@ -8,4 +8,51 @@ export interface PlantedBug {
 }
 
 /** The bugs, by their names for `--plant`. */
-export const plantedBugs: Readonly<Record<string, PlantedBug>> = {};
+export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
+  freeze: {
+    violates: "host keeps running",
+    edits: [{ file: "src/core/event-router.ts", from: "parts.overlay.fallBackOn(now,", to: "parts.overlay.meet(now," }],
+  },
+  "stalled-queue": {
+    violates: "no idle worker",
+    // Either side prevents it alone, because the other may run 0.4.
+    edits: [
+      {
+        file: "src/api/calls/job-queue.ts",
+        from: 'worker.peer.id, "job", content',
+        to: 'worker.peer.id, "none", content',
+      },
+      { file: "src/api/calls/worker-slots.ts", from: "jobs === undefined || mayBeStale", to: "jobs === undefined" },
+    ],
+  },
+  reordering: {
+    violates: "arrival order",
+    edits: [
+      {
+        file: "src/api/handler-queue.ts",
+        from: "const { sender } = call;",
+        to: "const sender = call.mayPass ? undefined : call.sender;",
+      },
+    ],
+  },
+  "dropped-send": {
+    violates: "acknowledged means delivered",
+    edits: [
+      { file: "src/api/listeners.ts", from: "this.#all) listener.unsubscribe();", to: "this.#all) listener.end();" },
+    ],
+  },
+  "missing-gap": {
+    violates: "no silent loss",
+    edits: [{ file: "src/core/straight/published-topics.ts", from: "pending.set(topic, tally)", to: "void tally" }],
+  },
+  "leaked-stream": {
+    violates: "nothing left over",
+    edits: [
+      {
+        file: "src/api/calls/providers.ts",
+        from: "missing: (reason: Miss) => this.unanswered(peer, reason)",
+        to: "missing() {}",
+      },
+    ],
+  },
+};

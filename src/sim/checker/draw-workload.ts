@@ -1,4 +1,5 @@
 /** Generates calls of all kinds, in bursts and sequences. */
+import { smallNetworkMax } from "../../core/pace.js";
 import type { Dice } from "./dice.js";
 import { type Call, type CallKind, messageKinds, questionKinds, type Script, type Step, writeKinds } from "./plan.js";
 
@@ -35,7 +36,19 @@ export function drawWorkload(dice: Dice, slots: number, faults: readonly Step[],
     const startMs = Math.max(0, atMs - everyMs * dice.between(1, count));
     return dice.repeat(count, count, (index) => ({ atMs: startMs + index * everyMs, slot, do: "calls", stages }));
   };
-  return [...dice.repeat(12, 30, group), ...dice.repeat(2, 6, flow)].flat();
+  // Every process computes so much that its timers run late, while one keeps publishing and calling.
+  const overload = (): Step[] => {
+    const [slot, startMs] = [dice.between(0, slots - 1), dice.pick([3_000, ...edges])];
+    const stages = [
+      [
+        { kind: "publish", computeMs: 150, allowAlone: true },
+        { kind: "request", times: 3 },
+      ],
+    ] as const;
+    return dice.repeat(20, 40, (index) => ({ atMs: startMs + 160 * index, slot, do: "calls", stages }));
+  };
+  const isOverloaded = dice.oneIn(slots > smallNetworkMax ? 2 : 10);
+  return [...dice.repeat(12, 30, group), ...dice.repeat(2, 6, flow), isOverloaded ? overload() : []].flat();
 }
 
 class CallGenerator {
@@ -65,7 +78,7 @@ class CallGenerator {
     const dice = this.#dice;
     switch (kind) {
       case "poll":
-        return { kind, waitMs: dice.pick([20, 20, 1_500]) };
+        return { kind, waitMs: dice.pick([20, 20, 20, 4_000]) };
       case "reload":
         return { kind };
       case "set":

@@ -1,11 +1,17 @@
 /** Checks of the process around a peer: it keeps running, shuts down cleanly, and leaks nothing. */
-import { type HandlerRun, type History, isBefore } from "../history.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
 import { isKind } from "../plan.js";
 import { areCurrent, hadEnding, wasDisconnected } from "./conditions.js";
 import { type Violation, violation } from "./violation.js";
 
 function isHandler({ began }: HandlerRun): boolean {
   return began.reader !== "subscriber" && began.reader !== "changes";
+}
+
+/** `drain` does not wait for `ask`, nor for the generator of a canceled stream, which may never yield again. */
+function isAwaitedByDrain({ plan, settled, caller }: CallRecord, closed: LineOf): boolean {
+  if (plan.kind === "stream") return isBefore(closed, settled ?? caller.ending);
+  return plan.kind !== "ask";
 }
 
 /** What applications and back ends have seen directly: endless loops, uncaught errors and damaged payloads. */
@@ -20,8 +26,9 @@ export function* recordedFailures({ failures, processes }: History): Iterable<Vi
 export function* gracefulShutdown(history: History): Iterable<Violation> {
   for (const { number, ending, closed, runs, calls } of history.processes.filter((one) => areCurrent(one))) {
     if (ending?.how !== "drain" || closed === undefined) continue;
-    // The manual says that `drain` does not wait for `ask`.
-    const running = runs.find((run) => isHandler(run) && run.call.plan.kind !== "ask" && isBefore(closed, run.ended));
+    const running = runs.find(
+      (run) => isHandler(run) && isAwaitedByDrain(run.call, closed) && isBefore(closed, run.ended),
+    );
     const failed = calls.find(
       ({ plan, settled }) => isKind(plan, "request", "job") && (settled?.code ?? "closed") === "closed",
     );
