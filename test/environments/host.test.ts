@@ -94,7 +94,7 @@ const cwd = projectWith({
       () => peer.ask("nobody"),
       () => peer.request("work"),
       () => peer.publish("nobody", "", { allowAlone: true }),
-      () => peer.ready(),
+      () => peer.ready({ atLeast: 1 }),
     ];
     for (const call of calls) {
       let hasFired = false;
