@@ -13,7 +13,7 @@ export type {
 } from "./api/call-options.js";
 export type { HandlerErrorEvent, NoWorkerEvent } from "./api/calls/call-events.js";
 export type { Job, Question, QuestionHandler, Reply, Responder, Worker } from "./api/calls/question.js";
-export type { PeerTopics, TopicsSurvey } from "./api/calls/survey.js";
+export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/calls/survey.js";
 export {
   type ClassicPeerConfig,
   classicPeerDefaults,

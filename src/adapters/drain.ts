@@ -18,3 +18,22 @@ export function holdDrain(peer: Peer): () => void {
     resume?.();
   };
 }
+
+/** Tasks that may never end. A drain waits for them while their number falls, and does not fail because of them. */
+export class DrainBacklog {
+  readonly #peer: Peer;
+  #count = 0;
+  #removeHook: (() => void) | undefined;
+
+  constructor(peer: Peer) {
+    this.#peer = peer;
+  }
+
+  /** Counts a task. @returns the function to call once at its end */
+  add(): () => void {
+    if (this.#count++ === 0) this.#removeHook = this.#peer.onDrain({ backlog: () => this.#count });
+    return () => {
+      if (--this.#count === 0) this.#removeHook?.();
+    };
+  }
+}

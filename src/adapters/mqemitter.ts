@@ -4,6 +4,7 @@ import localEmitter from "mqemitter";
 import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
+import { DrainBacklog } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 type LocalOptions = NonNullable<Parameters<typeof localEmitter>[0]>;
@@ -44,7 +45,7 @@ const levelsMax = 100;
 export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOptions): MQEmitter {
   warnOfUnknown("mqemitter", options, optionNames);
   const emitter = localEmitter(options) as MQEmitter;
-  const { emit, close } = emitter;
+  const { on, emit, close } = emitter;
   const id = randomUUID();
   const separator = options.separator ?? "/";
   let isClosed = false;
@@ -59,16 +60,24 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
     emit.call(emitter, message, async () => done((await failure) ?? undefined));
   };
 
-  /** Resolves when the listeners are done. They also get what had arrived before `close`, which `emit` would refuse. */
-  const deliver = (message: localEmitter.Message): Promise<unknown> =>
-    new Promise((resolve) => {
-      Object.assign(emitter, { closed: false });
-      try {
-        emit.call(emitter, message, resolve);
-      } finally {
-        Object.assign(emitter, { closed: isClosed });
-      }
-    });
+  // Without `concurrency`, `mqemitter` also works with listeners that never call back.
+  const backlog = new DrainBacklog(peer);
+  let usesCallbacks = false;
+  emitter.on = (pattern, listener, done) => {
+    on.call(emitter, pattern, listener, done);
+    usesCallbacks ||= listener.length > 1;
+    return emitter;
+  };
+
+  /** Listeners also get what had arrived before `close`, which `emit` would refuse. */
+  const deliver = (message: localEmitter.Message): void => {
+    Object.assign(emitter, { closed: false });
+    try {
+      emit.call(emitter, message, usesCallbacks ? backlog.add() : undefined);
+    } finally {
+      Object.assign(emitter, { closed: isClosed });
+    }
+  };
   messenger.listen(topic, (content) => {
     const { from, message } = read(content);
     if (message.topic.split(separator).length > levelsMax) throw new TypeError("its topic has too many levels");

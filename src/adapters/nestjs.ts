@@ -16,7 +16,7 @@ import {
 import type { Observable } from "rxjs";
 import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, PeerEventMap, Present, ReceivedMessage } from "../index.js";
-import { holdDrain } from "./drain.js";
+import { DrainBacklog, holdDrain } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 /** Binds a handler to this transport only: `@MessagePattern("sum", hearsayTransport)`. */
@@ -234,6 +234,7 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
   readonly #messenger: Messenger;
   /** Calls of `emit` whose events are not sent yet. */
   readonly #emitting = new Set<Promise<void>>();
+  readonly #calls: DrainBacklog;
   #isConnected = false;
 
   constructor(options: HearsayOptions) {
@@ -242,6 +243,7 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
     const { peer } = options;
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
+    this.#calls = new DrainBacklog(peer);
   }
 
   /** Resolves when this peer knows the servers. */
@@ -307,7 +309,7 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
     const stop = new AbortController();
     void this.#ask(request, stop.signal)
       .then(end, (error: unknown) => end({ err: error }))
-      .finally(holdDrain(this.#peer));
+      .finally(this.#calls.add());
     return () => {
       this.routingMap.delete(request.id);
       stop.abort();

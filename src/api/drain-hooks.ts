@@ -17,6 +17,7 @@ export class DrainHooks {
   readonly #schedule: Schedule;
   readonly #waiting = new Set<Entry>();
   readonly #running = new Set<Entry>();
+  readonly #counting = new Set<{ readonly count: () => number }>();
   /** Undefined until the drain begins. */
   #signal: AbortSignal | undefined;
 
@@ -27,6 +28,27 @@ export class DrainHooks {
   /** Number of hooks that have not finished. */
   get unfinished(): number {
     return this.#waiting.size + this.#running.size;
+  }
+
+  /** The sum of all backlogs. One that throws is dropped, and fails the drain as a hook does. */
+  get backlog(): number {
+    let sum = 0;
+    for (const entry of this.#counting) {
+      try {
+        sum += entry.count();
+      } catch (error) {
+        this.errors.push(error);
+        this.#counting.delete(entry);
+      }
+    }
+    return sum;
+  }
+
+  /** @returns a function that removes the backlog */
+  addBacklog(count: () => number): () => void {
+    const entry = { count };
+    this.#counting.add(entry);
+    return () => void this.#counting.delete(entry);
   }
 
   /** Makes a function that says whether the hooks that are unfinished now have finished. */

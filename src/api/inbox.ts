@@ -133,6 +133,12 @@ export class PeerInbox {
     this.schedule.runner.call(({ topics }, now) => topics.announce(now)),
   );
 
+  /** The sum of `LiveSubscription.directBacklog`. */
+  get directBacklog(): number {
+    const readers = [...this.#inOrder.all, ...this.#inAnyOrder.all];
+    return readers.reduce((sum, reader) => sum + (reader instanceof LiveSubscription ? reader.directBacklog : 0), 0);
+  }
+
   /** What this peer does with each topic. */
   topics(): TopicState[] {
     const { answers, works } = this.server.list();

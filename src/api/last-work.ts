@@ -13,6 +13,9 @@ const patienceMs = 500;
  */
 const watchersMaxMs = 5_000;
 
+/** Longest wait for the next task of a backlog that may never end. */
+const stallMaxMs = 3_000;
+
 /** One call of `close` or `drain`. Its waits share the caller's time limit. */
 export class LastWork {
   readonly #runner: PeerRunner;
@@ -47,7 +50,9 @@ export class LastWork {
     this.#admitMessages((topic) => listeners.admits(topic));
     const areCalled = schedule.queue.watermark();
     await this.#settle(() => areCalled() && calls() + listeners.pending === 0, Number.POSITIVE_INFINITY);
+    await this.#finishBacklog(() => drainHooks.backlog);
     this.#admitMessages(() => false);
+    await this.#finishBacklog(() => this.#inbox.directBacklog);
     await this.#settle(() => calls() + listeners.running === 0, Number.POSITIVE_INFINITY);
     let unfinished = schedule.isEnded ? 0 : calls() + listeners.running + Number(isCutOff);
     await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
@@ -87,6 +92,17 @@ export class LastWork {
   /** From now on, the core confirms only such direct messages. The senders of others get `gone`. */
   #admitMessages(admits: (topic: string) => boolean): void {
     if (!this.#inbox.schedule.isEnded) this.#runner.call((core) => core.admitMessages(admits));
+  }
+
+  /**
+   * Waits while the count falls. A stall is no error, and leaves time for the later steps: a `subscribe` loop may be
+   * awaiting this drain, and a library's stream may be endless.
+   */
+  async #finishBacklog(count: () => number): Promise<void> {
+    for (let before = Number.POSITIVE_INFINITY; count() > 0 && count() < before; ) {
+      before = count();
+      await this.#settle(() => count() < before, stallMaxMs, Math.min(stallMaxMs, Math.floor(this.#leftMs! / 2)));
+    }
   }
 
   /** Waits for what others have sent before they knew of the drain, while it moves. @returns whether time ran out */

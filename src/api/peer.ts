@@ -32,7 +32,7 @@ import {
 import { AnswerStream } from "./calls/answer-stream.js";
 import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
 import type { QuestionHandler, Worker } from "./calls/question.js";
-import { findPeers, mayAnswer, type TopicsSurvey, topicsOf } from "./calls/survey.js";
+import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./calls/survey.js";
 import type { DrainHook } from "./drain-hooks.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
@@ -390,6 +390,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *
    * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
    */
+  topics<Result extends TopicsResult>(options?: TopicsOptions): Promise<NoInfer<Result>>;
+  // For test doubles and mocks of release 0.4, which may leave `missing` undefined. See `owner`.
+  topics(options?: TopicsOptions): Promise<TopicsSurvey>;
   topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
     return this.#paced(async () => {
       checkNames(options, optionsOf.topics);
@@ -783,11 +786,16 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * added during a drain is called too. If it throws, `drain` finishes and then rejects with that error.
    * {@link close} calls no hooks.
    *
+   * For tasks that may never end, pass `{ backlog }`, which counts them. `drain` waits while that number falls, for up
+   * to 3 s per task, and does not fail because of the rest.
+   *
    * @returns a function that removes the hook, unless it has been called
    * @throws HearsayError `bad-option`
    */
-  onDrain(hook: DrainHook): () => void {
-    return this.#inbox.drainHooks.add(hook);
+  onDrain(hook: DrainHook | { backlog(): number }): () => void {
+    const { drainHooks } = this.#inbox;
+    const isBacklog = typeof hook === "object" && typeof hook?.backlog === "function";
+    return isBacklog ? drainHooks.addBacklog(() => hook.backlog()) : drainHooks.add(hook as DrainHook);
   }
 
   /** True from the call of {@link drain} or {@link close} on. */

@@ -135,6 +135,10 @@ export class LiveSubscription implements Subscription, TopicReader {
   readonly #gate: ReaderGate;
   /** The newest messages of the buffer, whose turn has not come. */
   #gated = 0;
+  /** The number of messages that were buffered after the last direct one. */
+  #sinceDirect = Number.POSITIVE_INFINITY;
+  /** Whether a loop reads it. Only then does a call of `next` mark the end of the previous message. */
+  #isIterated = false;
   #stopListening: (() => void) | undefined;
   #untoldLosses = 0;
   /** No more messages will come. Those in the buffer can still be read. */
@@ -174,6 +178,12 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#buffer.lost;
   }
 
+  /** The messages that a loop has yet to finish, up to the last direct one, whose sender has an acknowledgement. */
+  get directBacklog(): number {
+    const inBody = this.#readers.length === 0 ? 1 : 0;
+    return this.#isIterated ? Math.max(0, this.#buffer.size + inBody - this.#sinceDirect) : 0;
+  }
+
   /** Takes a message that came to the network at `arrivedAt`. */
   take(message: ReceivedMessage, arrivedAt: number): void {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
@@ -183,6 +193,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     const lost = buffer.add(message);
     if (lost === 0 || this.request.overflow === "drop-oldest") {
       this.#gated++;
+      this.#sinceDirect = message.isDirect ? 0 : this.#sinceDirect + 1;
       this.#gate.add(message.origin, message.payload.length);
     }
     if (lost === 0) return;
@@ -235,6 +246,7 @@ export class LiveSubscription implements Subscription, TopicReader {
   }
 
   [Symbol.asyncIterator](): this {
+    this.#isIterated = true;
     return this;
   }
 

@@ -196,3 +196,18 @@ describe("two Aedes brokers", () => {
     expect((await gone)[0].id).toBe("roamer");
   });
 });
+
+test.each<[string, Parameters<MQEmitter["on"]>[1], number]>([
+  ["takes no callback", (_message) => {}, 1_000],
+  ["never calls back", (_message, _done) => {}, 4_000],
+])("a drain resolves although a listener %s", async (_how, listener, limitMs) => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
+  const [sender, receiver] = network.peers as [Peer, Peer];
+  const emitter = mqemitter({ peer: receiver }).on("t", listener);
+  mqemitter({ peer: sender }).emit({ topic: "t" });
+  await network.advance(500);
+  expect(emitter.current).toBe(1);
+  const start = network.now;
+  await network.until(receiver.drain());
+  expect(network.now - start).toBeLessThan(limitMs);
+});

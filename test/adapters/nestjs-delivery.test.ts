@@ -1,6 +1,6 @@
 /** A call brings all its values or fails, and a shutdown loses nothing. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { concatMap, from, lastValueFrom, of, tap, toArray } from "rxjs";
+import { concatMap, from, lastValueFrom, NEVER, of, startWith, tap, toArray } from "rxjs";
 import { beforeEach, expect, test } from "vitest";
 import { ClientHearsay, ServerHearsay } from "../../src/adapters/nestjs.js";
 import type { Peer } from "../../src/index.js";
@@ -142,4 +142,14 @@ test("a job that a drain waits for can still call a server of its own peer", asy
   });
   expect((await there.dispatch("job", "", { attempts: 1 })).text()).toBe("done");
   await drained;
+});
+
+test("an endless stream does not fail the drain of its client's peer", async () => {
+  await serve(() => NEVER.pipe(startWith("first")));
+  let drained: Promise<void> | undefined;
+  const values = call("", () => {
+    drained = here.drain({ timeoutMs: 1_000 });
+  });
+  await expect(values).rejects.toThrow("closed");
+  await expect(drained).resolves.toBeUndefined();
 });

@@ -20,9 +20,15 @@ export interface PeerTopics {
 }
 
 /** The result of `Peer.topics`: one element for each peer that has answered. */
-export type TopicsSurvey = PeerTopics[] &
+export type TopicsSurvey = PeerTopics[] & {
+  /** The peers that have not. A test double may leave it undefined. */
+  readonly missing?: readonly MissingAnswer[];
+};
+
+/** A {@link TopicsSurvey} as a peer returns it. */
+export type TopicsResult = PeerTopics[] &
   Added<{
-    /** The peers that have not. It is always set, and not enumerable. */
+    /** The peers that have not answered. It is always set, and not enumerable. */
     readonly missing?: readonly MissingAnswer[];
   }>;
 

@@ -108,3 +108,48 @@ test("a handler may await close, which first makes the queued calls", async () =
   await world.run(100);
   expect(seen).toEqual(["a", "b", "stop"]);
 });
+
+test("a drain waits until a slow loop has finished the confirmed messages, but not for later published ones", async () => {
+  const { world, peers } = await pair();
+  const [sender, receiver] = peers;
+  const finished: string[] = [];
+  const read = async (): Promise<void> => {
+    for await (const message of receiver.subscribe("t")) {
+      await world.sleep(2_000);
+      finished.push(message.text());
+    }
+  };
+  const reading = read();
+  for (const text of "abcd") await world.until(sender.send(receiver.id, "t", text));
+  await world.until(sender.publish("t", "e"));
+  await world.until(receiver.drain());
+  expect(finished.join("")).toBe("abcd");
+  await world.until(reading);
+  expect(finished.join("")).toBe("abcde");
+});
+
+test.each([500, Number.POSITIVE_INFINITY])("a loop may await a drain with timeoutMs %d", async (timeoutMs) => {
+  const { world, peers } = await pair();
+  const [sender, receiver] = peers;
+  const outcomes: string[] = [];
+  const read = async (): Promise<void> => {
+    for await (const _ of receiver.subscribe("stop")) outcomes.push(await codeOf(receiver.drain({ timeoutMs })));
+  };
+  await world.until(Promise.all([read(), sender.send(receiver.id, "stop", "")]));
+  expect(outcomes).toEqual(["resolved"]);
+});
+
+test("a drain waits while a backlog falls, and closes the peer although a counter throws", async () => {
+  const { world, peers } = await pair();
+  const error = new Error("no count");
+  let left = 4;
+  for (const delayMs of [2_000, 4_000, 6_000]) void world.sleep(delayMs).then(() => left--);
+  peers[0].onDrain({ backlog: () => left });
+  peers[0].onDrain({
+    backlog() {
+      throw error;
+    },
+  });
+  expect(await world.until(peers[0].drain().catch((thrown) => thrown))).toBe(error);
+  expect([left, peers[0].peers()]).toEqual([1, []]);
+});

@@ -66,7 +66,9 @@ export class FakePeer implements Pick<Peer, "counters" | "topics" | "mayAnswer">
     return [];
   }
 }
-export const surveys: TopicsSurvey[] = [[], topics];
+export const surveys: TopicsSurvey[] = [[], topics, Object.assign(topics, { missing: undefined })];
+export const surveying: Pick<Peer, "topics"> = { topics: async () => Object.assign(topics, { missing: undefined }) };
+export const mockedSurveys: Awaited<ReturnType<Peer["topics"]>>[] = surveys;
 const signal = AbortSignal.abort();
 export const job: Job = Object.assign(message, { signal, drainSignal: signal, attempt: 1 });
 export const events: [HandlerErrorEvent, NoWorkerEvent] = [
