@@ -29,8 +29,7 @@ export interface Programs {
 export async function runInProcesses(plan: Plan, programs: Programs): Promise<CheckReport> {
   const onLoopback = (step: Step): Step[] => {
     if (!("forMs" in step)) return [step];
-    const { atMs, slot, forMs } = step;
-    return ["freeze", "suspend", "partition"].includes(step.do) ? [{ atMs, slot, do: "freeze", forMs }] : [];
+    return ["freeze", "suspend", "partition"].includes(step.do) ? [{ ...step, do: "freeze" }] : [];
   };
   const slots = plan.slots.map((slot) => ({ ...slot, isBehindNat: false }));
   const ports = await freePorts(slots.length + plan.seeds);

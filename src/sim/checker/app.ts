@@ -64,7 +64,7 @@ export class App {
     // The script's errors are expected, and are in the history already.
     const listening = this.#peer.listen("message/*", handle, { onError() {} });
     listening.ready().then(
-      () => this.#host.record({ event: "ready", members: this.#members() }),
+      () => this.#host.record({ event: "ready" }),
       (error) => this.#client.isStopped || this.#host.record({ event: "failure", text: `ready() failed: ${error}` }),
     );
   }

@@ -33,8 +33,7 @@ export class Client {
   async call(plan: Call, to?: Pick<PeerState, "id" | "epoch">): Promise<void> {
     const once = async (): Promise<void> => {
       const call = `${this.#host.number}.${++this.#count}`;
-      const known = plan.kind === "live" ? this.#peer.peers().map(nameOf) : undefined;
-      this.#host.record({ event: "called", call, plan, to: to && nameOf(to), known });
+      this.#host.record({ event: "called", call, plan, to: to && nameOf(to) });
       try {
         this.#host.record({ event: "settled", call, code: "resolved", ...(await this.#invoke(call, plan, to?.id)) });
       } catch (error) {

@@ -34,7 +34,8 @@ const repeatedOutage: Pattern = (dice, slots) => {
   const how = dice.pick(["freeze", "suspend", "suspend", "partition"]);
   const longestMs = dice.pick([3_000, 20_000, 20_000, 45_000]);
   // Paths often come back one after the other.
-  const lagging = dice.oneIn(2) ? others.filter(() => dice.oneIn(2)) : [];
+  const lagging = dice.oneIn(4) ? [] : others.filter(() => dice.oneIn(2));
+  const hasRestarts = dice.oneIn(2);
   let endMs = 0;
   const round = (): Step[] => {
     const [atMs, forMs] = [endMs, dice.between(longestMs / 4, longestMs)];
@@ -45,11 +46,22 @@ const repeatedOutage: Pattern = (dice, slots) => {
     ];
     if (lagging.length > 0) steps.push({ atMs: atMs + forMs, slot, do: "cut", others: lagging, forMs: upMs });
     // A process that starts meanwhile has never seen the absent one.
-    if (dice.oneIn(3))
-      steps.push({ atMs: atMs + dice.between(0, forMs), slot: dice.pick(slots), do: "crash", downMs: 300 });
+    if (hasRestarts)
+      steps.push({ atMs: atMs + dice.between(0, forMs), slot: dice.pick(others) ?? slot, do: "crash", downMs: 300 });
     return steps;
   };
   return dice.repeat(1, 4, round).flat();
+};
+
+const flapping: Pattern = (dice, slots) => {
+  const [how, forMs] = [dice.pick(["freeze", "suspend", "suspend"]), dice.between(4_000, 20_000)];
+  const [slot, relapses] = [dice.pick(slots), dice.between(1, 2)];
+  // These learn of each recovery by gossip, while their own path is still down.
+  const others = slots.filter((other) => other !== slot && dice.oneIn(2));
+  return [
+    { atMs: 0, slot, do: how, forMs, relapses },
+    { atMs: forMs, slot, do: "cut", others, forMs: relapses * forMs },
+  ];
 };
 
 const split: Pattern = (dice, slots) => {
@@ -83,6 +95,8 @@ const patterns: readonly Pattern[] = [
   scaleDown,
   repeatedOutage,
   repeatedOutage,
+  flapping,
+  flapping,
   split,
   slowLinks,
   flakyLinks,

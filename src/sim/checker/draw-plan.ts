@@ -16,11 +16,12 @@ export function drawPlan(randomSeed: number, without: readonly string[] = []): P
   const count = dice.oneIn(40) ? dice.between(14, 20) : dice.pick([1, 2, 2, 2, 2, 3, 3, 3, 4, 4, 5, 7]);
   const seeds = dice.oneIn(2) ? 0 : dice.pick([1, 1, 3]);
   const contacts = seeds > 0 ? 0 : Math.min(count, dice.pick([1, 3]));
+  const [service, hasOneWorker] = [dice.between(0, count - 1), dice.oneIn(3)];
   const hasNat = dice.oneIn(5);
   const slots = Array.from(
     { length: count },
     (_none, slot): Slot => ({
-      concurrency: slot < count - 1 && dice.oneIn(3) ? 0 : dice.pick([1, 1, 2, 4]),
+      concurrency: slot !== service && (hasOneWorker || dice.oneIn(4)) ? 0 : dice.pick([1, 1, 2, 4]),
       startMs: dice.between(0, dice.oneIn(8) ? 20_000 : 500),
       ...(dice.oneIn(3) && { changesAddress: true }),
       ...(dice.oneIn(4) && { keepsIdentity: true }),
@@ -29,8 +30,16 @@ export function drawPlan(randomSeed: number, without: readonly string[] = []): P
   );
   const latencyMaxMs = dice.pick([1, 1, 2, 2, 5, 10, 40, 150]);
   const faults = drawFaults(dice, count);
-  const workload = drawWorkload(dice, count, faults, !without.includes("crash"));
+  const deployment = {
+    randomSeed,
+    latencyMaxMs,
+    ...(dice.oneIn(2) && { bytesPerS: 12_500_000 }),
+    seeds,
+    contacts,
+    slots,
+  };
+  const workload = drawWorkload(dice, { ...deployment, steps: faults }, !without.includes("crash"));
   const isWanted = (step: Step): boolean => !without.includes(["drain", "close"].includes(step.do) ? "leave" : step.do);
   const steps = [...workload, ...faults.filter(isWanted)].sort((one, other) => one.atMs - other.atMs);
-  return { randomSeed, latencyMaxMs, seeds, contacts, slots, steps };
+  return { ...deployment, steps };
 }

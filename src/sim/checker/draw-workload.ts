@@ -1,12 +1,22 @@
 /** Generates calls of all kinds, in bursts and sequences. */
 import { smallNetworkMax } from "../../core/pace.js";
 import type { Dice } from "./dice.js";
-import { type Call, type CallKind, messageKinds, questionKinds, type Script, type Step, writeKinds } from "./plan.js";
+import {
+  type Call,
+  type CallKind,
+  messageKinds,
+  type Plan,
+  questionKinds,
+  type Script,
+  type Step,
+  writeKinds,
+} from "./plan.js";
 
 const payloadMaxBytes = 1_048_576;
 
-/** Half of the steps are placed close to a fault, where races happen. */
-export function drawWorkload(dice: Dice, slots: number, faults: readonly Step[], mayCrash: boolean): Step[] {
+/** Draws the calls for a plan that has only faults. Half of them are placed close to a fault, where races happen. */
+export function drawWorkload(dice: Dice, plan: Plan, mayCrash: boolean): Step[] {
+  const [slots, faults] = [plan.slots.length, plan.steps];
   const calls = new CallGenerator(dice, slots, mayCrash);
   const edges = faults.flatMap((fault) => [fault.atMs, fault.atMs + ("forMs" in fault ? fault.forMs : 0)]);
   const endMs = Math.max(10_000, ...edges) + 3_000;
@@ -15,10 +25,10 @@ export function drawWorkload(dice: Dice, slots: number, faults: readonly Step[],
     const isAtFault = edges.length > 0 && dice.oneIn(2);
     const startMs = isAtFault ? dice.pick(edges) + dice.between(-spreadMs, spreadMs) : dice.between(0, endMs);
     const slot = dice.between(0, slots - 1);
-    const stages = dice.repeat(1, 2, () => dice.repeat(1, 2, () => calls.next()));
+    const stages = dice.oneIn(2) ? [[calls.next()]] : dice.repeat(1, 2, () => dice.repeat(1, 2, () => calls.next()));
     // The same calls again, while the first ones are still in transit.
-    const everyMs = dice.between(1, dice.pick([20, 300]));
-    return dice.repeat(1, dice.pick([1, 1, 4]), (index) => ({
+    const everyMs = dice.between(1, dice.pick([8 * plan.latencyMaxMs, 8 * plan.latencyMaxMs, 100]));
+    return dice.repeat(dice.between(1, 2), dice.pick([2, 2, 4]), (index) => ({
       atMs: startMs + index * everyMs,
       slot,
       do: "calls",
@@ -29,8 +39,12 @@ export function drawWorkload(dice: Dice, slots: number, faults: readonly Step[],
   const flow = (): Step[] => {
     const { atMs, slot: affected } = faults.length > 0 ? dice.pick(faults) : { atMs: dice.between(0, endMs), slot: 0 };
     const slot = dice.between(0, slots - 1);
-    const call = calls.next(dice.pick(["send", "send", "live", "publish", "request", "stream", "job", "reload"]));
-    const isHeavy = (call.bytes ?? 0) + (call.resultBytes ?? 0) > 100_000 || (call.waitMs ?? 0) > 2_000 || call.crashes;
+    const call = calls.next();
+    const isHeavy =
+      call.kind === "poll" ||
+      (call.bytes ?? 0) + (call.resultBytes ?? 0) > 100_000 ||
+      (call.waitMs ?? 0) > 2_000 ||
+      call.crashes;
     const [count, everyMs] = [isHeavy ? 3 : dice.between(8, 30), dice.pick([2, 20, 100, 500])];
     const stages = [[{ ...call, times: 1, ...("to" in call && slot !== affected && { to: affected }) }]];
     const startMs = Math.max(0, atMs - everyMs * dice.between(1, count));
@@ -48,10 +62,15 @@ export function drawWorkload(dice: Dice, slots: number, faults: readonly Step[],
     return dice.repeat(20, 40, (index) => ({ atMs: startMs + 160 * index, slot, do: "calls", stages }));
   };
   const isOverloaded = dice.oneIn(slots > smallNetworkMax ? 2 : 10);
-  return [...dice.repeat(12, 30, group), ...dice.repeat(2, 6, flow), isOverloaded ? overload() : []].flat();
+  return [
+    ...dice.repeat(calls.isFocused ? 2 : 12, 30, group),
+    ...dice.repeat(2, 6, flow),
+    isOverloaded ? overload() : [],
+  ].flat();
 }
 
 class CallGenerator {
+  readonly isFocused: boolean;
   readonly #dice: Dice;
   readonly #slots: number;
   readonly #kinds: readonly CallKind[];
@@ -60,11 +79,13 @@ class CallGenerator {
   constructor(dice: Dice, slots: number, mayCrash: boolean) {
     this.#dice = dice;
     this.#slots = slots;
-    // Each run stresses a few kinds.
-    const weighted = [...messageKinds, ...questionKinds].flatMap((kind) =>
-      dice.repeat(1, dice.pick([2, 2, 12]), () => kind),
-    );
-    this.#kinds = [...weighted, ...writeKinds, "poll", "reload"];
+    const main = [...messageKinds, ...questionKinds];
+    const weighted = main.flatMap((kind) => dice.repeat(1, dice.pick([2, 2, 12]), () => kind));
+    // Other traffic often repairs what a bug has broken, so some runs have only one or two kinds.
+    this.isFocused = dice.oneIn(2);
+    this.#kinds = this.isFocused
+      ? dice.repeat(1, 2, () => dice.pick([...main, "live", "stream", "job", "track"]))
+      : [...weighted, ...writeKinds, "poll", "reload"];
     this.#has = {
       large: dice.oneIn(2),
       compute: !dice.oneIn(4),
@@ -74,8 +95,9 @@ class CallGenerator {
     };
   }
 
-  next(kind: CallKind = this.#dice.pick(this.#kinds)): Call {
+  next(): Call {
     const dice = this.#dice;
+    const kind = dice.pick(this.#kinds);
     switch (kind) {
       case "poll":
         return { kind, waitMs: dice.pick([20, 20, 20, 4_000]) };
@@ -126,7 +148,11 @@ class CallGenerator {
     };
     if (kind === "stream") {
       const length = dice.between(1, isSmall ? 30 : 3);
-      return { ...call, readMs: dice.pick([0, 20, 500]), ...(dice.oneIn(2) ? { pieces: length } : { reads: length }) };
+      return {
+        ...call,
+        readMs: dice.pick([0, 20, 500, 1_500]),
+        ...(dice.oneIn(2) ? { pieces: length } : { reads: length }),
+      };
     }
     const isLong = kind === "job" && dice.oneIn(12);
     const crashes = kind !== "ask" && this.#has.crash && dice.oneIn(12);
@@ -153,7 +179,8 @@ class CallGenerator {
 
   #bytes(): number {
     const dice = this.#dice;
-    if (this.#has.large && dice.oneIn(4)) return dice.pick([16_384, 16_385, 70_000, 300_000, payloadMaxBytes]);
+    if (this.#has.large && dice.oneIn(this.isFocused ? 2 : 4))
+      return dice.pick([16_385, 70_000, 300_000, payloadMaxBytes]);
     return dice.pick([0, 1, 1, 1_000]);
   }
 

@@ -36,13 +36,12 @@ export type Entry =
   | { readonly event: "spawned"; readonly slot: number; readonly release: string | undefined }
   | { readonly event: "started"; readonly name: ProcessName; readonly address: string }
   /** Its subscriptions are `ready()`. */
-  | { readonly event: "ready"; readonly members: readonly ProcessName[] }
+  | { readonly event: "ready" }
   | {
       readonly event: "called";
       readonly call: string;
       readonly plan: Call;
       readonly to?: ProcessName | undefined;
-      readonly known?: readonly ProcessName[] | undefined;
     }
   /** `code` is `resolved`, or the code of the error. */
   | ({ readonly event: "settled"; readonly call: string; readonly code: string; readonly text?: string } & Result)

@@ -60,7 +60,12 @@ export type Ending = "crash" | "drain" | "close";
  * A temporary fault of a slot's machine. `freeze` stops the process, and `suspend` its kernel too. `partition` separates
  * it from the `others`, and `cut` only drops what they send to it. `reset` breaks its connections.
  */
-export type Outage = { readonly slot: number; readonly forMs: number } & (
+export type Outage = {
+  readonly slot: number;
+  readonly forMs: number;
+  /** How often it strikes again just as a peer has had the event `alive`, in the middle of the recovery. */
+  readonly relapses?: number;
+} & (
   | { readonly do: "freeze" | "suspend" | "reset" }
   | { readonly do: "partition" | "cut"; readonly others: readonly number[] }
   | { readonly do: "bandwidth"; readonly bytesPerS: number }
@@ -90,6 +95,8 @@ export interface Slot {
 export interface Plan {
   readonly randomSeed: number;
   readonly latencyMaxMs: number;
+  /** The bandwidth of each uplink outside of outages. Default: unlimited. */
+  readonly bytesPerS?: number;
   readonly seeds: number;
   /** Processes join through the addresses of this many first slots. */
   readonly contacts: number;

@@ -18,6 +18,8 @@ export class Supervisor {
   readonly #starts: Map<number, number>;
   /** When the outages that are in effect end. */
   readonly #outages = new Map<Outage, number>();
+  /** Outages that wait for their relapse, and when they ended. */
+  readonly #remissions = new Map<Outage, number>();
 
   constructor(cluster: Cluster) {
     const { steps, slots } = cluster.history.plan;
@@ -33,7 +35,8 @@ export class Supervisor {
 
   /** Runs until all steps are done, and all outages are over. */
   async play(): Promise<void> {
-    while (this.#steps.length + this.#outages.size > 0 && !this.#hasFailed) await this.advance(pollMs);
+    while (this.#steps.length + this.#outages.size + this.#remissions.size > 0 && !this.#hasFailed)
+      await this.advance(pollMs);
   }
 
   async advance(forMs: number): Promise<void> {
@@ -41,7 +44,9 @@ export class Supervisor {
     const endMs = cluster.now + forMs;
     for (this.#doDue(); cluster.now < endMs && !this.#hasFailed; this.#doDue()) {
       const dueMs = Math.min(endMs, this.#steps[0]?.atMs ?? endMs, ...this.#outages.values());
-      await cluster.advance(Math.max(1, Math.min(pollMs, dueMs - cluster.now)));
+      // A relapse must come before the first frames of the recovery have arrived.
+      const stepMs = this.#remissions.size > 0 ? 1 : Math.min(pollMs, dueMs - cluster.now);
+      await cluster.advance(Math.max(1, stepMs));
     }
   }
 
@@ -58,7 +63,7 @@ export class Supervisor {
   #doDue(): void {
     const { now, history } = this.#cluster;
     while (this.#steps.length > 0 && this.#steps[0]!.atMs <= now) this.#do(this.#steps.shift()!);
-    for (const [outage, endMs] of this.#outages) if (endMs <= now && this.#outages.delete(outage)) this.#applyOutages();
+    this.#updateOutages();
     for (const [slot, { ending }] of this.#current)
       if (ending && !this.#starts.has(slot)) this.#starts.set(slot, now + restartMs);
     for (const [slot, atMs] of this.#starts) {
@@ -69,6 +74,25 @@ export class Supervisor {
       this.#cluster.spawn(slot);
       this.#current.set(slot, history.processes.at(-1)!);
       this.#applyOutages();
+    }
+  }
+
+  #updateOutages(): void {
+    const { now, history } = this.#cluster;
+    for (const [outage, endMs] of this.#outages) {
+      if (endMs > now) continue;
+      this.#outages.delete(outage);
+      this.#applyOutages();
+      if (outage.relapses) this.#remissions.set(outage, now);
+    }
+    for (const [outage, sinceMs] of this.#remissions) {
+      const isBack = history.survivors.some(({ memberEvents }) =>
+        memberEvents.some(({ event, at }) => event === "alive" && at >= sinceMs),
+      );
+      // After a short outage nobody was suspected, so that event never comes.
+      if (!isBack && now < sinceMs + outage.forMs) continue;
+      this.#remissions.delete(outage);
+      this.#do({ ...outage, atMs: now, relapses: outage.relapses! - 1 });
     }
   }
 

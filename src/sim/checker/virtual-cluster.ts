@@ -58,6 +58,7 @@ class VirtualCluster implements Cluster {
     const { randomSeed, latencyMaxMs } = plan;
     this.history = new History(plan);
     this.network = new VirtualNetwork<AnyMessage>({ randomSeed, latencyMs: [1, latencyMaxMs], measure: messageBytes });
+    this.network.setBandwidth({ peerBytesPerS: plan.bytesPerS });
     this.#startedAt = this.network.now;
     this.#ids = seededRandom(randomSeed);
     this.#identities = plan.slots.map(() => peerIdOf(this.#ids));

@@ -115,10 +115,9 @@ function owesRetained(call: CallRecord, process: ProcessRecord, reader: Reader):
   return call.caller.ending === undefined || call.runs.some((run) => run.process.ending === undefined);
 }
 
-/** The publisher of a live message must know of the reader, and must reach it again. */
+/** The publisher of a live message must reach the reader again to report a loss. */
 function owesLive({ caller, called }: CallRecord, process: ProcessRecord): boolean {
-  if (!isBefore(process.ready, called) || !called.known!.includes(process.started!.name)) return false;
-  if (!areCurrent(caller, process)) return false;
+  if (!isBefore(process.ready, called) || !areCurrent(caller, process)) return false;
   const isLater = ({ call }: HandlerRun): boolean =>
     call.caller === caller && call.plan.kind === "live" && isBefore(called, call.called);
   return caller.ending === undefined || process.runs.some(isLater);
