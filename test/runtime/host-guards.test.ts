@@ -53,6 +53,7 @@ test("a runtime that is too old for encryption is named", () => {
 test.each([
   { peers: ["redis://:hunter2@localhost:6379"] },
   { seeds: ["me:hunter2@localhost:4222"] },
+  { seeds: ["me:hunter2@10s.invalid:4222"] },
   { advertise: "nats://hunter2/a@b@localhost" },
   { listen: "http://localhost/?token=hunter2" },
   { listen: { port: 0, secret: "hunter2" } },
@@ -67,7 +68,7 @@ test("a Redis URL in place of a host is not repeated", async () => {
   await expect(serving).rejects.toThrow(/^host must be an IP or a name, not a URL$/);
 });
 
-test("paths with an @ stay readable", () => {
-  const message = "file:///app/@shop/a.js C:\\app\\@shop hearsay@1.service";
+test("paths and simulator faults with an @ stay readable", () => {
+  const message = "file:///app/@shop/a.js C:\\app\\@shop hearsay@1.service 20ms:2@10s+5s silent-relay:1@5s";
   expect(withoutKeys(message)).toBe(message);
 });

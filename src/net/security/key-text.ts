@@ -7,9 +7,12 @@ const encodedPem = /LS0tLS1CRUdJTi[A-Za-z\d+/=\s]*/g;
 const keys: readonly RegExp[] = [generatedSecret, pemBlock, encodedPem];
 /** The lines of a PEM key without the first and the last one. */
 const bareKey = /^M[A-Za-z\d+/\s]{63,}=*$/;
-/** The user and password of a URL or of `user:password@host`, and credentials in a query or fragment. */
+/**
+ * The user and password of a URL or of `user:password@host`, and credentials in a query or fragment. A duration is not a
+ * host: `20ms:2@10s` is a fault of `hearsay sim`.
+ */
 const urlCredential =
-  /(?<=:\/\/)[^\s/]\S*(?=@)|(?<=(?:^|[\s"',])[\w.-]*:)[^\s/\\]+(?=@)|(?<=[?&#](?:\w*token|password|secret)=)[^\s&"']+/gi;
+  /(?<=:\/\/)[^\s/]\S*(?=@)|(?<=(?:^|[\s"',])[\w.-]*:)[^\s/\\]+(?=@(?!\d[\d.]*(?:ms|[smh])(?![\w:-]|\.\w)))|(?<=[?&#](?:\w*token|password|secret)=)[^\s&"']+/gi;
 
 const paths: readonly RegExp[] = [
   /^(?:\.{1,2}[/\\]|~\/|[A-Za-z]:[/\\]|\\\\|file:\/*|\$\{?[A-Z_]{3,}\}?\/|%[A-Za-z]+%[/\\])[\w./\\ -]+$/,
