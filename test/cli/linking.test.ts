@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { allLinked } from "../../src/cli/commands/up/run-up.js";
 
-vi.mock("node:timers/promises", () => ({
+vi.mock("node:timers/promises", async (original) => ({
+  ...(await original<typeof import("node:timers/promises")>()),
   setTimeout: (ms: number) => vi.advanceTimersByTimeAsync(ms),
 }));
 beforeEach(() => void vi.useFakeTimers());

@@ -232,7 +232,8 @@ function remarkOf(peer: NetworkPeer): string {
     case "suspect":
       return statusOf(peer) === "suspect" ? "" : "suspected";
     case "dead": {
-      const witnesses = liveness.of === null || liveness.by === null ? [] : [`seen by ${liveness.by} of ${liveness.of}`];
+      const witnesses =
+        liveness.of === null || liveness.by === null ? [] : [`seen by ${liveness.by} of ${liveness.of}`];
       return [...(statusOf(peer) === "dead" ? [] : ["dead"]), ...witnesses].join(", ");
     }
     default:

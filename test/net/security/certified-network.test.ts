@@ -36,7 +36,7 @@ test("whom the authority has certified gets in, and is known by its name; others
 
   const joinTimeoutMs = patienceMs;
   const foreign = { seeds, tls: theirs.issue("foreign"), joinTimeoutMs };
-  const message = expect.stringMatching(/^127\.0\.0\.1:\d+ is not trusted: no authority that is accepted here/);
+  const message = expect.stringMatching(/^127\.0\.0\.1:\d+ is not trusted: its certificate is not signed by/);
   await expect(createPeer(foreign)).rejects.toMatchObject({ code: "wrong-secret", message });
   await expect(createPeer({ seeds, joinTimeoutMs })).rejects.toMatchObject({ code: "wrong-secret" });
   expect(one.peers()).toHaveLength(2);
