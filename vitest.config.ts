@@ -45,18 +45,34 @@ const slow = [
   ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story", "web/topics-page"),
   // Experiments, long simulations and planted bugs.
   ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
-  ...under("sim/scenario-faults", "sim/swarm", "sim/mutations"),
+  ...under("sim/scenario-faults", "sim/swarm", "sim/mutations", "checker/"),
+  // Large simulated networks, models and fuzzing.
+  ...under("classic/bridge", "classic/overlay", "classic/slow-seed"),
+  ...under("core/bootstrap", "core/directory.", "core/directory-", "core/directory/partitions"),
+  ...under("core/fleet-joins", "core/overlay", "core/reconcile", "core/reused-address", "core/straight/overload"),
+  ...under("sim/checker/checks", "sim/full-uplink", "sim/maps/first-copy", "sim/maps/model", "sim/max-pause"),
+  ...under("sim/requests-model", "sim/scenario-", "sim/shared-maps", "sim/slow-drain", "sim/undialable"),
+  ...under("sim/topics/gossip", "sim/topics/promises", "wire/classic.fuzz", "wire/native.fuzz"),
+  // Dozens of processes each. The programs of the README run in `main`.
+  ...under("cli/doctor.", "cli/http", "cli/life", "cli/native", "cli/output", "cli/peers", "cli/sim", "cli/spacetime"),
+  ...under("examples", "pages", "redis/command-line", "redis/sidecars"),
+  // Real timeouts, or many megabytes.
+  ...under("cli/network-faults", "net/bad-neighbor", "net/liveness", "net/security/links", "released/files"),
+  ...under("api/awaited-loops", "redis/census", "redis/guards", "redis/network"),
+  // The compiler, the bundler and the benchmarks.
+  ...under("types/", "http/bundled", "bench/"),
 ];
 
 /** Large or many simulated networks. Each of these files computes for seconds. */
 const computing = [
-  ...under("classic/bridge", "classic/overlay", "classic/seed", "classic/slow-seed"),
-  ...under("core/bootstrap", "core/directory.", "core/directory-", "core/directory/partitions"),
-  ...under("core/hostile-neighbor", "core/overlay", "core/peer.", "core/reconcile"),
-  ...under("sim/maps/first-copy", "sim/maps/model", "sim/requests", "sim/scenario-", "sim/shared-maps"),
-  ...under("sim/calls/messages", "sim/calls/promises", "sim/calls/work-model", "sim/undialable"),
-  ...under("sim/checker/"),
-  ...under("sim/test-network", "wire/classic.fuzz", "wire/native.fuzz"),
+  ...under("api/slices", "classic/seed", "web/chronicle"),
+  ...under("core/broadcast.", "core/crash-loops", "core/directory/forged-records"),
+  ...under("core/hostile-neighbor", "core/peer.", "core/registration", "core/topics/subscription-filter"),
+  ...under("core/straight/retained", "core/straight/unretained", "core/straight/uplink"),
+  ...under("sim/absence", "sim/answers", "sim/burst", "sim/caught-up", "sim/checker/", "sim/faults"),
+  ...under("sim/calls/handlers", "sim/calls/lost-cancels", "sim/calls/messages", "sim/calls/promises"),
+  ...under("sim/calls/work-model", "sim/maps/presence", "sim/requests", "sim/scenario.", "sim/session-model"),
+  ...under("sim/slow-links", "sim/test-network"),
 ];
 
 const main = all.filter((path) => !slow.includes(path));
