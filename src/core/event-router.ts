@@ -224,6 +224,8 @@ export class EventRouter {
       case "lonely":
         parts.registration.askAll(now);
         parts.overlay.fallBackOn(now, parts.directory.some(contactsInNeed));
+        // The publishers that catching up has waited for may have ended since.
+        if (parts.overlay.isAlone) parts.catchUp.alone(now);
         break;
       case "alone":
         parts.effects.notify({ ...event, message: `there is no other peer${this.#whyAlone}` });

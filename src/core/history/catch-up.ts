@@ -65,8 +65,10 @@ export class CatchUp extends InitialSync {
     this.#io = io;
   }
 
+  /** A peer is also alone for a moment when all its links break. It keeps waiting for messages that may still come. */
   override alone(now: number): void {
-    if (!this.isDone) this.#reportMissing(now);
+    if (this.isDone || [...this.#past.values()].some((past) => this.#parts.gaps.expected(past).length > 0)) return;
+    this.#reportMissing(now);
     super.alone(now);
   }
 
