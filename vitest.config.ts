@@ -53,9 +53,14 @@ const slow = [
   ...under("sim/checker/checks", "sim/full-uplink", "sim/maps/first-copy", "sim/maps/model", "sim/max-pause"),
   ...under("sim/requests-model", "sim/scenario-", "sim/shared-maps", "sim/slow-drain", "sim/undialable"),
   ...under("sim/topics/gossip", "sim/topics/promises", "wire/classic.fuzz", "wire/native.fuzz"),
+  ...under("classic/seed", "core/directory/forged-records", "core/hostile-neighbor", "core/straight/retained"),
+  ...under("core/straight/uplink", "core/topics/subscription-filter", "sim/answers", "sim/calls/lost-cancels"),
+  ...under("sim/calls/messages", "sim/maps/presence", "sim/requests.", "sim/scenario.", "sim/session-model"),
+  ...under("sim/slow-links", "web/chronicle"),
   // Dozens of processes each. The programs of the README run in `main`.
   ...under("cli/doctor.", "cli/http", "cli/life", "cli/native", "cli/output", "cli/peers", "cli/sim", "cli/spacetime"),
   ...under("examples", "pages", "redis/command-line", "redis/sidecars"),
+  ...under("cli/up", "deploy/pages", "net/security/token-file", "redis/same-bytes", "runtime/duplicate-identity"),
   // Real timeouts, or many megabytes.
   ...under("cli/network-faults", "net/bad-neighbor", "net/liveness", "net/security/links", "released/files"),
   ...under("api/awaited-loops", "redis/census", "redis/guards", "redis/network"),
@@ -65,14 +70,9 @@ const slow = [
 
 /** Large or many simulated networks. Each of these files computes for seconds. */
 const computing = [
-  ...under("api/slices", "classic/seed", "web/chronicle"),
-  ...under("core/broadcast.", "core/crash-loops", "core/directory/forged-records"),
-  ...under("core/hostile-neighbor", "core/peer.", "core/registration", "core/topics/subscription-filter"),
-  ...under("core/straight/retained", "core/straight/unretained", "core/straight/uplink"),
-  ...under("sim/absence", "sim/answers", "sim/burst", "sim/caught-up", "sim/checker/", "sim/faults"),
-  ...under("sim/calls/handlers", "sim/calls/lost-cancels", "sim/calls/messages", "sim/calls/promises"),
-  ...under("sim/calls/work-model", "sim/maps/presence", "sim/requests", "sim/scenario.", "sim/session-model"),
-  ...under("sim/slow-links", "sim/test-network"),
+  ...under("api/slices", "core/broadcast.", "core/crash-loops", "core/peer.", "core/registration"),
+  ...under("core/straight/unretained", "sim/absence", "sim/burst", "sim/caught-up", "sim/checker/", "sim/faults"),
+  ...under("sim/calls/handlers", "sim/calls/promises", "sim/calls/work-model", "sim/test-network"),
 ];
 
 const main = all.filter((path) => !slow.includes(path));
