@@ -80,7 +80,7 @@ export class Client {
       case "stream":
         return this.#read(peer.requestStream("question", payload, options), plan);
       case "poll":
-        return this.#poll(plan.waitMs ?? 1);
+        return this.#poll(plan);
       case "reload":
         await this.#reload();
         return {};
@@ -114,29 +114,30 @@ export class Client {
   }
 
   /** Awaits a call that may settle without the network, again and again, until a timer fires. */
-  async #poll(forMs: number): Promise<Result> {
+  async #poll({ key, waitMs: forMs = 1 }: Call): Promise<Result> {
     const peer = this.#peer;
-    const calls: readonly (() => Promise<unknown>)[] = [
-      () => peer.ask("nobody", "", { where: () => false }),
-      () => peer.request("nobody"),
-      () => peer.send(peer.id, "nobody", ""),
-      () => peer.publish("nobody", ""),
-      () => peer.latest("settings").flush(),
-      () => peer.ready({ atLeast: 1 }),
-      () => peer.caughtUp(),
-    ];
-    const call = calls[this.#count % calls.length]!;
+    const calls: Readonly<Record<string, () => Promise<unknown>>> = {
+      ask: () => peer.ask("nobody", "", { where: () => false }),
+      request: () => peer.request("nobody"),
+      send: () => peer.send(peer.id, "nobody", ""),
+      publish: () => peer.publish("nobody", ""),
+      flush: () => peer.latest("settings").flush(),
+      ready: () => peer.ready({ atLeast: 1 }),
+      caughtUp: () => peer.caughtUp(),
+    };
+    const names = Object.keys(calls);
+    const name = key ?? names[this.#count % names.length]!;
     let hasFired = false;
     void this.#host.sleep(forMs).then(() => {
       hasFired = true;
     });
     for (let polls = 0; !hasFired && !this.isStopped; polls++) {
       if (polls === forMs + pollsMax) {
-        this.#host.record({ event: "failure", text: `an awaited loop blocks the event loop: ${call}` });
+        this.#host.record({ event: "failure", text: `an awaited loop of ${name} blocks the event loop` });
         break;
       }
       this.#host.compute(1);
-      await Promise.allSettled([call()]);
+      await Promise.allSettled([calls[name]!()]);
     }
     return {};
   }

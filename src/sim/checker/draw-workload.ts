@@ -50,23 +50,31 @@ export function drawWorkload(dice: Dice, plan: Plan, mayCrash: boolean): Step[] 
     const startMs = Math.max(0, atMs - everyMs * dice.between(1, count));
     return dice.repeat(count, count, (index) => ({ atMs: startMs + index * everyMs, slot, do: "calls", stages }));
   };
-  // Every process computes so much that its timers run late, while one keeps publishing and calling.
-  const overload = (): Step[] => {
-    const [slot, startMs] = [dice.between(0, slots - 1), dice.pick([3_000, ...edges])];
-    const stages = [
-      [
-        { kind: "publish", computeMs: 150, allowAlone: true },
-        { kind: "request", times: 3 },
-      ],
-    ] as const;
-    return dice.repeat(20, 40, (index) => ({ atMs: startMs + 160 * index, slot, do: "calls", stages }));
-  };
   const isOverloaded = dice.oneIn(slots > smallNetworkMax ? 2 : 10);
   return [
     ...dice.repeat(calls.isFocused ? 2 : 12, 30, group),
     ...dice.repeat(2, 6, flow),
-    isOverloaded ? overload() : [],
+    isOverloaded ? overload(dice, slots, dice.pick([3_000, ...edges])) : [],
+    dice.oneIn(20) ? missingService(slots, dice.between(0, endMs)) : [],
   ].flat();
+}
+
+/** Every process computes so much that its timers run late, while one publishes and one makes slow requests. */
+function overload(dice: Dice, slots: number, startMs: number): Step[] {
+  const calls: readonly Call[] = [
+    { kind: "publish", computeMs: 150, allowAlone: true },
+    { kind: "request", times: 3, waitMs: 1_000 },
+  ];
+  return calls.flatMap((call) => {
+    const slot = dice.between(0, slots - 1);
+    return dice.repeat(20, 40, (index): Step => ({ atMs: startMs + 160 * index, slot, do: "calls", stages: [[call]] }));
+  });
+}
+
+/** All replicas keep requesting a service that does not exist. */
+function missingService(slots: number, atMs: number): Step[] {
+  const stages = [[{ kind: "poll", key: "request", waitMs: 6_000 }]] as const;
+  return Array.from({ length: slots }, (_none, slot) => ({ atMs, slot, do: "calls", stages }));
 }
 
 class CallGenerator {

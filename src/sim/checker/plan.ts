@@ -7,7 +7,10 @@ export const questionKinds = ["request", "stream", "ask", "job"] as const;
 /** The writes to shared maps. Each is followed by `flush`. */
 export const writeKinds = ["set", "delete", "track", "untrack"] as const;
 
-/** `poll` awaits API calls in a loop for `waitMs`. `reload` replaces the worker and a listener, as a hot reload does. */
+/**
+ * `poll` awaits a method in a loop for `waitMs`: the one that `key` names, or any. `reload` replaces the worker and a
+ * listener, as a hot reload does.
+ */
 export type CallKind = (typeof messageKinds | typeof questionKinds | typeof writeKinds)[number] | "poll" | "reload";
 
 /** What the handler of a call does, in this order. By default it returns at once. */
