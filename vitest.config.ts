@@ -99,11 +99,11 @@ function uses(path: string, pattern: RegExp): boolean {
 const replacesModules = (path: string) => uses(path, /\bvi\.(?:mock|resetModules)\(/);
 
 /**
- * Whether a test changes its process, or expects a warning that a process gives only once. A false `Date` is such a
+ * Whether a test changes its process, or expects a warning that a process gives only once. A false clock is such a
  * change: the peers' clock never goes back, so it stays ahead by each step.
  */
 const needsOwnProcess = (path: string) =>
-  uses(path, /\bvi\.(?:stub|useFakeTimers|setSystemTime|spyOn\((?:process|Date))|process\.on(?:ce)?\("warning"/);
+  uses(path, /\bvi\.(?:stub|useFakeTimers|setSystemTime|spyOn\((?:process|Date|performance))|process\.on(?:ce)?\("warning"/);
 
 export default defineConfig(({ mode }) => {
   const left = new Set(filesByMode[mode] ?? all);
