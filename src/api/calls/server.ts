@@ -56,6 +56,7 @@ export class Server {
   /** Questions that are not begun: those of other peers, and this peer's own. */
   readonly #arrived: Arrival[] = [];
   readonly #own: Arrival[] = [];
+  readonly #routeOwnAfterTurn: () => void;
   /** Functions that stop the wait for a silent dispatcher, by process. */
   readonly #silent = new Map<string, () => void>();
   /** `draining`: it takes no requests and jobs of other peers. `closing`: nor their questions. */
@@ -64,6 +65,10 @@ export class Server {
 
   constructor(sources: ServerSources) {
     this.#sources = sources;
+    this.#routeOwnAfterTurn = sources.schedule.once(
+      () => this.#routeAll(this.#own),
+      (run) => sources.schedule.runner.nextTurn().then(run),
+    );
     this.runs = new Runs(sources, {
       mayBegin: (question, handler) =>
         (this.#phase !== "closing" || question.origin === sources.id) &&
@@ -222,7 +227,7 @@ export class Server {
     const { id, schedule } = this.#sources;
     const list = origin === id ? this.#own : this.#arrived;
     // Without a turn of the event loop, a peer that works off its own jobs would hear nothing until all are done.
-    if (list.length === 0 && list === this.#own) void schedule.runner.nextTurn().then(() => this.#routeAll(list));
+    if (list === this.#own) this.#routeOwnAfterTurn();
     else if (list.length === 0) schedule.soon(() => this.#routeAll(list));
     return list;
   }
