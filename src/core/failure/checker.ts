@@ -172,7 +172,10 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const record = members.get(id);
     // An active peer is checked even if others declared it dead: they may not know that it is unresponsive.
     const isOfUse = members.isPresent(id) || hasSpoken;
-    const check = record === undefined || !isOfUse ? undefined : this.#begin(now, record);
+    if (record === undefined || !isOfUse) return;
+    // It has had a connection of its own, so it is not one of many invented peers. Its address may be silent all the same.
+    this.#dials.delete(record.address);
+    const check = this.#begin(now, record);
     if (check === undefined) return;
     check.isUrgent = true;
     check.hasSpoken ||= hasSpoken;

@@ -122,5 +122,7 @@ function probe(cluster: Cluster): void {
   const calls = (["publish", "live", "request", "ask"] as const).map((kind): Call => ({ kind, allowAlone: true }));
   for (const { number } of survivors) cluster.tell(number, { do: "calls", stages: [calls] });
   const times = survivors.reduce((sum, { slot }) => sum + slot.concurrency, 0);
-  cluster.tell(survivors[0]!.number, { do: "calls", stages: [[{ kind: "job", times, waitMs: probeJobMs }]] });
+  // The answers show that no connection still waits for a retransmission, which would look like a lost slot.
+  const stages = [[{ kind: "ask" }], [{ kind: "job", times, waitMs: probeJobMs }]] as const;
+  cluster.tell(survivors[0]!.number, { do: "calls", stages });
 }
