@@ -103,7 +103,10 @@ const replacesModules = (path: string) => uses(path, /\bvi\.(?:mock|resetModules
  * change: the peers' clock never goes back, so it stays ahead by each step.
  */
 const needsOwnProcess = (path: string) =>
-  uses(path, /\bvi\.(?:stub|useFakeTimers|setSystemTime|spyOn\((?:process|Date|performance))|process\.on(?:ce)?\("warning"/);
+  uses(
+    path,
+    /\bvi\.(?:stub|useFakeTimers|setSystemTime|spyOn\((?:process|Date|performance))|process\.on(?:ce)?\("warning"/,
+  );
 
 export default defineConfig(({ mode }) => {
   const left = new Set(filesByMode[mode] ?? all);
