@@ -97,6 +97,8 @@ async function examineNetwork(
   }
   if (mayWork && far !== undefined) await checkWayBack(running, far, started.peer.address, service, findings);
   sightings.push(...(await checkReports(started.peer, timeoutMs, findings)));
+  // Such a replacement ends the question for a report, and its `join` event is still queued behind that failure.
+  for (const { id, address } of started.peer.peers()) if (id !== undefined) sightings.push({ id, address });
 }
 
 /** Says hello to all given seeds and peers. Returns the answers. */
