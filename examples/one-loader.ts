@@ -1,4 +1,5 @@
 /** A cache that several processes share. Each key is loaded once, even if many want it at once. Ends by itself. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { createPeer, json, type Peer } from "hearsay";
 
 /** The part of one process. */
@@ -29,6 +30,10 @@ const first = await createPeer();
 const peers = [first, await createPeer({ peers: [first.address] }), await createPeer({ peers: [first.address] })];
 for (const peer of peers) await peer.ready({ atLeast: 3 });
 const caches = peers.map((peer) => new SharedCache(peer, load));
+// Peers agree on the responder for a key only once they all know the same responders.
+for (const peer of peers) {
+  while ((await peer.findPeers({ answers: "cache", timeoutMs: 30_000 })).length < peers.length) await sleep(10);
+}
 const keys = Array.from({ length: 100 }, (_, index) => `product ${index}`);
 const values = await Promise.all(caches.flatMap((cache) => keys.map((key) => cache.get(key))));
 console.log(`${values.length} values, ${loads} loads`);
