@@ -16,6 +16,8 @@ const topicsMax = 1_024;
 interface PublishedTopic extends Tally {
   /** The sessions that deliver or count the messages of this topic. */
   readers: readonly Session[];
+  /** The sessions that once did so. */
+  formerReaders?: WeakSet<Session>;
 }
 
 /** Finds the unretained messages that a subscriber was never sent. */
@@ -61,10 +63,13 @@ export class PublishedTopics {
     for (const [topic, entry] of this.#topics) {
       const isReader = reads(session, topic);
       if (isReader === entry.readers.includes(session)) continue;
-      const { readers, ...tally } = entry;
+      const { readers, formerReaders, ...tally } = entry;
       const others = readers.filter((other) => other !== session && table.all.has(other));
       entry.readers = isReader ? [...others, session] : others;
+      // Some of these messages were delivered to a former reader or counted as lost, so the number skipped is unknown.
+      if (formerReaders?.has(session)) tally.count = 0;
       if (isReader) pending.set(topic, tally);
+      else entry.formerReaders = (formerReaders ?? new WeakSet<Session>()).add(session);
     }
     for (const topic of pending.keys()) if (topic !== undefined && !reads(session, topic)) pending.delete(topic);
     if (pending.size === 0) return;
