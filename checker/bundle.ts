@@ -7,7 +7,7 @@ import type { PlantedBug } from "./planted-bugs.js";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const watcher = fileURLToPath(new URL("rate-limits.ts", import.meta.url));
 /** The name that a rate limit is assigned to, and its construction. */
-const rateLimit = /(\w+)((?: =|:) (?:[^=:\n]*\?\? )?)(new (?:Budget|Throttle)\([^()]*\))/g;
+const rateLimit = /(\w+)((?: =|:) (?:[^=:\n]*\?\? )?)(new (?:TokenBucket|Throttle)\([^()]*\))/g;
 
 /**
  * Writes one module with all that the entry imports. Each rate limit of the core in it reports its exhaustion.
@@ -25,7 +25,7 @@ export async function bundle(entry: string, file: string, bug?: PlantedBug): Pro
       if (edit.file === path && code.split(edit.from).length === 2 && unplanted.delete(edit))
         code = code.replace(edit.from, () => edit.to);
     }
-    const count = path.startsWith("src/core/") ? (code.match(/new (?:Budget|Throttle)\(/g)?.length ?? 0) : 0;
+    const count = path.startsWith("src/core/") ? (code.match(/new (?:TokenBucket|Throttle)\(/g)?.length ?? 0) : 0;
     if (count === 0) return code;
     if (code.match(rateLimit)?.length !== count) throw new Error(`a rate limit in ${path} is not assigned to a name`);
     const watched = code.replace(rateLimit, (_all, name: string, operator: string, construction: string) => {

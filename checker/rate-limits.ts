@@ -1,11 +1,11 @@
 /** Notes which rate limits a run exhausts. Code behind a limit that no run exhausts has not been checked. */
-import type { Budget, Throttle } from "../src/core/pace.js";
+import type { Throttle, TokenBucket } from "../src/core/timing/rate-limits.js";
 
 /** The limits that have refused or delayed something since the set was cleared. */
 export const exhausted = new Set<string>();
 
 /** Makes a rate limit report to {@link exhausted}. `bundle.ts` inserts the calls. */
-export function watchLimit(name: string, limit: Budget | Throttle): Budget | Throttle {
+export function watchLimit(name: string, limit: TokenBucket | Throttle): TokenBucket | Throttle {
   if ("take" in limit) {
     const take = limit.take.bind(limit);
     limit.take = (now, cost) => {

@@ -17,13 +17,13 @@ import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
 import type { Neighbor } from "../../src/core/identity.js";
 import { type PeerId, parsePeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
-import { Pace } from "../../src/core/pace.js";
 import type { PartIo } from "../../src/core/part.js";
 import type { Gap } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { Comparison, type ComparisonEvent } from "../../src/core/sync/comparison.js";
 import { noVersions } from "../../src/core/sync/versions.js";
-import { Timers } from "../../src/core/timers.js";
+import { Pace } from "../../src/core/timing/pace.js";
+import { Timers } from "../../src/core/timing/timers.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 
 /** Limits and intervals that differ from the defaults. */

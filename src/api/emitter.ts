@@ -6,7 +6,7 @@
  * listeners still run.
  */
 
-import { Queue } from "../core/queue.js";
+import { Queue } from "../core/collections/queue.js";
 import { closedError } from "./errors.js";
 import { HandlerQueue, type QueuedCall, resumeMicrotasks } from "./handler-queue.js";
 import { HandlerSlices } from "./handler-slices.js";

@@ -4,7 +4,7 @@
  * A call never overtakes an earlier one of its sender. Questions and replies may pass those of other senders, or one
  * peer's burst would make the requests to and from all others time out.
  */
-import { Queue } from "../core/queue.js";
+import { Queue } from "../core/collections/queue.js";
 import type { HandlerSlices } from "./handler-slices.js";
 
 /** A call that waits. */

@@ -5,7 +5,7 @@
  * Only `setImmediate` can tell that the loop has turned, and a single message should not pay for one. So the time in
  * handlers is summed up first, and the slice begins when that sum is large enough to matter.
  */
-import { Queue } from "../core/queue.js";
+import { Queue } from "../core/collections/queue.js";
 import type { PeerRunner } from "./runner.js";
 
 /** Far below a probe's timeout, and long enough that the turns between slices cost less than 1 % of the time. */

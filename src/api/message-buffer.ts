@@ -5,7 +5,7 @@
  */
 
 import type { Batch, Content } from "../core/batch.js";
-import { Queue } from "../core/queue.js";
+import { Queue } from "../core/collections/queue.js";
 import { backlogMax } from "./handler-queue.js";
 import { isExpired, readNote } from "./message-note.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";

@@ -5,9 +5,9 @@
  * notes, and join the parts by these.
  */
 import { type Batch, type Content, NewBatch, unretainedSeqMin } from "../core/batch.js";
+import { setRecent } from "../core/collections/recent.js";
 import type { PeerId } from "../core/identity.js";
 import type { Gap } from "../core/peer-events.js";
-import { setRecent } from "../core/recent.js";
 import { HearsayError } from "./errors.js";
 import { type Note, readNote, writeNote } from "./message-note.js";
 import { joined } from "./payload.js";

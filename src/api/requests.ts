@@ -10,7 +10,7 @@
  */
 
 import type { Content } from "../core/batch.js";
-import { BusyMap } from "../core/busy-map.js";
+import { BusyMap } from "../core/collections/busy-map.js";
 import type { PeerId } from "../core/identity.js";
 import type { Direct, DirectKind } from "../core/message.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";

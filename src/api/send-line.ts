@@ -14,7 +14,7 @@
  */
 
 import type { Content } from "../core/batch.js";
-import { Queue } from "../core/queue.js";
+import { Queue } from "../core/collections/queue.js";
 import { HearsayError } from "./errors.js";
 import type { Published } from "./publications.js";
 import type { Schedule } from "./schedule.js";

@@ -11,10 +11,10 @@
  */
 
 import type { Address } from "../core/address.js";
-import { backoffMs } from "../core/backoff.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { DownReason, Effects, LinkId } from "../core/effects.js";
-import { lateMs } from "../core/timers.js";
+import { backoffMs } from "../core/timing/backoff.js";
+import { lateMs } from "../core/timing/timers.js";
 
 /** Why an exchange failed. */
 export type Failure =

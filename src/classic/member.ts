@@ -7,9 +7,9 @@
 
 import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.js";
+import { setRecent } from "../core/collections/recent.js";
 import type { Core, DownReason, Effects, LinkId } from "../core/effects.js";
 import type { Random } from "../core/random.js";
-import { setRecent } from "../core/recent.js";
 import { Exchanges } from "./exchange.js";
 import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
 import { Registrations, type RegistrationsEvent } from "./registrations.js";

@@ -10,7 +10,6 @@
  */
 
 import type { Address } from "../core/address.js";
-import { backoffMs } from "../core/backoff.js";
 import {
   type ClassicPeerConfig,
   classicTimestamp,
@@ -19,8 +18,9 @@ import {
   type LivenessReply,
   type LivenessRequest,
 } from "../core/classic.js";
+import { setRecent } from "../core/collections/recent.js";
 import { nearly, type Random, sample } from "../core/random.js";
-import { setRecent } from "../core/recent.js";
+import { backoffMs } from "../core/timing/backoff.js";
 import type { Exchanges, Outcome } from "./exchange.js";
 
 /** Unanswered tests in a row after which a neighbor is dead: the original's 3. */

@@ -7,9 +7,9 @@
  */
 
 import type { Address } from "../core/address.js";
-import { backoffMs } from "../core/backoff.js";
 import type { ClassicPeerConfig } from "../core/classic.js";
 import { nearly, type Random, sample } from "../core/random.js";
+import { backoffMs } from "../core/timing/backoff.js";
 import type { Exchanges, Failure, Outcome } from "./exchange.js";
 
 /** Maximum number of addresses remembered from one seed's list. */

@@ -12,9 +12,9 @@ import { saysUnresponsive } from "./failure/suspicion.js";
 import { firstHand } from "./history/history.js";
 import type { Neighbor } from "./identity.js";
 import { broken } from "./invariant.js";
+import { smallNetworkMax } from "./members.js";
 import type { DropReason } from "./membership/overlay.js";
 import { failures } from "./membership/registration.js";
-import { smallNetworkMax } from "./pace.js";
 import type { PartEvent, PeerParts } from "./peer-parts.js";
 import type { PeerRecord } from "./record.js";
 import { relaysOf, relaysTag } from "./undialable.js";
@@ -407,21 +407,21 @@ export class EventRouter {
 
   /** A peer that fails may be the relay of others. If it is frozen, nothing else ends the connections through it. */
   #avoidRelay({ change, record: { id, address } }: EventOf<"changed">): void {
-    const { calls, links, directory } = this.#parts;
-    calls.statusChanged(address, directory.table.statusOf(id) === "alive");
+    const { reverseDials, links, directory } = this.#parts;
+    reverseDials.statusChanged(address, directory.table.statusOf(id) === "alive");
     if (change === "suspect" || change === "dead") links.relayFailed(address, change === "dead");
   }
 
   /** A new record may name another way to its peer. */
   #findWay(now: number, { record, before, hasRestarted }: EventOf<"renewed">): void {
-    const { links, checker, calls, relays } = this.#parts;
+    const { links, checker, reverseDials, relays } = this.#parts;
     const { id, epoch, address } = record;
     const hasMoved = !hasRestarted && before!.address !== address;
     if (hasMoved) links.cutFrom(id, epoch, before!.address);
     if (hasMoved || hasRestarted) checker.appeared(now, record);
     if (before?.tags[relaysTag] === record.tags[relaysTag] && !hasMoved) return;
     relays.doubt(now, id);
-    calls.outdate(now, id);
+    reverseDials.outdate(now, id);
     if (relaysOf(record).length > 0) links.callInstead(id);
   }
 
@@ -524,8 +524,8 @@ export class EventRouter {
   /** The directory has changed, or differs from that of another peer. */
   #stir(now: number): void {
     const parts = this.#parts;
-    parts.comparison.stir(now);
-    if (parts.stillness.stir(now)) parts.checker.stirred(now);
+    parts.comparison.markActive(now);
+    if (parts.stillness.markActive(now)) parts.checker.stirred(now);
   }
 
   /** What the last seed or given address did, to follow an error message. Empty if none failed. */

@@ -5,13 +5,13 @@
 
 import type { MessageId } from "./batch.js";
 import { isInUse, type Tree } from "./broadcast/trees.js";
+import { countOf } from "./collections/ranges.js";
 import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
 import { type EpochView, firstHand } from "./history/history.js";
 import { type Contact, isCapable, type PeerId } from "./identity.js";
 import { type Entry, straightCapability } from "./message.js";
 import type { PeerParts } from "./peer-parts.js";
-import { countOf } from "./ranges.js";
 import type { Accusation } from "./record.js";
 
 /** A peer's place in one broadcast tree. A snapshot. */

@@ -22,3 +22,9 @@ export interface Members {
   /** The next record in an endless cycle over all peers, dead and left ones included. Undefined if there is none. */
   next(): PeerRecord | undefined;
 }
+
+/**
+ * In a network of up to this many peers, links stay once they are made, and a dial needs no budget. All 78 of them take
+ * a quarter of a second of processor time.
+ */
+export const smallNetworkMax = 13;

@@ -5,7 +5,7 @@ import type { Message } from "./message.js";
 import type { PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
 import type { Signatures } from "./signatures.js";
-import type { Timers } from "./timers.js";
+import type { Timers } from "./timing/timers.js";
 
 /** A peer as its own parts see it. */
 export type PartSelf = PeerSelf & { readonly signatures: Signatures };

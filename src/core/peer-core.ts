@@ -8,7 +8,6 @@
  */
 
 import type { Address } from "./address.js";
-import type { Alarms } from "./alarms.js";
 import type { Batch } from "./batch.js";
 import type { Publisher, PublishRequest } from "./broadcast/publisher.js";
 import type { ClassicMessage, MakeClassicSide } from "./classic.js";
@@ -40,6 +39,7 @@ import type { EntryRequest } from "./state/replica.js";
 import type { SharedState } from "./state/state.js";
 import type { StoreLimit } from "./state/store.js";
 import type { StraightWay } from "./straight/straight.js";
+import type { Alarms } from "./timing/alarms.js";
 import type { Topics } from "./topics/topics.js";
 import { relaysOf } from "./undialable.js";
 
@@ -67,13 +67,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts = new PeerParts(self, config, makeClassic, random, effects);
     this.inspection = new Inspection(this.#parts);
     this.#router = new EventRouter(this.#parts);
-    const { checker, registration, sessions, calls, requestedDials, relays, dialability } = this.#parts;
+    const { checker, registration, sessions, reverseDials, requestedDials, relays, dialability } = this.#parts;
     this.#users = [
       checker,
       registration,
       sessions.dialer,
       sessions.context.directLinks,
-      calls,
+      reverseDials,
       requestedDials,
       relays,
       dialability,
@@ -134,7 +134,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#parts.checker.leave();
     this.#parts.dialability.leave();
     this.#parts.relays.stop();
-    this.#parts.calls.leave();
+    this.#parts.reverseDials.leave();
     this.#parts.requestedDials.leave();
     this.#router.drain(now);
     this.#parts.registration.leave(now);
@@ -354,7 +354,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Routes the events of the links to the parts. */
   #linkOwner(): LinkOwner {
-    const { links, overlay, keepalive, straight, calls, relays, directory } = this.#parts;
+    const { links, overlay, keepalive, straight, reverseDials, relays, directory } = this.#parts;
     return {
       linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote),
       linkDown: (now, link, reason) => this.#userOf(link).linkDown(now, link, reason),
@@ -366,7 +366,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       congested: (now, link, isCongested) => this.#congested(now, link, isCongested),
       standingChanged: (now, standing) => {
         const { id } = standing.hello.self;
-        if (links.isOpen(standing)) calls.outdate(now, id);
+        if (links.isOpen(standing)) reverseDials.outdate(now, id);
         else if (links.to(id, standing.hello.epoch) === undefined) relays.doubt(now, id);
         straight.linkChanged(now, standing);
       },
@@ -380,7 +380,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       },
       receiveStanding: (now, standing, message) => this.#receiveStanding(now, standing, message),
       needsCall: (id) => relaysOf(directory.table.get(id)).length > 0,
-      call: (now, id) => calls.want(now, id),
+      call: (now, id) => reverseDials.want(now, id),
       isWanted: (hello) => straight.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
     };
   }
@@ -393,7 +393,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   #receiveStanding(now: number, standing: StandingLink, message: Message): boolean {
-    const { straight, sessions, requestedDials, dialability, calls } = this.#parts;
+    const { straight, sessions, requestedDials, dialability, reverseDials } = this.#parts;
     const { type } = message;
     if (type === "direct" || type === "receipt") {
       // Older releases send these on a channel.
@@ -404,7 +404,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     else if (type === "dial-request") requestedDials.test(now, standing, message);
     else if (type === "dial-report") dialability.reported(now, standing, message);
     else if (type === "call") requestedDials.called(now, standing, message);
-    else if (type === "call-failed") calls.refused(now, standing, message);
+    else if (type === "call-failed") reverseDials.refused(now, standing, message);
     else return false;
     return true;
   }

@@ -1,7 +1,6 @@
 /** Makes the parts of a peer. Inputs come in at `peer-core.ts`, and `event-router.ts` passes events between parts. */
 
 import type { Address } from "./address.js";
-import { Alarms } from "./alarms.js";
 import type { Batch } from "./batch.js";
 import { Broadcast, type BroadcastEvent } from "./broadcast/broadcast.js";
 import { OwnEpoch, Publisher, type PublisherEvent } from "./broadcast/publisher.js";
@@ -24,17 +23,16 @@ import { Sequencer } from "./history/sequencer.js";
 import { Serve, type ServeEvent } from "./history/serve.js";
 import { Watermarks } from "./history/watermarks.js";
 import type { Contact, Neighbor, PeerId } from "./identity.js";
-import { Calls } from "./links/calls.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { RequestedDials } from "./links/requested-dials.js";
+import { ReverseDials } from "./links/reverse-dials.js";
 import { StandingLinks } from "./links/standing-links.js";
-import { LocalHealth } from "./local-health.js";
+import { smallNetworkMax } from "./members.js";
 import { Dialability, type DialabilityEvent } from "./membership/dialability.js";
 import { Overlay, type OverlayEvent } from "./membership/overlay.js";
 import { Registration, type RegistrationEvent } from "./membership/registration.js";
 import { Relays, type RelaysEvent } from "./membership/relays.js";
 import { type Message, peerCapabilities, topicsCapability } from "./message.js";
-import { Pace, Stillness, smallNetworkMax } from "./pace.js";
 import type { PartIo, PartSelf } from "./part.js";
 import type { PeerEvent, PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
@@ -43,7 +41,11 @@ import { noSignatures } from "./signatures.js";
 import { SharedState, type StateEvent } from "./state/state.js";
 import { type StraightEvent, StraightWay } from "./straight/straight.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
-import { Timers } from "./timers.js";
+import { Alarms } from "./timing/alarms.js";
+import { LocalHealth } from "./timing/local-health.js";
+import { Pace } from "./timing/pace.js";
+import { Stillness } from "./timing/stillness.js";
+import { Timers } from "./timing/timers.js";
 import { Topics, type TopicsEvent } from "./topics/topics.js";
 import { isUndialable } from "./undialable.js";
 
@@ -98,7 +100,7 @@ export type PartEvent =
 export class PeerParts {
   readonly overlay: Overlay;
   readonly links: StandingLinks;
-  readonly calls: Calls;
+  readonly reverseDials: ReverseDials;
   readonly requestedDials: RequestedDials;
   readonly dialability: Dialability;
   readonly relays: Relays;
@@ -228,7 +230,7 @@ export class PeerParts {
     this.suspicion = new Suspicion(self, config.directory, { ...shared, queuedPace: pace }, io);
     this.checker = new Checker(config.directory, self, { ...shared, suspicion: this.suspicion }, io);
     const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
-    this.calls = new Calls(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
+    this.reverseDials = new ReverseDials(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
     this.requestedDials = new RequestedDials(self, dialing, io);
     this.relays = new Relays(self, { members, isObserver, probeIntervalMs: config.links.probeIntervalMs }, io);
     const anyRelay = () => this.relays.first;

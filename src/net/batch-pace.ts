@@ -3,7 +3,7 @@
  * as much as one of hundreds, so batches grow when a publisher outruns its budget or its readers.
  */
 import type { PeerRunner } from "../api/runner.js";
-import { Budget } from "../core/pace.js";
+import { TokenBucket } from "../core/timing/rate-limits.js";
 
 /** Batches that close at once. Signing this many takes a tenth of a slow core. */
 const perSecondMax = 1_000;
@@ -17,7 +17,7 @@ const pauseMaxMs = 50;
 
 /** See {@link PeerRunner.soon}. */
 export function batchPace(): PeerRunner["soon"] {
-  const budget = new Budget(perSecondMax, burstMax);
+  const budget = new TokenBucket(perSecondMax, burstMax);
   let closedAt = Number.NEGATIVE_INFINITY;
   return (callback, unconfirmed = 0) => {
     const close = (): void => {

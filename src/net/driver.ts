@@ -13,7 +13,7 @@ import { createServer, type Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Address, isLoopback, joinAddress, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
-import { lateMs } from "../core/timers.js";
+import { lateMs } from "../core/timing/timers.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
 import { isolated, isolatedTimeout } from "./async-context.js";
 import { ClassicConnection, type ClassicOwner } from "./classic-connection.js";

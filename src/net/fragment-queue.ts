@@ -4,8 +4,9 @@
  * The kernel would take them all at once, and calls would wait there. So the reader acks each fragment, and those under
  * way have a window, like the slices of a session.
  */
+
+import { Queue } from "../core/collections/queue.js";
 import type { Message } from "../core/message.js";
-import { Queue } from "../core/queue.js";
 import { broadcastLimits } from "../core/session/lane.js";
 import { SliceWindow } from "../core/session/slicer.js";
 import { fragmentCode, fragmentedAboveBytes, fragmentMaxBytes, passesFragments } from "../wire/native/fragments.js";

@@ -9,6 +9,7 @@
 
 import { type Address, isWildcard, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
+import { setRecent } from "../core/collections/recent.js";
 import { PageBudget, pageAfter } from "../core/directory/page.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
 import type { Contact, PeerId } from "../core/identity.js";
@@ -16,7 +17,6 @@ import { type HelloSelf, helloOf } from "../core/links/handshake.js";
 import { type Hello, type Message, seedCapability, undialableBit } from "../core/message.js";
 import type { CredentialsEvent } from "../core/peer-events.js";
 import type { Random } from "../core/random.js";
-import { setRecent } from "../core/recent.js";
 import { emptyProfile } from "../core/record.js";
 import { Checks, type Evidence, type Finding } from "./checks.js";
 import { type Outcome, type RegisteredView, Registry } from "./registry.js";

@@ -8,7 +8,7 @@
  * Events of one millisecond come out in the order in which they were scheduled. This needs no sorting: when time `t`
  * enters the ring, the heap's events for `t` move there at once, and all events that are added directly come later.
  */
-import { Heap } from "../core/heap.js";
+import { Heap } from "../core/collections/heap.js";
 
 /** Fields of the queue inside each event. They save a second object, and only the queue writes them. */
 export interface Queued<E> {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { backoffMs } from "../../src/core/backoff.js";
+import { backoffMs } from "../../src/core/timing/backoff.js";
 
 test.for([
   [0, 500, 15_000, 500],

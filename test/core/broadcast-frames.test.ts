@@ -10,7 +10,7 @@ import type { LinkId } from "../../src/core/effects.js";
 import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
 import type { Announcement, Beacon } from "../../src/core/message.js";
-import { Pace } from "../../src/core/pace.js";
+import { Pace } from "../../src/core/timing/pace.js";
 import { spreadIdOf as idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 

@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { BusyMap } from "../../src/core/busy-map.js";
+import { BusyMap } from "../../src/core/collections/busy-map.js";
 import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
 

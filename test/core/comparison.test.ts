@@ -12,7 +12,7 @@ import { type Random, seededRandom } from "../../src/core/random.js";
 import type { PeerRecord } from "../../src/core/record.js";
 import { type ComparedSet, Comparison } from "../../src/core/sync/comparison.js";
 import { noVersions } from "../../src/core/sync/versions.js";
-import { Timers } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timing/timers.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { seededRuns } from "../seeded.js";
 import { neighborOf } from "../support/numbered.js";

@@ -3,8 +3,8 @@ import { peerDefaults } from "../../src/core/config.js";
 import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
 import { type Neighbor, parsePeerId } from "../../src/core/identity.js";
-import { Pace } from "../../src/core/pace.js";
-import { Timers } from "../../src/core/timers.js";
+import { Pace } from "../../src/core/timing/pace.js";
+import { Timers } from "../../src/core/timing/timers.js";
 
 test("a neighbor that keeps a message no longer is not waited for: another one is asked at once", () => {
   const fetch = new Fetch(new History(peerDefaults.history), new Pace(), new Timers());

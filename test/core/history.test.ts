@@ -4,7 +4,7 @@ import { peerDefaults } from "../../src/core/config.js";
 import { History } from "../../src/core/history/history.js";
 import type { Gap } from "../../src/core/peer-events.js";
 import { seededRandom } from "../../src/core/random.js";
-import { Timers } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timing/timers.js";
 import { seededRuns } from "../seeded.js";
 import { batch, idOf } from "../support/numbered.js";
 

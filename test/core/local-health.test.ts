@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { LocalHealth } from "../../src/core/local-health.js";
+import { LocalHealth } from "../../src/core/timing/local-health.js";
 
 describe("a peer's opinion of itself", () => {
   test.each([

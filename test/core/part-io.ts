@@ -5,7 +5,7 @@ import type { Neighbor } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import type { PartIo } from "../../src/core/part.js";
 import { seededRandom } from "../../src/core/random.js";
-import { Timers } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timing/timers.js";
 
 /** @param emit - is given what the part tells */
 export function partIo<Event>(emit: (now: number, event: Event) => void = () => {}) {

@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { Queue } from "../../src/core/queue.js";
+import { Queue } from "../../src/core/collections/queue.js";
 import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
 

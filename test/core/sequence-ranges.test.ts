@@ -9,7 +9,7 @@ import {
   SequenceRanges,
   subtract,
   union,
-} from "../../src/core/ranges.js";
+} from "../../src/core/collections/ranges.js";
 
 const few = fc.array(fc.integer({ min: 1, max: 40 }), { maxLength: 60 });
 

@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
 import { ExperimentWorld } from "../../lab/experiments/world.js";
-import { Stillness } from "../../src/core/pace.js";
+import { Stillness } from "../../src/core/timing/stillness.js";
 
 describe("stillness", () => {
   test("begins 30 s after the last change, and the next one ends it", () => {
     const stillness = new Stillness();
     expect(stillness.factor(0)).toBe(4);
-    expect(stillness.stir(100)).toBe(true);
-    expect(stillness.stir(200)).toBe(false);
+    expect(stillness.markActive(100)).toBe(true);
+    expect(stillness.markActive(200)).toBe(false);
     expect(stillness.factor(30_199)).toBe(1);
     expect(stillness.factor(30_200)).toBe(4);
-    expect(stillness.stir(30_300)).toBe(true);
+    expect(stillness.markActive(30_300)).toBe(true);
     expect(stillness.factor(30_300)).toBe(1);
   });
 

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { seededRandom } from "../../src/core/random.js";
-import { type TimerName, Timers } from "../../src/core/timers.js";
+import { type TimerName, Timers } from "../../src/core/timing/timers.js";
 import { PeerWorld } from "../support/peer-world.js";
 
 test("due timers run once each, in the order of the list", () => {
@@ -39,7 +39,7 @@ test("an idle peer runs only the timers that the list marks as idle", () => {
   const world = new PeerWorld(1).grow(8, 60_000);
   ran.clear();
   world.run(100_000);
-  const source = readFileSync(new URL("../../src/core/timers.ts", import.meta.url), "utf8");
+  const source = readFileSync(new URL("../../src/core/timing/timers.ts", import.meta.url), "utf8");
   const marked = Array.from(source.matchAll(/"([a-z-]+)", \/\/ IDLE/g), ([, name]) => name);
   expect(ran).toContain("probe-neighbors");
   expect([...ran].filter((name) => !marked.includes(name))).toEqual([]);

@@ -13,7 +13,7 @@ import { History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { Neighbor, PeerId } from "../../src/core/identity.js";
 import { Uplink } from "../../src/core/straight/uplink.js";
-import { Timers } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timing/timers.js";
 import { NativeConnection } from "../../src/net/native-connection.js";
 import { encodeBatch, sealedBatch } from "../../src/wire/native/batch.js";
 import { NativeReader } from "../../src/wire/native.js";

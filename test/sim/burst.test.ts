@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { peerDefaults } from "../../src/core/config.js";
 import { History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
-import { Timers } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timing/timers.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { at, scenario } from "../../src/sim/scenario/scenario.js";
 import { batch, idOf } from "../support/numbered.js";

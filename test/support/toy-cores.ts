@@ -3,7 +3,7 @@ import { type Address, splitAddress, withIp } from "../../src/core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import type { PartIo } from "../../src/core/part.js";
 import type { Random } from "../../src/core/random.js";
-import { Timers } from "../../src/core/timers.js";
+import { Timers } from "../../src/core/timing/timers.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 
 /** Runs its timers, hangs up when the other side does, and ignores all else. */

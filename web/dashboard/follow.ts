@@ -5,7 +5,7 @@
  */
 
 import { batch } from "@preact/signals";
-import { backoffMs } from "../../src/core/backoff.js";
+import { backoffMs } from "../../src/core/timing/backoff.js";
 import type {
   CountersAnswer,
   DirectoryAnswer,

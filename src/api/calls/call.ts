@@ -1,6 +1,6 @@
 /** A request or job, from the application's call until its promise is settled. */
 import type { Content } from "../../core/batch.js";
-import type { BusyMap } from "../../core/busy-map.js";
+import type { BusyMap } from "../../core/collections/busy-map.js";
 import type { PeerId } from "../../core/identity.js";
 import type { Random } from "../../core/random.js";
 import type { PeerState } from "../../core/record.js";

@@ -15,7 +15,7 @@
  * A job differs in step 1: it waits in a `JobQueue` until the `WorkerSlots` of some peer give a credit. After an error
  * or the death of that worker, its `DispatchedJob` queues it again.
  */
-import { BusyMap } from "../../core/busy-map.js";
+import { BusyMap } from "../../core/collections/busy-map.js";
 import { seededRandom } from "../../core/random.js";
 import { type DispatchOptions, limit, type RequestOptions, timeLimit } from "../call-options.js";
 import { abortError, closedError, HearsayError } from "../errors.js";

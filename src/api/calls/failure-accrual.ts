@@ -2,8 +2,9 @@
  * Notices a responder that keeps failing. It answers at once, and so would always look the least busy. As with
  * Finagle's failure accrual and Envoy's outlier detection, it is ejected for a time, and then gets one probe.
  */
-import { backoffMs } from "../../core/backoff.js";
-import { setRecent } from "../../core/recent.js";
+
+import { setRecent } from "../../core/collections/recent.js";
+import { backoffMs } from "../../core/timing/backoff.js";
 import { isWantedTopic } from "../topic.js";
 
 /** Failures in a row that eject a responder, as in both models. */

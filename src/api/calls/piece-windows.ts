@@ -1,5 +1,5 @@
 /** Paces the pieces of all streams to one reader, so that they wait in their streams and not in the core's outbox. */
-import { Queue } from "../../core/queue.js";
+import { Queue } from "../../core/collections/queue.js";
 import { reliableLimits } from "../../core/session/lane.js";
 import type { Schedule } from "../schedule.js";
 

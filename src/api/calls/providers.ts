@@ -1,6 +1,7 @@
 /** The peers that may take this peer's requests and jobs. The table of topics says what each of them offers. */
+
+import { setRecent } from "../../core/collections/recent.js";
 import type { PeerId } from "../../core/identity.js";
-import { setRecent } from "../../core/recent.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
 import { OfferWatch } from "../../legacy/api/offer-watch.js";
 import type { NativePeerState } from "../peer-choice.js";

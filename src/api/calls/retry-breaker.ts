@@ -5,7 +5,7 @@
  * the attempts of a whole backlog. So each such retry is the probe of a half-open circuit breaker: the next one follows
  * a success at once, and a failure with exponential backoff.
  */
-import { backoffMs } from "../../core/backoff.js";
+import { backoffMs } from "../../core/timing/backoff.js";
 
 /** How long a retry waits for an untried worker. That is many round trips, so a free one always gets it. */
 const preferenceMs = 1_000;

@@ -1,5 +1,5 @@
 /** The jobs that wait in one queue, and which workers may get them. A retry prefers workers that it has not tried. */
-import { Heap } from "../../core/heap.js";
+import { Heap } from "../../core/collections/heap.js";
 import type { Provider } from "./providers.js";
 import { RetryBreaker } from "./retry-breaker.js";
 

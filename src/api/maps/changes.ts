@@ -1,5 +1,5 @@
 /** The changes of a shared map, for one reader. */
-import { Queue } from "../../core/queue.js";
+import { Queue } from "../../core/collections/queue.js";
 import { ReaderGate } from "../reader-gate.js";
 import type { Schedule } from "../schedule.js";
 

@@ -10,8 +10,8 @@
 import type { BroadcastConfig } from "../config.js";
 import { bySlot, type Neighbor, type PeerId } from "../identity.js";
 import type { Announcement } from "../message.js";
-import type { Pace } from "../pace.js";
-import { never, type Timer, type TimerHandler, type Timers } from "../timers.js";
+import type { Pace } from "../timing/pace.js";
+import { never, type Timer, type TimerHandler, type Timers } from "../timing/timers.js";
 
 /** The longest wait of an announcement while no message is missing. */
 export const calmMs = 8_000;

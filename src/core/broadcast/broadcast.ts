@@ -6,16 +6,16 @@
  */
 
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
+import { intersect, subtract } from "../collections/ranges.js";
 import type { BroadcastConfig } from "../config.js";
 import { type Expected, type Fetch, untreed } from "../history/fetch.js";
 import type { History } from "../history/history.js";
 import { repairOf } from "../history/serve.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair } from "../message.js";
-import type { Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { intersect, subtract } from "../ranges.js";
-import type { Timer } from "../timers.js";
+import type { Pace } from "../timing/pace.js";
+import type { Timer } from "../timing/timers.js";
 import { Announcements } from "./announcements.js";
 import { type Tree, Trees } from "./trees.js";
 

@@ -8,18 +8,18 @@
  */
 
 import { type Batch, type Content, lastOfBatch, type MessageId, NewBatch, unretainedSeqMin } from "../batch.js";
+import { Queue } from "../collections/queue.js";
 import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
 import type { TreeDelay } from "../history/tree-delay.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
-import { Budget } from "../pace.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
-import { Queue } from "../queue.js";
 import type { StraightWay } from "../straight/straight.js";
-import { lateMs, never, overloadFactor, type Timer } from "../timers.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { lateMs, never, overloadFactor, type Timer } from "../timing/timers.js";
 import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
@@ -130,7 +130,7 @@ export class Publisher {
   #lastMark = 0;
   /** When the last retained batch went out. */
   #sentAt = -never;
-  readonly #unpaced = new Budget(unpacedPerSecond, unpacedBurst);
+  readonly #unpaced = new TokenBucket(unpacedPerSecond, unpacedBurst);
   #hasLeft = false;
 
   constructor(config: PublishConfig, parts: PublisherParts, io: PartIo<PublisherEvent>) {

@@ -11,9 +11,9 @@
 
 import { bySlot, type Neighbor, type PeerId } from "../identity.js";
 import type { Beacon } from "../message.js";
-import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
-import type { Timer } from "../timers.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import type { Timer } from "../timing/timers.js";
 
 /** A peer grows its own tree if all roots are farther away than this, in links of average length. */
 const borrowLinksMax = 3;
@@ -100,7 +100,7 @@ export class Trees {
   readonly #trees = new Map<PeerId, Tree>();
   /** Former parents. They send until the new parents certainly do. */
   #formerParents: { readonly tree: Tree; readonly edge: Edge; readonly at: number }[] = [];
-  readonly #detours = new Budget(detoursPerSecond, detoursBurst);
+  readonly #detours = new TokenBucket(detoursPerSecond, detoursBurst);
   /** Set while a tree is about to be planted. */
   #isStillChosen: (() => boolean) | undefined;
   #uses = 0;

@@ -7,7 +7,7 @@
 import type { Neighbor } from "../identity.js";
 import type { PartIo } from "../part.js";
 import { InitialSync, type Progress, type SyncRules } from "../sync/initial-sync.js";
-import { never } from "../timers.js";
+import { never } from "../timing/timers.js";
 
 const rules: SyncRules = { timer: "check-join", distanceMin: 0, distanceMax: 1, searchMinMs: 0, searchMaxMs: never };
 /** A neighbor whose process is younger than this may still be joining itself, and know only a part. */

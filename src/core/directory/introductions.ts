@@ -10,7 +10,7 @@
  */
 
 import type { Neighbor } from "../identity.js";
-import { Budget } from "../pace.js";
+import { TokenBucket } from "../timing/rate-limits.js";
 
 /** New peers per neighbor and second, on average. */
 const perSecond = 20;
@@ -21,9 +21,9 @@ const newMs = 10_000;
 
 /** The budgets that one peer's neighbors have for adding peers to its directory. */
 export class Introductions {
-  readonly #budgets = new Map<Neighbor, Budget>();
+  readonly #budgets = new Map<Neighbor, TokenBucket>();
   /** Budgets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
-  readonly #freeBudgets: Budget[] = [];
+  readonly #freeBudgets: TokenBucket[] = [];
   #newUntil = Number.NEGATIVE_INFINITY;
   /** The neighbor without a limit while this peer is new: the first one that reports a peer. */
   #guide: Neighbor | undefined;
@@ -39,7 +39,7 @@ export class Introductions {
       this.#guide ??= neighbor;
       if (this.#guide === neighbor) return true;
     }
-    const budget = this.#budgets.get(neighbor) ?? this.#freeBudgets.pop() ?? new Budget(perSecond, burst);
+    const budget = this.#budgets.get(neighbor) ?? this.#freeBudgets.pop() ?? new TokenBucket(perSecond, burst);
     this.#budgets.set(neighbor, budget);
     return budget.take(now, 1);
   }

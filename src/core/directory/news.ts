@@ -7,10 +7,10 @@
 import { saysGone } from "../failure/suspicion.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type Ended, listMax, type News } from "../message.js";
-import { Throttle } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { type Accusation, type PeerRecord, proofBytes, recordBytes } from "../record.js";
-import type { Timer } from "../timers.js";
+import { Throttle } from "../timing/rate-limits.js";
+import type { Timer } from "../timing/timers.js";
 import type { DirectoryTable } from "./table.js";
 
 /** Why a record is news. A verdict waits for a refutation, and none can be pending against an unknown peer. */

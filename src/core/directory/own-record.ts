@@ -5,7 +5,7 @@
 import type { PartSelf } from "../part.js";
 import { type PeerProfile, type PeerRecord, profileOf } from "../record.js";
 import type { Signatures } from "../signatures.js";
-import type { Timer, Timers } from "../timers.js";
+import type { Timer, Timers } from "../timing/timers.js";
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
 const pauseMinMs = 100;

@@ -5,12 +5,12 @@
  * network busy until others take it for dead. So a budget limits the number of entries that are read.
  */
 import type { Address } from "../address.js";
-import { countWhile } from "../binary-search.js";
+import { countWhile } from "../collections/binary-search.js";
 import type { PeerId } from "../identity.js";
 import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../message.js";
-import { Budget } from "../pace.js";
 import type { NeighborState } from "../peer-events.js";
 import { emptyProfile, type PeerState, profileOf, recordBytes } from "../record.js";
+import { TokenBucket } from "../timing/rate-limits.js";
 import { withRelays } from "../undialable.js";
 import { withObserverTag } from "./observer.js";
 
@@ -28,7 +28,7 @@ const pageMaxBytes = 49_152;
 
 /** Limits how many requests a peer or seed answers. */
 export class PageBudget {
-  readonly #budget = new Budget(entriesPerSecond, burstEntries);
+  readonly #budget = new TokenBucket(entriesPerSecond, burstEntries);
 
   /** Whether one more page may be sent from a directory with this many entries. */
   take(now: number, entries: number): boolean {

@@ -11,9 +11,9 @@
  */
 
 import type { Contact, PeerId } from "../identity.js";
-import type { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
-import type { Timer } from "../timers.js";
+import type { Stillness } from "../timing/stillness.js";
+import type { Timer } from "../timing/timers.js";
 import type { DirectoryTable } from "./table.js";
 
 /** A peer belongs to another part of the network. This peer must link to it. */

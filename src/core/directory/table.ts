@@ -11,7 +11,7 @@ import type { Members } from "../members.js";
 import type { Summary } from "../message.js";
 import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../record.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
-import type { Timer, Timers } from "../timers.js";
+import type { Timer, Timers } from "../timing/timers.js";
 import { isUndialable } from "../undialable.js";
 import { applicationTags } from "./observer.js";
 

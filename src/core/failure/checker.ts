@@ -13,19 +13,21 @@
  */
 
 import type { Address } from "../address.js";
+import { setRecent } from "../collections/recent.js";
 import type { DirectoryConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
 import { isChannel, type StandingLinks } from "../links/standing-links.js";
+import { smallNetworkMax } from "../members.js";
 import type { Message, Summary } from "../message.js";
-import { Budget, type Stillness, smallNetworkMax, stillFactor } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly, sample } from "../random.js";
-import { setRecent } from "../recent.js";
 import type { Evidence, PeerRecord } from "../record.js";
-import { never, type Timer } from "../timers.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { type Stillness, stillFactor } from "../timing/stillness.js";
+import { never, type Timer } from "../timing/timers.js";
 import { isUndialable } from "../undialable.js";
 import type { Suspicion, SuspicionSources } from "./suspicion.js";
 
@@ -123,12 +125,12 @@ export class Checker extends Conversations<Check, CheckerEvent> {
    * address of a victim. It must not be dialed for each of them. An address that refuses, or where a peer of this
    * network answers, has no such victim: that is what a crash loop looks like, so its entry is dropped.
    */
-  readonly #dials = new Map<Address, { readonly id: PeerId; readonly changes: Budget }>();
+  readonly #dials = new Map<Address, { readonly id: PeerId; readonly changes: TokenBucket }>();
   /** Peers that are new at their address, and until when a failed dial says nothing about them. Oldest first. */
   readonly #untested = new Map<PeerId, number>();
   #isSweepOffset = false;
-  readonly #budget = new Budget(checksPerSecond, checksMax);
-  readonly #starts = new Budget(startsPerSecond, smallNetworkMax);
+  readonly #budget = new TokenBucket(checksPerSecond, checksMax);
+  readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
   /** Turns of the sweep that are left to make in a hurry. */
   #hurried = 0;
   #isRunning = false;
@@ -352,7 +354,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     }
     if (!this.#isRunning || this.all.length >= checksMax) return undefined;
     const { id, address } = record;
-    const dialed = this.#dials.get(address) ?? { id, changes: new Budget(0.1, 2) };
+    const dialed = this.#dials.get(address) ?? { id, changes: new TokenBucket(0.1, 2) };
     // Peers behind different NATs may have the same address.
     if (!isUndialable(record)) {
       if (dialed.id !== id && !dialed.changes.take(now, 1)) return undefined;

@@ -10,13 +10,13 @@
  * resumes after a stop looks the same.
  */
 
-import { backoffMs } from "../backoff.js";
+import { setRecent } from "../collections/recent.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { PartIo } from "../part.js";
-import { setRecent } from "../recent.js";
 import type { PeerRecord } from "../record.js";
+import { backoffMs } from "../timing/backoff.js";
 
 /** A neighbor that was declared dead counts as alive again. */
 export interface FlapDampingEvent {

@@ -8,16 +8,17 @@
  * This is the suspicion of SWIM (Das et al., DSN 2002) with the several observers of Rapid (Suresh et al., ATC 2018).
  */
 
+import { setRecent } from "../collections/recent.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import type { LocalHealth } from "../local-health.js";
 import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
-import { type Pace, smallNetworkMax } from "../pace.js";
+import { smallNetworkMax } from "../members.js";
 import type { PartIo, PartSelf } from "../part.js";
-import { setRecent } from "../recent.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
-import { never, type Timer } from "../timers.js";
+import type { LocalHealth } from "../timing/local-health.js";
+import type { Pace } from "../timing/pace.js";
+import { never, type Timer } from "../timing/timers.js";
 import { isUndialable } from "../undialable.js";
 
 /** Events of the suspicion. */

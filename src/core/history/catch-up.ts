@@ -9,12 +9,12 @@
  */
 
 import type { EpochId, MessageId } from "../batch.js";
+import { lastOf, subtract } from "../collections/ranges.js";
 import type { ReconcileConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { PeerEventOf } from "../peer-events.js";
-import { lastOf, subtract } from "../ranges.js";
 import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
 import { type HistoryParts, patience } from "./gaps.js";
 import type { Inventory } from "./inventory.js";

@@ -3,11 +3,11 @@
  * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
  */
 import type { Batch, EpochId, MessageId } from "../batch.js";
+import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
-import type { Pace } from "../pace.js";
-import { includes, intersect, noRanges, rangesMax, subtract, union } from "../ranges.js";
-import type { Timer, Timers } from "../timers.js";
+import type { Pace } from "../timing/pace.js";
+import type { Timer, Timers } from "../timing/timers.js";
 import type { History } from "./history.js";
 import { TreeDelay } from "./tree-delay.js";
 

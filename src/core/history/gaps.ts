@@ -15,13 +15,13 @@
  */
 
 import type { EpochId, MessageId } from "../batch.js";
+import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../collections/ranges.js";
 import type { ReconcileConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { Gap } from "../peer-events.js";
-import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../ranges.js";
-import type { Timer } from "../timers.js";
+import type { Timer } from "../timing/timers.js";
 import type { Fetch } from "./fetch.js";
 import { type EpochView, gapOf, type History, holeLookMs } from "./history.js";
 

@@ -11,15 +11,15 @@
  */
 
 import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
-import { countWhile } from "../binary-search.js";
+import { countWhile } from "../collections/binary-search.js";
+import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../collections/ranges.js";
+import { setRecent } from "../collections/recent.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import type { Gap } from "../peer-events.js";
-import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../ranges.js";
-import { setRecent } from "../recent.js";
 import { hashOf, type Version, Versions } from "../sync/versions.js";
-import { type Timer, Timers } from "../timers.js";
+import { type Timer, Timers } from "../timing/timers.js";
 import { Reserve, reserveMs } from "./reserve.js";
 import { TopicIndex } from "./topic-index.js";
 

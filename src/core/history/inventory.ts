@@ -3,10 +3,10 @@
  * to fetch, and what nobody has any more.
  */
 
+import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../message.js";
 import type { PartIo } from "../part.js";
-import { isRanges, lastOf, noRanges, subtract } from "../ranges.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import { noVersions, type Versions } from "../sync/versions.js";
 import { untreed } from "./fetch.js";

@@ -7,9 +7,9 @@
  */
 
 import { type Batch, lastOfBatch } from "../batch.js";
+import { Queue } from "../collections/queue.js";
+import { intersect, noRanges, SequenceRanges } from "../collections/ranges.js";
 import type { Ranges } from "../message.js";
-import { Queue } from "../queue.js";
-import { intersect, noRanges, SequenceRanges } from "../ranges.js";
 
 /** A batch stays at least this long, if there is room. By default a slower neighbor loses its link. */
 export const reserveMs = 10_000;

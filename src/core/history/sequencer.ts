@@ -11,7 +11,7 @@ import { type Batch, type EpochId, lastOfBatch } from "../batch.js";
 import type { HistoryConfig } from "../config.js";
 import type { PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
-import type { Timer, Timers } from "../timers.js";
+import type { Timer, Timers } from "../timing/timers.js";
 import type { History, Retained } from "./history.js";
 import { reserveMs } from "./reserve.js";
 

@@ -6,12 +6,12 @@
  */
 
 import { type Batch, lastOfBatch } from "../batch.js";
+import { intersect, noRanges, subtract, union } from "../collections/ranges.js";
 import type { Neighbor } from "../identity.js";
 import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../message.js";
 import type { PartIo } from "../part.js";
-import { intersect, noRanges, subtract, union } from "../ranges.js";
 import { noSignatures, type Signatures } from "../signatures.js";
-import type { Timer } from "../timers.js";
+import type { Timer } from "../timing/timers.js";
 import { firstHand, type History, type Retained } from "./history.js";
 
 /** Events of serving. */

@@ -1,6 +1,6 @@
 /** Finds kept batches by topic, so that a subscription does not pay for the history of other topics. */
 
-import { countWhile } from "../binary-search.js";
+import { countWhile } from "../collections/binary-search.js";
 
 /** A page of sorted topics is split above this length. */
 const pageMax = 512;

@@ -5,8 +5,8 @@
  * Round trips to neighbors can't show this. A tree has many hops, and its longest queues are at other peers.
  */
 import type { Batch } from "../batch.js";
+import { setRecent } from "../collections/recent.js";
 import type { PeerId } from "../identity.js";
-import { setRecent } from "../recent.js";
 
 /** Weight of a new measurement, as in TCP's smoothed round trip (RFC 6298). */
 const gain = 1 / 8;

@@ -9,13 +9,13 @@
  */
 
 import { lastOfBatch } from "../batch.js";
+import { lastOf } from "../collections/ranges.js";
 import type { PeerConfig } from "../config.js";
 import { isCapable, type Neighbor } from "../identity.js";
 import { epochKey, historyCapability, listMax, type Watermark, type WatermarkList } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
-import { lastOf } from "../ranges.js";
-import type { Timer } from "../timers.js";
+import type { Timer } from "../timing/timers.js";
 import { Absence } from "./absence.js";
 import { type HistoryParts, patience } from "./gaps.js";
 import type { Retained } from "./history.js";

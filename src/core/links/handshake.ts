@@ -9,10 +9,10 @@ import type { Address } from "../address.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, PeerId } from "../identity.js";
 import { type Hello, type Message, seedCapability } from "../message.js";
-import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
-import { lateMs, never, type Timer, type TimerName } from "../timers.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { lateMs, never, type Timer, type TimerName } from "../timing/timers.js";
 
 /** The version of the protocol that this code speaks. */
 export const nativeVersion = 1;
@@ -218,7 +218,7 @@ export type HelloFailure = "mismatched" | "self" | "seed";
 export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
   protected readonly failed: (now: number, handshake: Handshake, reason: DownReason | HelloFailure) => void;
   /** Limits dials to contacts named by others, who may have invented them. Even many new peers at once need fewer. */
-  readonly #searches = new Budget(10, 100);
+  readonly #searches = new TokenBucket(10, 100);
 
   constructor(self: HelloSelf, io: PartIo<never>, onFailed: Handshakes["failed"] = () => {}) {
     super("expire-handshakes", timeoutMs, self, io);

@@ -13,11 +13,11 @@
 
 import type { LinkConfig } from "../config.js";
 import type { Neighbor } from "../identity.js";
-import type { LocalHealth } from "../local-health.js";
 import type { Ack, Probe } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { NeighborState } from "../peer-events.js";
-import { never, type Timer } from "../timers.js";
+import type { LocalHealth } from "../timing/local-health.js";
+import { never, type Timer } from "../timing/timers.js";
 
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;

@@ -1,17 +1,17 @@
 /**
  * What a peer does at the request of others: it tests their addresses, passes calls on as a relay, and calls back.
- * `calls.ts` and `membership/dialability.ts` make these requests.
+ * `reverse-dials.ts` and `membership/dialability.ts` make these requests.
  *
  * A peer may only ask for dials to its own address, and not to one that leads into the machine that dials.
  */
 import { type Address, isLinkLocal, isLoopback, isWildcard, splitAddress } from "../address.js";
 import type { DownReason, LinkId, MeetingEffects } from "../effects.js";
 import type { PeerId } from "../identity.js";
-import type { LocalHealth } from "../local-health.js";
 import type { Members } from "../members.js";
 import type { Call, DialOutcome, DialRequest, Message } from "../message.js";
-import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
+import type { LocalHealth } from "../timing/local-health.js";
+import { TokenBucket } from "../timing/rate-limits.js";
 import { type Conversation, Conversations, type HelloSelf } from "./handshake.js";
 import type { StandingLink, StandingLinks } from "./standing-links.js";
 
@@ -47,8 +47,8 @@ const dialsMax = 128;
 export class RequestedDials extends Conversations<RequestedDial> {
   readonly #sources: RequestedDialsSources;
   /** A member names the addresses, and may have invented them. */
-  readonly #tests = new Budget(10, 100);
-  readonly #calls = new Budget(100, 1_000);
+  readonly #tests = new TokenBucket(10, 100);
+  readonly #calls = new TokenBucket(100, 1_000);
   #hasLeft = false;
 
   constructor(self: HelloSelf, sources: RequestedDialsSources, io: PartIo<never>) {

@@ -8,7 +8,7 @@
  * A connection can be dead without anybody knowing. So a channel that is not accepted soon becomes a real dial. That has a
  * budget: if many channels are late, the cause is load, and dials would add to it.
  *
- * A link to a peer that can't be dialed is *called*: it waits until that peer opens a connection (`calls.ts`).
+ * A link to a peer that can't be dialed is *called*: it waits until that peer opens a connection (`reverse-dials.ts`).
  */
 import type { Address } from "../address.js";
 import type { Core, DownReason, Effects, LinkId } from "../effects.js";
@@ -24,8 +24,8 @@ import {
   straightCapability,
   undialableBit,
 } from "../message.js";
-import { Budget } from "../pace.js";
-import type { Timer, Timers } from "../timers.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import type { Timer, Timers } from "../timing/timers.js";
 import type { HelloSelf } from "./handshake.js";
 
 /** A connection to a peer that knows channels, as other parts see it. */
@@ -161,7 +161,7 @@ export class StandingLinks {
   readonly #self: HelloSelf;
   readonly #effects: LinkEffects;
   readonly #timers: Timers;
-  readonly #redials = new Budget(redialsPerSecond, redialsBurst);
+  readonly #redials = new TokenBucket(redialsPerSecond, redialsBurst);
   readonly #tendTimer: Timer;
   readonly #idleTimer: Timer;
   /** By the driver's id. */

@@ -7,7 +7,6 @@
  * If it is gone, another peer takes its place, so a peer is not undialable for the sake of a former member.
  */
 import { type Address, isLoopback, splitAddress } from "../address.js";
-import { backoffMs } from "../backoff.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Contact, isCapable, type Neighbor } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
@@ -15,9 +14,10 @@ import type { RequestedDialsSources } from "../links/requested-dials.js";
 import type { StandingLink } from "../links/standing-links.js";
 import type { Members } from "../members.js";
 import { type DialOutcome, type DialReport, type Message, relayCapability } from "../message.js";
-import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { never } from "../timers.js";
+import { backoffMs } from "../timing/backoff.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { never } from "../timing/timers.js";
 import { isUndialable, siteOf } from "../undialable.js";
 
 /** Events of the tests. */
@@ -49,7 +49,7 @@ const retestMaxMs = 300_000;
 export class Dialability extends Conversations<Test, DialabilityEvent> {
   readonly #sources: DialabilitySources;
   readonly #sites = new Set<string>();
-  readonly #extraTests = new Budget(0.1, 2);
+  readonly #extraTests = new TokenBucket(0.1, 2);
   /** Undefined while this peer counts as dialable. */
   #witness: Contact | undefined;
   /** Tests since the first failure, and the failures among them that were not this peer's own fault. */

@@ -5,10 +5,10 @@
  * leads to a dial of its address.
  */
 import { isWildcard, splitAddress } from "../address.js";
+import { setRecent } from "../collections/recent.js";
 import type { HelloSelf } from "../links/handshake.js";
 import type { Hello } from "../message.js";
 import type { PeerEventOf } from "../peer-events.js";
-import { setRecent } from "../recent.js";
 
 const reportedMax = 64;
 

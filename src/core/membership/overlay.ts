@@ -11,17 +11,18 @@
  */
 
 import { type Address, splitAddress } from "../address.js";
-import { backoffMs } from "../backoff.js";
 import type { OverlayConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Handshake, Handshakes, type HelloFailure, type HelloSelf } from "../links/handshake.js";
 import { type Direct, type Hello, type Message, type Receipt, topicsCapability } from "../message.js";
-import { Budget, Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
 import type { PeerEventOf } from "../peer-events.js";
 import { jittered, nearly, sample } from "../random.js";
-import type { Timer } from "../timers.js";
+import { backoffMs } from "../timing/backoff.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { Stillness } from "../timing/stillness.js";
+import type { Timer } from "../timing/timers.js";
 import { DuplicateIdentity } from "./duplicate-identity.js";
 import { Reconnect, type ReconnectQuestions } from "./reconnect.js";
 import { Views } from "./views.js";
@@ -128,9 +129,9 @@ export class Overlay {
   readonly #reconnect: Reconnect;
   readonly #duplicates: DuplicateIdentity;
   readonly #stillness = new Stillness();
-  readonly #evictions = new Budget(evictionsPerSecond, evictionsBurst);
-  readonly #failedDials = new Budget(failedDialsPerSecond, failedDialsBurst);
-  readonly #spareDials = new Budget(spareDialsPerSecond, spareDialsBurst);
+  readonly #evictions = new TokenBucket(evictionsPerSecond, evictionsBurst);
+  readonly #failedDials = new TokenBucket(failedDialsPerSecond, failedDialsBurst);
+  readonly #spareDials = new TokenBucket(spareDialsPerSecond, spareDialsBurst);
   /** The peer for which a neighbor is about to drop this one. That peer has room, so it is asked first. */
   #successor: Contact | undefined;
   /** Contacts to shuffle with next. */
@@ -181,7 +182,7 @@ export class Overlay {
   /** Joins through any of these addresses. Without addresses this peer is the first one, or gets contacts by `meet`. */
   start(now: number, addresses: readonly Address[]): void {
     this.#isStarted = true;
-    this.stir(now);
+    this.markActive(now);
     this.#exchangeAt = now + exchangeAfterMs;
     this.#expect(now, addresses);
   }
@@ -254,14 +255,14 @@ export class Overlay {
   }
 
   /** A peer has joined, left or failed somewhere. If nothing had changed for long, the next shuffle comes sooner. */
-  stir(now: number): void {
+  markActive(now: number): void {
     // At a random time, so that peers that start together do not shuffle together.
-    if (this.#stillness.stir(now)) this.#shuffleTimer.setBy(now + this.#io.random.below(shuffleMs));
+    if (this.#stillness.markActive(now)) this.#shuffleTimer.setBy(now + this.#io.random.below(shuffleMs));
   }
 
   /** The directory has changed. It knows more contacts than shuffles bring, and knows sooner which have ended. */
   memberChanged(now: number, change: string, { id, address }: Contact): void {
-    this.stir(now);
+    this.markActive(now);
     if (!this.#ask.knowsAll || !this.#isStarted) return;
     if (change === "join") this.#views.sample({ id, address }, ++this.#joins);
     else if (change === "leave") this.#views.forget(id);
@@ -587,7 +588,7 @@ export class Overlay {
   /** A neighbor is gone without a goodbye. */
   #lose(now: number, neighbor: Neighbor, how: "closed" | "lost", reason?: DropReason): void {
     this.#removeNeighbor(now, neighbor, how, reason);
-    this.stir(now);
+    this.markActive(now);
     this.#reconnect.lost(now, neighbor);
     if (this.neighbors.length === Math.floor(this.#views.neighborsMax / 2)) {
       // Many peers may have failed. A peer whose contacts are all dead can only be found by others, so this one
@@ -714,7 +715,7 @@ export class Overlay {
     else if (state !== "asked") {
       if (purpose === "search") this.#failedDials.spend(now, 1);
       // A lost peer that is still missing is not a change.
-      if (purpose !== "recall") this.stir(now);
+      if (purpose !== "recall") this.markActive(now);
       this.#io.emit(now, { type: "dial-failed", contact, reason });
     }
     if (contact !== undefined) {

@@ -14,7 +14,7 @@ import type { Contact, Neighbor, PeerId } from "../identity.js";
 import type { Handshake, Handshakes } from "../links/handshake.js";
 import type { PartIo } from "../part.js";
 import { jittered } from "../random.js";
-import type { Timer } from "../timers.js";
+import type { Timer } from "../timing/timers.js";
 
 /** The most addresses remembered. */
 const placesMax = 32;

@@ -8,14 +8,14 @@
  */
 
 import { type Address, isWildcard } from "../address.js";
-import { backoffMs } from "../backoff.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import { type Hello, type Message, type Registered, seedCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { jittered, sample } from "../random.js";
-import { never } from "../timers.js";
+import { backoffMs } from "../timing/backoff.js";
+import { never } from "../timing/timers.js";
 
 /** Seeds kept of a longer list, chosen at random. */
 const seedsMax = 64;

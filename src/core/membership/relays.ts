@@ -1,11 +1,12 @@
 /**
  * The relays of a peer that can't be dialed: a few peers that can, with which it keeps a link open. Others call it
- * through them (`links/calls.ts`). Unlike neighbors, relays stay as long as they answer, and a peer may be the relay of
+ * through them (`links/reverse-dials.ts`). Unlike neighbors, relays stay as long as they answer, and a peer may be the relay of
  * any number of others.
  *
  * Only this side can repair such a link. So it greets each relay regularly, and dials at once when a link ends.
  */
 import type { Address } from "../address.js";
+import { setRecent } from "../collections/recent.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Contact, isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
@@ -13,9 +14,8 @@ import type { Members } from "../members.js";
 import { type Message, relayCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { sample } from "../random.js";
-import { setRecent } from "../recent.js";
 import type { PeerRecord } from "../record.js";
-import { never } from "../timers.js";
+import { never } from "../timing/timers.js";
 import { isUndialable, relaysMax, siteOf } from "../undialable.js";
 
 /** The record must name other relays. Undefined: this peer can be dialed. */

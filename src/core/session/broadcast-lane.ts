@@ -8,10 +8,10 @@
 import { InterestExchange } from "../../legacy/core/session/interest-exchange.js";
 import { type Batch, lastOfBatch, NewBatch, unretainedSeqMin } from "../batch.js";
 import { broken } from "../invariant.js";
+import { smallNetworkMax } from "../members.js";
 import type { Direct, Dropped, Straight, StraightMessage, StraightReceipt } from "../message.js";
-import { smallNetworkMax } from "../pace.js";
 import type { Gap } from "../peer-events.js";
-import { never } from "../timers.js";
+import { never } from "../timing/timers.js";
 import type { TopicSet } from "../topics/topic-set.js";
 import { Lane, broadcastLimits as limits } from "./lane.js";
 import { LossReporter } from "./loss-reporter.js";

@@ -2,14 +2,15 @@
  * Gives sessions their links: one that stands, or else a dial. If a link stands but seems stuck, the dial is a channel
  * of it, and `links/standing-links.ts` makes a new connection only if that channel is not accepted.
  */
-import { backoffMs } from "../backoff.js";
+
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
+import { smallNetworkMax } from "../members.js";
 import { type Hello, type Message, sessionCapability, straightCapability } from "../message.js";
-import { smallNetworkMax } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { never } from "../timers.js";
+import { backoffMs } from "../timing/backoff.js";
+import { never } from "../timing/timers.js";
 import { isUndialable } from "../undialable.js";
 import type { Session, SessionContext } from "./session.js";
 

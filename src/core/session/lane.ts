@@ -12,8 +12,9 @@
  * Behind the lanes, a link's write buffer counts as congested from 1 MiB on, and the drop-oldest lane then waits.
  * `api/send-line.ts` lists what waits in front of them. Retained batches share their memory with the history.
  */
+
+import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
-import { Queue } from "../queue.js";
 
 /** Limits of the reliable lane. */
 export const reliableLimits = {

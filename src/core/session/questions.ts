@@ -1,6 +1,6 @@
 /** The questions that wait for an answer, indexed so that a question costs the same among few and among many. */
-import { BusyMap } from "../busy-map.js";
-import { Heap } from "../heap.js";
+import { BusyMap } from "../collections/busy-map.js";
+import { Heap } from "../collections/heap.js";
 import type { PeerId } from "../identity.js";
 
 /** An open question. */

@@ -12,13 +12,13 @@
  */
 
 import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
-import { backoffMs } from "../backoff.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
+import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
 import { type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
-import { Queue } from "../queue.js";
-import { lateMs, never } from "../timers.js";
+import { backoffMs } from "../timing/backoff.js";
+import { lateMs, never } from "../timing/timers.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
 import { SliceJoiner, SliceWindow, sliceOf } from "./slicer.js";

@@ -17,7 +17,7 @@ import type { PartIo, PartSelf } from "../part.js";
 import type { DirectFailure } from "../peer-events.js";
 import { sample } from "../random.js";
 import { hashOf } from "../sync/versions.js";
-import { never } from "../timers.js";
+import { never } from "../timing/timers.js";
 import type { Topics } from "../topics/topics.js";
 import type { Questions } from "./questions.js";
 

@@ -2,7 +2,7 @@
 import { isCapable, type PeerId } from "../identity.js";
 import { isTransferring, type StandingLink } from "../links/standing-links.js";
 import { straightCapability } from "../message.js";
-import { never } from "../timers.js";
+import { never } from "../timing/timers.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
 import { Session, type SessionContext } from "./session.js";
 

@@ -10,7 +10,7 @@
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
 import type { Direct, Receipt } from "../message.js";
-import { never } from "../timers.js";
+import { never } from "../timing/timers.js";
 import { BroadcastLane, type ParcelObserver } from "./broadcast-lane.js";
 import { transitLimits } from "./lane.js";
 import { ReliableLane } from "./reliable-lane.js";

@@ -8,10 +8,10 @@ import type { PeerId } from "../identity.js";
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
 import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
-import { Budget } from "../pace.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-events.js";
-import { never, type Timer } from "../timers.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { never, type Timer } from "../timing/timers.js";
 import { Dialer, type DialerEvent } from "./dialer.js";
 import { reliableLimits } from "./lane.js";
 import { lossReportNumber } from "./loss-report.js";
@@ -57,7 +57,7 @@ export class Sessions {
   readonly #scheduled = new Set<Session>();
   /** Sessions that may have parked replies, the longest absent first. */
   readonly #parked = new Set<Session>();
-  readonly #preparations = new Budget(preparationsPerSecond, 1);
+  readonly #preparations = new TokenBucket(preparationsPerSecond, 1);
   #ownSeq = 0;
   #hasLeft = false;
   #admits: (topic: string) => boolean = () => true;

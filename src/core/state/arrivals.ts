@@ -3,9 +3,9 @@
  * those that the application waits for go first: a small map does not wait for a large one.
  */
 
+import { Queue } from "../collections/queue.js";
 import type { Neighbor } from "../identity.js";
 import type { Entry } from "../message.js";
-import { Queue } from "../queue.js";
 import { bytesOf } from "./entry.js";
 
 /** An entry from a neighbor. */

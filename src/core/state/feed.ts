@@ -5,10 +5,10 @@
  * release 0.2 answer probes too.
  */
 
+import { Queue } from "../collections/queue.js";
 import { isCapable, type Neighbor } from "../identity.js";
 import { copiesCapability, type Entry, type Message } from "../message.js";
-import { Queue } from "../queue.js";
-import { costs, type Job, type Slices } from "../slices.js";
+import { costs, type Job, type Slices } from "../timing/slices.js";
 import { bytesOf, Held, pageMaxBytes, rosterMap } from "./entry.js";
 
 /** Probes of feeds are numbered from here on. Keepalive uses the numbers below. */

@@ -1,5 +1,5 @@
 /** Finds out when this peer's writes are at another peer. */
-import { lateMs, type Timer } from "../timers.js";
+import { lateMs, type Timer } from "../timing/timers.js";
 import type { Held } from "./entry.js";
 import type { Feed } from "./feed.js";
 

@@ -5,7 +5,7 @@ import type { PeerId } from "../identity.js";
 import type { Members } from "../members.js";
 import type { Entry } from "../message.js";
 import type { PeerState } from "../record.js";
-import { costs, type Job, type Slices } from "../slices.js";
+import { costs, type Job, type Slices } from "../timing/slices.js";
 import { type Held, isPresent, rosterMap } from "./entry.js";
 import { isStruckOff } from "./roster.js";
 

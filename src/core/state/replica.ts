@@ -9,7 +9,7 @@ import type { EpochId } from "../batch.js";
 import type { Entry } from "../message.js";
 import { canBeOutdone, type PeerState } from "../record.js";
 import type { Signatures } from "../signatures.js";
-import { costs, type Job, type Slices } from "../slices.js";
+import { costs, type Job, type Slices } from "../timing/slices.js";
 import type { Arrival } from "./arrivals.js";
 import { type Held, haveSameValue, type ProofState, rosterMap } from "./entry.js";
 import { type OwnerSources, Owners } from "./owners.js";

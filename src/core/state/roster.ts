@@ -5,7 +5,7 @@
  * The invariant: an entry under that prefix that is not later than the roster, and not listed in it, was untracked. The
  * owner signs a roster like any entry. So every peer can drop such entries, however long it was away.
  */
-import { countWhile } from "../binary-search.js";
+import { countWhile } from "../collections/binary-search.js";
 import { type Entry, valueMaxBytes } from "../message.js";
 import { wordOfText } from "../sync/versions.js";
 import { nameOf, rosterMap } from "./entry.js";

@@ -4,7 +4,7 @@
  * The invariant: the newest 10,000 tombstones stay, whatever any clock says. Further ones stay for a week, up to a
  * million. Peers with the same tombstones drop the same ones, and do not take them again.
  */
-import { costs, type Job } from "../slices.js";
+import { costs, type Job } from "../timing/slices.js";
 import type { Held } from "./entry.js";
 
 /** How long a tombstone stays that is not among the newest. */

@@ -13,7 +13,7 @@ import { broadcastLimits } from "../session/lane.js";
 import type { RemoteProcess } from "../session/remote-process.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
-import { never, type Timer } from "../timers.js";
+import { never, type Timer } from "../timing/timers.js";
 import type { Uplink } from "./uplink.js";
 
 /** How long a batch is held for a peer that does not read it. */

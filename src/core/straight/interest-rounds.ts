@@ -2,7 +2,7 @@
 import type { Content } from "../batch.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
-import { never, type Timer } from "../timers.js";
+import { never, type Timer } from "../timing/timers.js";
 
 interface Round {
   readonly version: number;

@@ -6,7 +6,7 @@
 import type { Keepalive } from "../links/keepalive.js";
 import { jittered } from "../random.js";
 import type { Sessions } from "../session/sessions.js";
-import { never, type Timer } from "../timers.js";
+import { never, type Timer } from "../timing/timers.js";
 
 /**
  * The pause between two dials grows by this for each reader. A handshake takes some 3 ms of processor time, so a whole

@@ -9,7 +9,7 @@ import type { PeerId } from "../identity.js";
 import type { Gap } from "../peer-events.js";
 import type { Loss } from "../session/loss-report.js";
 import type { PeerProcess } from "../session/remote-process.js";
-import { never } from "../timers.js";
+import { never } from "../timing/timers.js";
 
 /** When this process has subscribed to each topic, and when other peers have come within reach. */
 export class SubscriptionTimes {

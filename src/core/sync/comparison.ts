@@ -19,10 +19,10 @@ import {
   setNames,
   type VersionsOf,
 } from "../message.js";
-import { Stillness } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { nearly } from "../random.js";
-import type { Timer } from "../timers.js";
+import { Stillness } from "../timing/stillness.js";
+import type { Timer } from "../timing/timers.js";
 import type { ComparedVersions, Version } from "./versions.js";
 
 /** A set that neighbors compare. */
@@ -99,7 +99,7 @@ export class Comparison {
   /** Adds a neighbor. `goesFirst`: whether this side starts the comparison. */
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
     this.#sides.set(neighbor, { answersLeft: answersMax, toldAllAt: new Map(), last: undefined, lastAt: 0 });
-    this.stir(now);
+    this.markActive(now);
     if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
     if (goesFirst) this.compare(neighbor);
   }
@@ -110,8 +110,8 @@ export class Comparison {
   }
 
   /** Something has changed here, or is different elsewhere. After a quiet time the next comparison comes sooner. */
-  stir(now: number): void {
-    if (this.#stillness.stir(now) && this.#sides.size > 0) this.#timer.setBy(this.#nextTurn(now));
+  markActive(now: number): void {
+    if (this.#stillness.markActive(now) && this.#sides.size > 0) this.#timer.setBy(this.#nextTurn(now));
   }
 
   /** Whether any neighbor has sent this directory sum since then. */
@@ -188,7 +188,7 @@ export class Comparison {
       return;
     }
     if (lower === versions.lower && upper === versions.upper) return;
-    this.stir(now);
+    this.markActive(now);
     this.#io.emit(now, { type: "differs", set });
     if (now - neighbor.since >= youngMs && !this.#passedOver.has(set)) {
       this.#passedOver.add(set);

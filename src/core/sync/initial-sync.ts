@@ -8,7 +8,7 @@
  * The wait for a silent neighbor ends with its link, never with a timer.
  */
 import type { Neighbor } from "../identity.js";
-import type { Timer, TimerName, Timers } from "../timers.js";
+import type { Timer, TimerName, Timers } from "../timing/timers.js";
 
 /** Time between two checks. A busy peer tells its distance only then: each step costs a frame on every link. */
 export const checkMs = 50;

@@ -4,14 +4,15 @@
  * A poll floods the overlay. Each peer sends its ack to the neighbor that brought the poll first, and acks go back along
  * these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
  */
-import { backoffMs } from "../backoff.js";
+
+import { setRecent } from "../collections/recent.js";
 import type { DirectoryTable } from "../directory/table.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Poll, PollAck, PollKind, TopicHead } from "../message.js";
-import { Budget } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { setRecent } from "../recent.js";
-import { never, type Timer } from "../timers.js";
+import { backoffMs } from "../timing/backoff.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { never, type Timer } from "../timing/timers.js";
 import type { TopicFeed } from "./topic-feed.js";
 import type { TopicTable } from "./topic-table.js";
 
@@ -88,7 +89,7 @@ export class Polls {
   readonly #sources: PollSources;
   readonly #io: PartIo<never>;
   readonly #timer: Timer;
-  readonly #budget = new Budget(acksPerSecond, acksBurst);
+  readonly #budget = new TokenBucket(acksPerSecond, acksBurst);
   /** By nonce: the neighbor that brought the poll, or the place of an own poll. */
   readonly #routes = new Map<number, Neighbor | { readonly series: Series; readonly number: number }>();
   readonly #series = new Map<PollKind, Series>();

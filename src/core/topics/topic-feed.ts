@@ -5,10 +5,10 @@
  */
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { listMax, type Poll, type PollAck, type TopicHead, type TopicPage, topicsCapability } from "../message.js";
-import { Throttle } from "../pace.js";
 import type { PartIo } from "../part.js";
 import { proofBytes } from "../record.js";
-import type { Timer } from "../timers.js";
+import { Throttle } from "../timing/rate-limits.js";
+import type { Timer } from "../timing/timers.js";
 import { pagesFrom, type TopicTable } from "./topic-table.js";
 
 /** Size limit for the pages of one frame. The wire allows 65,536 bytes, and a page has 32 KiB at most. */

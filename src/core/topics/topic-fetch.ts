@@ -2,11 +2,12 @@
  * Fetches the pages that neighbors have and this peer lacks: large changes, which are only announced, and pages that came
  * behind a gap or before the record of their process. One neighbor is asked at a time, so a large log comes once.
  */
+
+import { setRecent } from "../collections/recent.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { TopicHead } from "../message.js";
 import type { PartIo } from "../part.js";
-import { setRecent } from "../recent.js";
-import type { Timer } from "../timers.js";
+import type { Timer } from "../timing/timers.js";
 import type { TopicFeed } from "./topic-feed.js";
 import type { TopicTable } from "./topic-table.js";
 

@@ -9,7 +9,7 @@ import type { DirectoryConfig } from "../config.js";
 import type { Directory } from "../directory/directory.js";
 import { isObserver } from "../directory/observer.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
-import type { LocalHealth } from "../local-health.js";
+import { smallNetworkMax } from "../members.js";
 import {
   type PollKind,
   type TopicEntry,
@@ -18,11 +18,13 @@ import {
   type TopicPage,
   topicsCapability,
 } from "../message.js";
-import { type Pace, smallNetworkMax, Throttle } from "../pace.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import type { ComparedVersions } from "../sync/versions.js";
-import { never, type Timer } from "../timers.js";
+import type { LocalHealth } from "../timing/local-health.js";
+import type { Pace } from "../timing/pace.js";
+import { Throttle } from "../timing/rate-limits.js";
+import { never, type Timer } from "../timing/timers.js";
 import { OwnTopics } from "./own-topics.js";
 import { type PollSources, Polls } from "./polls.js";
 import { entryBytes, TopicFeed } from "./topic-feed.js";

@@ -3,7 +3,7 @@
  * own queue, `Peer.enqueue`.
  */
 import { inBursts } from "../../api/sender.js";
-import { Queue } from "../../core/queue.js";
+import { Queue } from "../../core/collections/queue.js";
 import type { Peer, ReceivedMessage } from "../../index.js";
 import { reservedPrefix } from "./wrapping.js";
 

@@ -6,7 +6,7 @@
  * has given the process the time for all of it. Later inputs wait.
  */
 import type { LinkId } from "../../core/effects.js";
-import { never } from "../../core/timers.js";
+import { never } from "../../core/timing/timers.js";
 import type { LinkEnd, SimEvent } from "../link-ends.js";
 import type { Tcp } from "../tcp.js";
 import { type HandshakeOwner, Handshakes } from "./handshakes.js";

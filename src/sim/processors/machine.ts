@@ -5,8 +5,8 @@
  * All of them are served at the same rate, so one number says how much service each has had. A task ends when this
  * number reaches its mark, as in fair queuing (Demers, Keshav, Shenker, SIGCOMM 1989).
  */
-import { Heap } from "../../core/heap.js";
-import { never } from "../../core/timers.js";
+import { Heap } from "../../core/collections/heap.js";
+import { never } from "../../core/timing/timers.js";
 
 /** The work of one process. The machine writes its numbers. */
 export interface Task {

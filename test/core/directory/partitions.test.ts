@@ -3,7 +3,7 @@ import { ExperimentWorld } from "../../../lab/experiments/world.js";
 import { type PartitionEvent, Partitions } from "../../../src/core/directory/partitions.js";
 import type { DirectoryTable } from "../../../src/core/directory/table.js";
 import type { Contact, PeerId } from "../../../src/core/identity.js";
-import { Stillness } from "../../../src/core/pace.js";
+import { Stillness } from "../../../src/core/timing/stillness.js";
 import { runScenario } from "../../../src/sim/scenario/run.js";
 import { scenario } from "../../../src/sim/scenario/scenario.js";
 import { seededRuns } from "../../seeded.js";
@@ -26,7 +26,7 @@ describe("a pulse", () => {
       isPresent: (one: PeerId) => one !== idOf(3),
     } as unknown as DirectoryTable;
     const stillness = new Stillness();
-    stillness.stir(0);
+    stillness.markActive(0);
     const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, idOf(number), stillness));
     fourth!.partitions.start(1_000);
     expect(fourth!.io.timers.get("send-pulse").at).toBe(11_000);

@@ -5,7 +5,7 @@ import { DirectoryTable, endedMinAgeMs, versionOf } from "../../../src/core/dire
 import { parsePeerId } from "../../../src/core/identity.js";
 import type { PeerRecord } from "../../../src/core/record.js";
 import { Versions } from "../../../src/core/sync/versions.js";
-import { Timers } from "../../../src/core/timers.js";
+import { Timers } from "../../../src/core/timing/timers.js";
 
 function record(number: number, changes: Partial<PeerRecord> = {}): PeerRecord {
   const id = parsePeerId(number.toString(16).padStart(2, "0").repeat(16))!;

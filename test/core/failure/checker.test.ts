@@ -6,11 +6,12 @@ import type { LinkId } from "../../../src/core/effects.js";
 import { Checker, type CheckerEvent, type CheckerSources } from "../../../src/core/failure/checker.js";
 import type { Neighbor } from "../../../src/core/identity.js";
 import { parsePeerId } from "../../../src/core/identity.js";
-import { LocalHealth } from "../../../src/core/local-health.js";
 import type { Hello } from "../../../src/core/message.js";
-import { Pace, Stillness } from "../../../src/core/pace.js";
 import type { Evidence, PeerRecord } from "../../../src/core/record.js";
-import { Timers } from "../../../src/core/timers.js";
+import { LocalHealth } from "../../../src/core/timing/local-health.js";
+import { Pace } from "../../../src/core/timing/pace.js";
+import { Stillness } from "../../../src/core/timing/stillness.js";
+import { Timers } from "../../../src/core/timing/timers.js";
 import { relaysTag } from "../../../src/core/undialable.js";
 import { partIo } from "../part-io.js";
 

@@ -8,11 +8,11 @@ import {
   suspicionMaxMs,
 } from "../../../src/core/failure/suspicion.js";
 import type { PeerId } from "../../../src/core/identity.js";
-import { LocalHealth } from "../../../src/core/local-health.js";
 import type { Members } from "../../../src/core/members.js";
-import { Pace } from "../../../src/core/pace.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
 import { noSignatures } from "../../../src/core/signatures.js";
+import { LocalHealth } from "../../../src/core/timing/local-health.js";
+import { Pace } from "../../../src/core/timing/pace.js";
 import { relaysTag } from "../../../src/core/undialable.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";

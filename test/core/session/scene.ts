@@ -5,7 +5,7 @@ import { StandingLinks } from "../../../src/core/links/standing-links.js";
 import { Sessions } from "../../../src/core/session/sessions.js";
 import { noSignatures } from "../../../src/core/signatures.js";
 import { StraightWay } from "../../../src/core/straight/straight.js";
-import { Timers } from "../../../src/core/timers.js";
+import { Timers } from "../../../src/core/timing/timers.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";

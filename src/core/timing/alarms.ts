@@ -1,5 +1,5 @@
 /** The time limits of the API. They run on a timer of the core, so that they also work in virtual time. */
-import { Heap } from "./heap.js";
+import { Heap } from "../collections/heap.js";
 import { never, type Timer, type Timers } from "./timers.js";
 
 /** A callback that waits for its time. */

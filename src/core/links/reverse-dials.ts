@@ -11,20 +11,21 @@
  * a living peer would have opened a new one at once.
  */
 import type { Address } from "../address.js";
-import { backoffMs } from "../backoff.js";
+import { setRecent } from "../collections/recent.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
 import { type Call, type CallFailed, type Message, relayCapability } from "../message.js";
-import { Budget, type Pace } from "../pace.js";
 import type { PartIo } from "../part.js";
-import { setRecent } from "../recent.js";
+import { backoffMs } from "../timing/backoff.js";
+import type { Pace } from "../timing/pace.js";
+import { TokenBucket } from "../timing/rate-limits.js";
 import { relaysMax, relaysOf, siteOf } from "../undialable.js";
 import { type Conversation, Conversations, type HelloSelf } from "./handshake.js";
 import type { RequestedDialsSources } from "./requested-dials.js";
 import type { StandingLink } from "./standing-links.js";
 
 /** What the calls need of the other parts. */
-export interface CallsSources extends Omit<RequestedDialsSources, "health"> {
+export interface ReverseDialsSources extends Omit<RequestedDialsSources, "health"> {
   readonly pace: Pace;
   /** Whether nothing has shown yet that this peer can be dialed. */
   isUntested(): boolean;
@@ -66,16 +67,16 @@ const hedgesBurst = 4;
 const addressesMax = 1_024;
 
 /** One peer's calls to peers that can't be dialed. */
-export class Calls extends Conversations<Ask> {
-  readonly #sources: CallsSources;
+export class ReverseDials extends Conversations<Ask> {
+  readonly #sources: ReverseDialsSources;
   readonly #searches = new Map<PeerId, Search>();
-  readonly #hedges = new Budget(hedgesPerSecond, hedgesBurst);
+  readonly #hedges = new TokenBucket(hedgesPerSecond, hedgesBurst);
   /** Failures that each address has left. Invented peers may all name the address of a victim. */
-  readonly #failures = new Map<Address, Budget>();
+  readonly #failures = new Map<Address, TokenBucket>();
   /** The addresses of peers that are suspect or gone. Records may still name them as relays. */
   readonly #ailing = new Map<Address, true>();
 
-  constructor(self: HelloSelf, sources: CallsSources, io: PartIo<never>) {
+  constructor(self: HelloSelf, sources: ReverseDialsSources, io: PartIo<never>) {
     super("call-through-relays", askTimeoutMs, self, io);
     this.#sources = sources;
   }
@@ -153,7 +154,7 @@ export class Calls extends Conversations<Ask> {
 
   protected failed(now: number, { search, address, isRelay, state }: Ask, _reason: DownReason): void {
     if (state !== "asked") {
-      const failures = this.#failures.get(address) ?? new Budget(0.2, 8);
+      const failures = this.#failures.get(address) ?? new TokenBucket(0.2, 8);
       failures.take(now, 1);
       setRecent(this.#failures, address, failures, addressesMax);
     }

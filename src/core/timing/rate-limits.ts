@@ -1,0 +1,64 @@
+/** Rate limits. They take the time as an argument, and need no timer. */
+
+/** A token bucket: limits the average rate per second, and the size of a burst. */
+export class TokenBucket {
+  readonly #perSecond: number;
+  readonly #burst: number;
+  #left: number;
+  #filledAt = Number.NEGATIVE_INFINITY;
+
+  constructor(perSecond: number, burst: number) {
+    this.#perSecond = perSecond;
+    this.#burst = burst;
+    this.#left = burst;
+  }
+
+  /** Takes `cost` if anything is left. It may exceed the rest: the debt must be earned back before the next one. */
+  take(now: number, cost: number): boolean {
+    this.#fill(now);
+    if (this.#left <= 0) return false;
+    this.#left -= cost;
+    return true;
+  }
+
+  /** Whether at least half of the burst is left. */
+  isHalfFull(now: number): boolean {
+    this.#fill(now);
+    return 2 * this.#left >= this.#burst;
+  }
+
+  /** Counts work that could not be refused. The debt is limited to ten bursts. */
+  spend(now: number, cost: number): void {
+    this.#fill(now);
+    this.#left = Math.max(-10 * this.#burst, this.#left - cost);
+  }
+
+  #fill(now: number): void {
+    const earned = (Math.max(0, now - this.#filledAt) * this.#perSecond) / 1_000;
+    this.#left = Math.min(this.#burst, this.#left + earned);
+    this.#filledAt = now;
+  }
+}
+
+/** Lets a burst pass at once, and then one step after each pause: a leaky bucket whose pause may change. */
+export class Throttle {
+  readonly #burst: number;
+  /** When all steps so far are paid for. */
+  #emptyAt = Number.NEGATIVE_INFINITY;
+  #pauseMs = 0;
+
+  constructor(burst: number) {
+    this.#burst = burst;
+  }
+
+  /** When the next step may pass. A step that is less urgent names a smaller burst. */
+  nextAt(now: number, burst = this.#burst): number {
+    return Math.max(now, this.#emptyAt - (burst - 1) * this.#pauseMs);
+  }
+
+  passed(now: number, pauseMs: number): void {
+    // Steps that passed out of turn delay the next one by one pause at most.
+    this.#emptyAt = Math.min(Math.max(now, this.#emptyAt) + pauseMs, now + this.#burst * pauseMs);
+    this.#pauseMs = pauseMs;
+  }
+}
