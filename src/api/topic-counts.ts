@@ -1,8 +1,17 @@
 /** What one peer does with each topic, for dashboards and metrics. */
+import type { Added } from "./added.js";
 import type { Reader } from "./routes.js";
 
+/** How a peer's own calls of `dispatch` have ended. Always set, and 0 for peers before 0.5. */
+interface JobOutcomes {
+  /** Total of its jobs that have succeeded, on whichever attempt. */
+  readonly completedJobs?: number;
+  /** Total of its jobs that have failed permanently, timed out or expired. Aborted jobs do not count. */
+  readonly failedJobs?: number;
+}
+
 /** What a peer does with one topic, or with one pattern. Totals count from the start of the peer. */
-export interface TopicState {
+export interface TopicState extends Added<JobOutcomes> {
   readonly topic: string;
   /** Total of messages that it has published, and of their payload bytes. A message in parts counts for each part. */
   readonly published: number;
@@ -26,7 +35,7 @@ export interface TopicState {
   readonly dropped: number;
 }
 
-type Counts = { -readonly [Name in keyof TopicState]: TopicState[Name] };
+type Counts = { -readonly [Name in keyof TopicState]-?: TopicState[Name] };
 
 /** Limit for the topics with totals, and for those in a list. There may be a topic for each user. */
 const topicsMax = 1_000;
@@ -73,7 +82,15 @@ export class TopicCounts {
 
 /** The state of a topic that is not used. */
 export function noCounts(topic: string): Counts {
-  const totals = { published: 0, publishedBytes: 0, requested: 0, handled: 0, failed: 0 };
+  const totals = {
+    published: 0,
+    publishedBytes: 0,
+    requested: 0,
+    handled: 0,
+    failed: 0,
+    completedJobs: 0,
+    failedJobs: 0,
+  };
   const calls = { running: 0, waitingJobs: 0, answers: false, works: false };
   return { topic, ...totals, ...calls, subscriptions: 0, buffered: 0, dropped: 0 };
 }

@@ -16,7 +16,7 @@ export interface TopicWitness {
   readonly before: TopicReport | undefined;
 }
 
-type Total = "published" | "publishedBytes" | "requested" | "failed";
+type Total = "published" | "publishedBytes" | "requested" | "failed" | "completedJobs" | "failedJobs";
 
 /** What one peer does with one topic. */
 interface Use {
@@ -100,6 +100,9 @@ function rowOf(topic: string, uses: readonly Use[], reached: readonly Use[], has
     publishedBytesPerS: perS("publishedBytes"),
     requestedPerS: perS("requested"),
     failedPerS: perS("failed"),
+    completedJobs: total("completedJobs"),
+    completedJobsPerS: perS("completedJobs"),
+    failedJobs: total("failedJobs"),
     running: total("running"),
     waitingJobs: total("waitingJobs"),
     slow: uses

@@ -190,6 +190,8 @@ export class Metrics {
       ["hearsay_requests_sent_total", "Calls of ask, request and dispatch.", "requested"],
       ["hearsay_requests_handled_total", "Questions and jobs that handlers have finished.", "handled"],
       ["hearsay_requests_failed_total", "Questions and jobs whose handler ended in an error.", "failed"],
+      ["hearsay_jobs_completed_total", "Dispatched jobs that succeeded.", "completedJobs"],
+      ["hearsay_jobs_failed_total", "Dispatched jobs that failed permanently, timed out or expired.", "failedJobs"],
     ] as const) {
       this.#counterBy("topic", name, help, () => topics.byLabel(total));
     }

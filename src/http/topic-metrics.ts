@@ -1,9 +1,9 @@
 /** The counts of topics, in a form for Prometheus: totals never fall, and the label `topic` has few values. */
-import type { TopicState } from "../api/topic-counts.js";
+import { noCounts, type TopicState } from "../api/topic-counts.js";
 
-type CallTotal = "requested" | "handled" | "failed";
+const totals = ["requested", "handled", "failed", "completedJobs", "failedJobs"] as const;
+type CallTotal = (typeof totals)[number];
 
-const totals: readonly CallTotal[] = ["requested", "handled", "failed"];
 /** Limit of topics with a label of their own. There may be a topic for each user, and each label is a time series. */
 const labelsMax = 50;
 const otherLabel = "(other)";
@@ -70,7 +70,7 @@ export class TopicMetrics {
     const { topic, answers, works, requested, handled, running, waitingJobs } = state;
     if (!answers && !works && requested + handled + running + waitingJobs === 0) return;
     const label = this.#rows.has(topic) || this.#rows.size < labelsMax ? topic : otherLabel;
-    const row = this.#rows.get(label) ?? { requested: 0, handled: 0, failed: 0, running: 0, waitingJobs: 0 };
+    const row = this.#rows.get(label) ?? noCounts(label);
     this.#rows.set(label, row);
     for (const name of totals) row[name] += growth(name);
     row.running += running;

@@ -76,6 +76,26 @@ test("the metrics count requests, jobs and backlogs", async () => {
   await end();
 });
 
+test("a dispatched job counts once, by its final outcome, unless it is aborted", async () => {
+  const [shop, service] = (await linkedPeers(2)) as [Peer, Peer];
+  service.work("mail", (job) => {
+    if (job.attempt <= Number(job.text())) throw new Error("refused");
+  });
+  await Promise.allSettled([
+    ...["0", "1", "2"].map((failures) => shop.dispatch("mail", failures, { attempts: 2 })),
+    shop.dispatch("unserved", "", { timeoutMs: 1 }),
+    shop.dispatch("unserved", "", { signal: AbortSignal.timeout(1) }),
+  ]);
+  const { url } = await serveAdmin(shop);
+  expect(topicsSchema.parse(await (await fetch(`${url}api/v1/topics`)).json()).topics).toMatchObject([
+    { topic: "mail", handled: 5, failed: 3, completedJobs: 2, failedJobs: 1 },
+    { topic: "unserved", requested: 2, completedJobs: 0, failedJobs: 1 },
+  ]);
+  const metrics = await (await fetch(`${url}metrics`)).text();
+  expect(metrics).toContain('hearsay_jobs_completed_total{topic="mail"} 2\n');
+  expect(metrics).toContain('hearsay_jobs_failed_total{topic="mail"} 1\n');
+});
+
 test("a burst that the event stream reads is no overflow of the application", async () => {
   const [peer, other] = (await linkedPeers(2)) as [Peer, Peer];
   const overflows: unknown[] = [];

@@ -64,6 +64,12 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     await page.fill("#search-topics", "");
   });
 
+  test("shows the throughput of dispatched jobs, and their permanent failures", async () => {
+    mail.work("resize", (job) => String(job.json()));
+    await Promise.allSettled(["1", "not JSON"].map((text) => shop.dispatch("resize", text, { attempts: 2 })));
+    await expect.poll(() => row("resize")).toMatch(/\/s jobs completed .* 1 job failed permanently/);
+  });
+
   test("names peers by their tag everywhere, and shows the application's numbers", async () => {
     await mail.publish("news", "sent");
     await page.locator(".message .origin", { hasText: "mail · news" }).waitFor();

@@ -75,8 +75,8 @@ function follow(endpoint: Endpoint): () => void {
   return () => reading.stop();
 }
 
-function hasTrouble({ slow, waitingJobs }: TopicAnswer): boolean {
-  return slow.length > 0 || waitingJobs > 0;
+function hasTrouble({ slow, waitingJobs, failedJobs }: TopicAnswer): boolean {
+  return slow.length > 0 || waitingJobs > 0 || failedJobs > 0;
 }
 
 function summary(matching: number): string {
@@ -111,6 +111,11 @@ function Row({ topic }: { readonly topic: TopicAnswer }) {
             {rate(topic.requestedPerS)} <span>calls</span>
           </p>
         )}
+        {topic.completedJobs === 0 ? null : (
+          <p title={`${some(topic.completedJobs, "job")} in total`}>
+            {rate(topic.completedJobsPerS)} <span>jobs completed</span>
+          </p>
+        )}
         {failed === 0 ? null : (
           <p class={topic.failedPerS ? "bad" : ""} title={`${many(failed)} of ${many(topic.handled)} in total`}>
             {rate(topic.failedPerS)} <span>fail</span>
@@ -134,6 +139,7 @@ function Row({ topic }: { readonly topic: TopicAnswer }) {
           </p>
         ))}
         {waitingJobs === 0 ? null : <p>{some(waitingJobs, "job")} waiting</p>}
+        {topic.failedJobs === 0 ? null : <p class="bad">{some(topic.failedJobs, "job")} failed permanently</p>}
         {running === 0 ? null : (
           <p>
             <span>{many(running)} running</span>

@@ -135,6 +135,17 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     if (hadIt && !this.awaits(id)) this.#recall(worker);
   }
 
+  override fail(error: unknown): void {
+    const { topic, signal } = this.request;
+    if (!this.isSettled && !signal?.aborted) this.sources.counts.of(topic).failedJobs++;
+    super.fail(error);
+  }
+
+  protected override succeed(result: Answer): void {
+    this.sources.counts.of(this.request.topic).completedJobs++;
+    super.succeed(result);
+  }
+
   protected ended(worker: Provider | undefined): void {
     const { schedule, requests, providers } = this.sources;
     // The worker may still run it, so the slot is not free.

@@ -118,9 +118,14 @@ export async function topicsOf(
   const said = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
   const survey = peers.flatMap((peer) => {
     const topics = said.get(peer);
-    return Array.isArray(topics) ? { peer, topics: topics.filter(isTopicState) } : [];
+    return Array.isArray(topics) ? { peer, topics: topics.map(withJobOutcomes).filter(isTopicState) } : [];
   });
   return Object.defineProperty(survey, "missing", { value: missing });
+}
+
+/** Peers before 0.5 do not report them. */
+function withJobOutcomes(state: object): unknown {
+  return { completedJobs: 0, failedJobs: 0, ...state };
 }
 
 const fields = Object.entries(noCounts(""));
