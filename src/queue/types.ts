@@ -1,0 +1,202 @@
+/** The public types of `hearsay/queue`. */
+/// <reference lib="esnext.disposable" preserve="true" />
+import type { MessageHeaders, NoteOptions } from "../api/message-note.js";
+import type { WithPayload } from "../api/payload.js";
+import type { ReceivedMessage } from "../api/received-message.js";
+import type { PayloadOf } from "../api/topic-types.js";
+
+/** Options of `openQueue`. All but `store` apply only to replicas, and the leader's values are in force. */
+export interface QueueOptions {
+  /** Whether this process is a replica, which stores jobs. Default: false, or true with `file`. */
+  readonly store?: boolean | undefined;
+  /** Number of replicas that must have a job before `add` resolves. Default: 2. */
+  readonly copies?: number | undefined;
+  /** Keeps this replica's jobs across restarts. Each replica of each queue needs its own. Default: memory only. */
+  readonly file?: string | QueueStorage | undefined;
+  /** Limit for stored jobs, including failed ones. Default: 100,000. */
+  readonly maxJobs?: number | undefined;
+  /** Limit for their payloads, headers, keys and errors, in bytes. Default: 64 MiB. */
+  readonly maxBytes?: number | undefined;
+}
+
+/** Options of every call that needs the queue's leader. */
+export interface QueueCallOptions {
+  /** Longest wait for the replicas, in milliseconds. Default: 30,000. */
+  readonly waitMs?: number | undefined;
+  /** Ends the wait with `aborted`. The call may still take effect. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of {@link Queue.add}. */
+export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers"> {
+  /** The job starts no earlier than this many milliseconds after the leader has received it. Default: 0. */
+  readonly delayMs?: number | undefined;
+  /** A 32-bit integer. Among due jobs, the lowest number starts first. Default: 0. */
+  readonly priority?: number | undefined;
+  /** While a job with this key is waiting, delayed or running, `add` returns its id and adds nothing. */
+  readonly dedupeKey?: string | undefined;
+  /** How often the job may start before it is listed as failed. Default: 20. */
+  readonly attempts?: number | undefined;
+  /** Exponential backoff between attempts, with ±25% jitter. Default: from 1,000 up to 60,000 ms. */
+  readonly backoff?: { readonly initialMs?: number | undefined; readonly maxMs?: number | undefined } | undefined;
+  /** Timeout of each attempt, in milliseconds. Default: none. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** A job, as a worker gets it. `topic` is the queue's name, `origin` the producer, and `publishedAt` when it was added. */
+export interface Job<Value = unknown> extends ReceivedMessage<Value> {
+  /** The id that `add` has returned. It is the same in every attempt. */
+  readonly id: string;
+  /** 1 at first, and again after `retry`. */
+  readonly attempt: number;
+  /** Fires when the attempt times out, the job is removed, or the peer closes. */
+  readonly signal: AbortSignal;
+}
+
+/** Runs a job. Throwing fails the attempt, and throwing an `AnswerError` fails the job at once. */
+export type JobHandler<Value = unknown> = (job: Job<Value>) => unknown;
+
+/** A job whose last attempt has failed. */
+export interface FailedJob<Value = unknown> extends WithPayload<Value> {
+  readonly id: string;
+  readonly headers: MessageHeaders;
+  /** Number of attempts that were made. */
+  readonly attempts: number;
+  /** The message of the last error, up to 1,000 characters. */
+  readonly error: string;
+  /** Milliseconds since 1970. */
+  readonly addedAt: number;
+  readonly failedAt: number;
+}
+
+/** The number of stored jobs in each state. */
+export interface QueueCounts {
+  /** Due, and waiting for a worker. */
+  readonly waiting: number;
+  /** Not due yet, because of `delayMs` or backoff. */
+  readonly delayed: number;
+  readonly running: number;
+  readonly failed: number;
+}
+
+/** Cumulative counters. */
+export interface QueueTotals {
+  readonly added: number;
+  readonly completed: number;
+  /** Failed attempts after which the job had attempts left. */
+  readonly retried: number;
+  /** Jobs whose last attempt has failed. */
+  readonly failed: number;
+}
+
+/** A `follower` holds a copy of the leader's jobs. A `standby` gets one when a follower is lost. */
+export type ReplicaRole = "leader" | "follower" | "standby";
+
+/** A process that has opened a queue with `store`. */
+export interface ReplicaStatus {
+  /** Id of its peer. */
+  readonly id: string;
+  readonly address: string;
+  readonly role: ReplicaRole;
+  readonly hasFile: boolean;
+  /** Whether it counts as a copy: it has caught up with the leader, and can write its file. */
+  readonly isSynced: boolean;
+  readonly isDraining: boolean;
+}
+
+/** A queue as its leader sees it. It can be written as JSON. */
+export interface QueueStatus {
+  readonly name: string;
+  /** Id of the leader's peer. */
+  readonly leader: string;
+  readonly isPaused: boolean;
+  readonly counts: QueueCounts;
+  /** How long the oldest waiting job has been due, in milliseconds. 0 if none is waiting. */
+  readonly oldestWaitingMs: number;
+  /** What the leader's process has counted while it led. Another leader has other totals. */
+  readonly totals: QueueTotals;
+  /** What counts toward `maxBytes`. */
+  readonly bytes: number;
+  readonly maxJobs: number;
+  readonly maxBytes: number;
+  readonly copies: number;
+  /** Above 0, `add` waits. */
+  readonly missingCopies: number;
+  readonly replicas: readonly ReplicaStatus[];
+  /** Number of processes that can be given jobs. */
+  readonly workers: number;
+}
+
+/** What one process knows of a queue that it has open. */
+export interface LocalQueue {
+  readonly name: string;
+  readonly role: ReplicaRole | "client";
+  /** Id of the leader's peer. Undefined if no replica is running. */
+  readonly leader: string | undefined;
+  /** Jobs in this process's memory. */
+  readonly storedJobs: number;
+  /** Handlers that are running in this process. */
+  readonly runningJobs: number;
+  /** What this process has counted while it led. The sum over all processes is the queue's total. */
+  readonly totals: QueueTotals;
+  /** Why the file can't be written. Undefined if it can, or if there is none. */
+  readonly fileError: string | undefined;
+  /** Only at the leader. */
+  readonly status: QueueStatus | undefined;
+}
+
+/**
+ * A durable job queue. Calls that need the leader reject with `timeout`, `aborted` or `closed`.
+ *
+ * @typeParam Value - the type of the payloads
+ */
+export interface Queue<Value = unknown> extends AsyncDisposable {
+  readonly name: string;
+  /**
+   * Adds a job. Resolves with its id when `copies` replicas have it, on disk where they have files.
+   *
+   * @throws HearsayError as a rejection: `busy` if the queue is full; `timeout` (the job may still run); `bad-payload`,
+   *   `too-large`, `bad-option`
+   */
+  add(payload: PayloadOf<Value>, options?: AddOptions): Promise<string>;
+  /**
+   * Runs jobs in this process, `concurrency` at a time (default: 1).
+   *
+   * @returns a function that stops taking jobs. Running ones are finished
+   * @throws HearsayError `bad-option`, also if this peer already has a worker for the queue; `closed`
+   */
+  work(handler: JobHandler<Value>, options?: { readonly concurrency?: number | undefined }): () => void;
+  /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
+  failed(options?: QueueCallOptions): AsyncGenerator<FailedJob<Value>, void, void>;
+  /** Gives a failed job all its attempts again. @returns false if there is no such failed job */
+  retry(id: string, options?: QueueCallOptions): Promise<boolean>;
+  /** Deletes a job in any state. If it is running, its signal fires. @returns false if there is no such job */
+  remove(id: string, options?: QueueCallOptions): Promise<boolean>;
+  /** Stops giving jobs to workers in all processes. `add` still works. */
+  pause(options?: QueueCallOptions): Promise<void>;
+  resume(options?: QueueCallOptions): Promise<void>;
+  counts(options?: QueueCallOptions): Promise<QueueCounts>;
+  /** Like `counts` and `failed`, it also works while copies are missing. */
+  status(options?: QueueCallOptions): Promise<QueueStatus>;
+  /**
+   * Finishes this handle's calls and jobs, and hands its replica over, as `peer.drain()` does. The peer stays open.
+   *
+   * @throws HearsayError as a rejection: `storage` if jobs could not be saved; `timeout` if work was unfinished
+   */
+  close(options?: Pick<QueueCallOptions, "waitMs">): Promise<void>;
+}
+
+/** The bytes of one queue file. Pass your own as `file` to simulate a disk. Failures are rejections. */
+export interface QueueStorage {
+  /** Names the file in messages. */
+  readonly path: string;
+  /** Takes exclusive use of the file. @returns its content, which is empty if there is no file */
+  open(): Promise<Uint8Array>;
+  /** Resolves when the bytes would survive a power loss. After a failure, `replace` comes before the next `append`. */
+  append(bytes: Uint8Array): Promise<void>;
+  /** Replaces the content atomically and durably. While it awaits a chunk, `append` may add to the old content. */
+  replace(chunks: AsyncIterable<Uint8Array>): Promise<void>;
+  /** Keeps a copy of the damaged content. @returns the path of the copy */
+  setAside(): Promise<string>;
+  close(): Promise<void>;
+}
