@@ -22,6 +22,7 @@ import type { AnyMessage, Connection } from "./connection.js";
 import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
 import { warnOfFakeTimers } from "./fake-timers.js";
+import { FaultInjection, type FaultTarget } from "./fault-injection.js";
 import { HandshakeDeadlines, Overload } from "./handshake-deadlines.js";
 import { endWith } from "./last-words.js";
 import { listen } from "./listen.js";
@@ -62,6 +63,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   inputAt = 0;
   readonly reads = new ReadSlices();
   readonly writes = new WriteCoalescing(() => this.#settle());
+  readonly faults: FaultInjection;
   readonly #options: DialectOptions;
   readonly #limits: NativeLimits;
   readonly #owner: DriverOwner<Event>;
@@ -103,8 +105,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #patientUntil = 0;
   #isClosed = false;
   #isUnref = false;
-  /** Events since this driver was frozen; undefined if it is not. */
-  #held: (() => void)[] | undefined;
   #onEmpty: (() => void) | undefined;
 
   private constructor(options: DialectOptions, owner: DriverOwner<Event>, server: Server) {
@@ -115,6 +115,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#limits = { maxPayloadBytes, queueMaxBytes, queueHardMaxBytes };
     this.#owner = owner;
     this.#server = server;
+    this.faults = new FaultInjection(this.#faultTarget(), options.wires);
     this.#lives = new Deadlines(options.connectionLifeMs ?? 10_000);
     // The core gives up a dial within seconds, unless it has seen overload.
     const isAwaited = ({ isKnown }: Connection): boolean => isKnown && options.connectionLifeMs === undefined;
@@ -129,7 +130,9 @@ export class Driver<C extends Core<AnyMessage>, Event>
       this.#tlsAcceptor = new TlsAcceptor(options.security, this, this.#overload);
     }
     if (options.guessedIp !== undefined) {
-      this.#ownIp = new OwnIp(options.guessedIp, options.host === "0.0.0.0", (ip, before) => this.#moved(ip, before));
+      this.#ownIp = new OwnIp(options.guessedIp, options.host === "0.0.0.0", (ip, before) =>
+        this.faults.run(() => this.#moved(ip, before)),
+      );
     }
     if (dialects.includes("native")) {
       const { undecidedMax = 256, undecidedLifeMs = 3_000 } = options;
@@ -167,7 +170,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
     server.on("error", () => {
       // Accepting failed for lack of sockets. The kernel keeps the connection waiting, and Node.js tries again.
     });
-    options.wires?.attach(driver.port, () => driver.#look());
     driver.#schedule();
     return driver;
   }
@@ -217,10 +219,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** Like {@link call}, after the sockets and timers of the process have had their turn. Effects may call it. */
   callLater(input: (core: C, now: number) => void): void {
-    inNextTurn(() => {
-      if (this.#held !== undefined) this.#held.push(() => this.callLater(input));
-      else if (!this.#isClosed) this.call(input);
-    });
+    inNextTurn(() => this.faults.run(() => this.#isClosed || this.call(input)));
   }
 
   /** Lets the process end while this driver runs. Its timers never keep the process running, only its sockets do. */
@@ -234,7 +233,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   /** Closes the driver. Sent messages still go out, for at most `limitMs`. */
   async close(limitMs = 500): Promise<void> {
     if (this.#isClosed) return;
-    this.thaw();
+    this.faults.thaw();
     this.writes.flushAll();
     this.#stop();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
@@ -268,43 +267,21 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#connections.clear();
   }
 
-  /**
-   * Stops like a process after SIGSTOP: it reads and writes nothing, runs no timers, and does not answer new
-   * connections. The core must not be called until {@link thaw}.
-   */
-  freeze(): void {
-    if (this.#isClosed || this.#held !== undefined) return;
-    this.#held = [];
-    this.#meetings.setFrozen(true);
-    clearTimeout(this.#timer);
-    this.writes.stop();
-    for (const connection of this.#connections.values()) connection.block();
-  }
-
-  /** Continues after {@link freeze}. The time in between has passed for the driver, too. */
-  thaw(): void {
-    const held = this.#held;
-    if (held === undefined) return;
-    this.#held = undefined;
-    this.#meetings.setFrozen(false);
-    // The timer runs first. It is late, which shows the core that all unread bytes may be old.
-    if (!this.#isClosed) this.#wake();
-    this.#look();
-    this.writes.flushAll();
-    for (const happen of held) happen();
-  }
-
-  /** Blocks the connections whose path is cut, and unblocks the others. */
-  #look(): void {
-    if (this.#held !== undefined || this.#isClosed) return;
-    for (const one of this.#connections.values()) this.#isCut(one) ? one.block() : one.unblock();
-  }
-
-  #isCut({ remote, isInbound }: Connection): boolean {
-    const { wires } = this.#options;
-    if (wires === undefined) return false;
-    const { port } = splitAddress(remote);
-    return wires.isCut(this.port, isInbound ? wires.dialerAt(port) : port);
+  #faultTarget(): FaultTarget {
+    return {
+      port: this.port,
+      connections: () => this.#connections.values(),
+      suspend: () => {
+        this.#meetings.setFrozen(true);
+        clearTimeout(this.#timer);
+        this.writes.stop();
+      },
+      resume: () => {
+        this.#meetings.setFrozen(false);
+        if (!this.#isClosed) this.#wake();
+      },
+      flush: () => this.writes.flushAll(),
+    };
   }
 
   #stop(): void {
@@ -315,7 +292,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#settling.clear();
     this.#meetings.destroy();
     this.#ownIp?.stop();
-    this.#options.wires?.detach(this.port);
+    this.faults.stop();
     this.#options.security?.onClose?.();
   }
 
@@ -363,7 +340,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #visit(relay: Address, name: string, speaksFirst: boolean, done: (met: Socket | Error) => void): void {
     const { ip, port } = splitAddress(relay);
     const to = { host: ip, port, ...localAddressFor(ip, this.#options.localIp) };
-    const tell = (met: Socket | Error) => void (this.#held?.push(() => tell(met)) ?? done(met));
+    const tell = (met: Socket | Error) => this.faults.run(() => done(met));
     if (this.#isAbroad(ip))
       process.nextTick(tell, new Error("without a secret, this peer connects only to this machine"));
     else
@@ -378,10 +355,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** Connections from the old IP are dead, and TCP would need minutes to say so. */
   #moved(ip: string, before: string): void {
-    if (this.#held !== undefined) {
-      this.#held.push(() => this.#moved(ip, before));
-      return;
-    }
     const stale = [...this.#connections.values()].filter(({ localIp }) => localIp === before);
     this.call((core, at) => core.moved?.(at, joinAddress(ip, this.port)!));
     for (const connection of stale) {
@@ -412,7 +385,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
       (ips) => this.#resolved(address, ips),
     );
     const to = { host: ip, port, lookup, ...localAddressFor(ip, this.#options.localIp) };
-    const isCut = met === undefined && this.#options.wires?.isCut(this.port, port) === true;
+    const isCut = met === undefined && this.faults.isCut(port);
     // TLS dials by itself. If the path is cut, it gets a socket that dials later.
     const isOwnSocket = security === undefined || isCut;
     const plain = met ?? (isOwnSocket ? new Socket({ allowHalfOpen: true }).setNoDelay(true) : undefined);
@@ -476,7 +449,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   /** A handshake is complete. If the core has given up on it, the next dial to that address gets the connection. */
   #complete(connection: Connection): void {
     // An overdue timer may give up on it right now.
-    if (!this.#isClosed && this.#held === undefined) this.#inputTime();
+    if (!this.#isClosed && !this.faults.isFrozen) this.#inputTime();
     const link = this.#handshakes.complete(connection);
     if (link === undefined || this.#isClosed) return;
     this.#connections.delete(connection.link);
@@ -487,13 +460,13 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** A handshake has ended. The first dial that still waits makes a connection, and the others wait for that one. */
   #dialQueued(connection: Connection): void {
-    if (this.#held !== undefined) this.#held.push(() => this.#dialQueued(connection));
-    else if (!this.#isClosed) {
+    this.faults.run(() => {
+      if (this.#isClosed) return;
       const [link, ...others] = this.#handshakes.end(connection);
       if (link === undefined) return;
       this.#connect(link, connection.remote, "native", this.#options.security);
       this.#handshakes.handOver(this.#connections.get(link)!, others);
-    }
+    });
   }
 
   /** The proven identity of a dialed peer. If there is none, reports the cause and returns undefined. */
@@ -506,54 +479,45 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** Tells the core all addresses that a name stands for. */
   #resolved(name: Address, ips: readonly string[]): void {
-    if (this.#isClosed || this.#held !== undefined) return;
+    if (this.#isClosed || this.faults.isFrozen) return;
     const { port } = splitAddress(name);
     const addresses = ips.map((ip) => joinAddress(ip, port)!);
     this.call((core, at) => core.resolved?.(at, name, addresses));
   }
 
   #connected(connection: Connection, socket: Socket): void {
-    const { wires } = this.#options;
-    const { localPort } = socket;
-    if (wires !== undefined && localPort !== undefined) {
-      socket.once("close", () => wires.hungUp(localPort));
-      wires.dialed(localPort, this.port);
-    }
-    if (this.#held !== undefined) {
-      this.#held.push(() => this.#connected(connection, socket));
-      return;
-    }
-    if (connection.dialect === "native") {
-      socket.setKeepAlive(true, keepAliveMs);
-      this.#ownIp?.connected(socket);
-    }
-    if (connection.isKnown) this.#up(connection);
-    else connection.close();
+    this.faults.dialed(socket);
+    this.faults.run(() => {
+      if (connection.dialect === "native") {
+        socket.setKeepAlive(true, keepAliveMs);
+        this.#ownIp?.connected(socket);
+      }
+      if (connection.isKnown) this.#up(connection);
+      else connection.close();
+    });
   }
 
   #accept(socket: Socket): void {
     if (this.#isUnref) socket.unref();
-    if (this.#held !== undefined) {
-      this.#held.push(() => this.#accept(socket));
-      return;
-    }
-    const remote = remoteAddress(socket);
-    if (remote === undefined || this.#isClosed) socket.destroy();
-    else if (this.#detection === undefined) this.#welcome(socket, remote, "classic");
-    else {
-      this.#detection.add(socket, remote, now());
-      // A socket from a meeting is paused.
-      socket.resume();
-      this.#schedule();
-    }
+    this.faults.run(() => {
+      const remote = remoteAddress(socket);
+      if (remote === undefined || this.#isClosed) socket.destroy();
+      else if (this.#detection === undefined) this.#welcome(socket, remote, "classic");
+      else {
+        this.#detection.add(socket, remote, now());
+        // A socket from a meeting is paused.
+        socket.resume();
+        this.#schedule();
+      }
+    });
   }
 
   decided(socket: Socket, remote: Address, dialect: Dialect | "tls" | "meeting", first: Uint8Array): void {
-    if (this.#held !== undefined) {
-      socket.pause();
-      this.#held.push(() => this.decided(socket, remote, dialect, first));
-      return;
-    }
+    if (this.faults.isFrozen) socket.pause();
+    this.faults.run(() => this.#route(socket, remote, dialect, first));
+  }
+
+  #route(socket: Socket, remote: Address, dialect: Dialect | "tls" | "meeting", first: Uint8Array): void {
     const { dialects, security, acceptsPlain } = this.#options;
     const isPlain = dialect === "native" && security !== undefined;
     if (dialect === "meeting") this.#meetings.receive(socket, first);
@@ -571,13 +535,13 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   proven(socket: TLSSocket, remote: Address, proof: Proof): void {
     if (this.#isClosed) socket.destroy();
-    else if (this.#held !== undefined) this.#held.push(() => this.proven(socket, remote, proof));
+    else if (this.faults.isFrozen) this.faults.run(() => this.proven(socket, remote, proof));
     else this.#welcome(socket, remote, "native", proof);
   }
 
   /** Neighbors say goodbye first. If a link just ended, both sides would check whether the other one is dead. */
   #renew(connection: Connection, isLate: boolean): void {
-    if (this.#held !== undefined) return;
+    if (this.faults.isFrozen) return;
     if (isLate || this.#core.renew?.(this.#inputTime(), connection.link) !== true) {
       this.down(connection, "closed");
       connection.close();
@@ -700,7 +664,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** After an input: writes what the core has sent, and sets the timer. */
   #settle(): void {
-    if (this.#isClosed || this.#held !== undefined) return;
+    if (this.#isClosed || this.faults.isFrozen) return;
     while (this.writes.hasNew || this.#changed.length > 0) {
       this.writes.flush();
       if (this.#changed.length > 0) this.#tellCongestion();
@@ -719,7 +683,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   #setTimer(): void {
     const next = Math.min(this.#core.nextWake, this.#deadlineAt);
-    if (next >= this.#timerAt || this.#isTimerDeferred || this.#isClosed || this.#held !== undefined) return;
+    if (next >= this.#timerAt || this.#isTimerDeferred || this.#isClosed || this.faults.isFrozen) return;
     const at = now();
     // Node.js keeps the list of a cleared timer unless that was referenced, and would wake up for the empty list.
     clearTimeout(this.#timer?.ref());

@@ -136,12 +136,12 @@ export class ClassicPeer {
 
   /** Stops like a process after SIGSTOP. Afterwards, only {@link thaw}, {@link close} and {@link crash} are allowed. */
   freeze(): void {
-    this.#driver.freeze();
+    this.#driver.faults.freeze();
   }
 
   /** Continues after {@link freeze}. */
   thaw(): void {
-    this.#driver.thaw();
+    this.#driver.faults.thaw();
   }
 
   /** Ends like a killed process. */

@@ -297,8 +297,8 @@ function watchOf(
       return link === undefined ? undefined : driver.proofOn(link);
     },
     report,
-    freeze: () => driver.freeze(),
-    thaw: () => driver.thaw(),
+    freeze: () => driver.faults.freeze(),
+    thaw: () => driver.faults.thaw(),
   };
 }
 
