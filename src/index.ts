@@ -40,6 +40,7 @@ export type { PeerCounters, PeerCounterValues } from "./api/peer-counters.js";
 export type { Published } from "./api/publications.js";
 export { printMessageId, type ReceivedMessage } from "./api/received-message.js";
 export type { Answer, Answers, MissingAnswer } from "./api/requests.js";
+export type { BackoffOptions } from "./api/retry-backoff.js";
 export type { Queued, UnsentEvent } from "./api/sender.js";
 export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/shared-maps.js";
 export type { SubscribeOptions, Subscription } from "./api/subscription.js";

@@ -6,6 +6,7 @@ import type { MessageListenOptions } from "./listeners.js";
 import type { NoteOptions } from "./message-note.js";
 import { checkNames, choice } from "./option-names.js";
 import type { PeersWhere } from "./peer-choice.js";
+import type { BackoffOptions } from "./retry-backoff.js";
 import type { SubscribeOptions, SubscriptionRequest } from "./subscription.js";
 import { TopicFilter, topicMatches } from "./topic-filter.js";
 
@@ -52,6 +53,8 @@ export interface WorkOptions {
 export interface DispatchOptions extends NoteOptions {
   /** How often the job may be begun. An attempt ends when its worker dies, leaves or throws. Default: 5. */
   readonly attempts?: number | undefined;
+  /** The delays before retries after the handler has thrown. Default: from 100 ms to 5 s, without jitter. */
+  readonly backoff?: BackoffOptions | undefined;
   /** Longest time in the queue and at workers together, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait with an `AbortError`. The job leaves the queue, or its worker's signal fires. */
@@ -144,7 +147,7 @@ export const optionsOf = {
   publish: { allowAlone: true, ack: true, retain: true, ...sendOptions } satisfies Known<PublishOptions>,
   enqueue: { to: true, retain: true, ack: true, ...sendOptions } satisfies Known<EnqueueOptions>,
   request: { key: true, retry: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<RequestOptions>,
-  dispatch: { attempts: true, ...waitOptions, ...noteOptions } satisfies Known<DispatchOptions>,
+  dispatch: { attempts: true, backoff: true, ...waitOptions, ...noteOptions } satisfies Known<DispatchOptions>,
   ask: { to: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<AskOptions>,
   topics: { limit: true, ...waitOptions } satisfies Known<TopicsOptions>,
   findPeers: { subscribes: true, answers: true, works: true, where: true, ...waitOptions } satisfies Known<FindOptions>,

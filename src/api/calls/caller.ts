@@ -24,12 +24,13 @@ import { choice } from "../option-names.js";
 import { PayloadCopies } from "../payload.js";
 import { isWanted } from "../peer-choice.js";
 import type { Answer } from "../requests.js";
+import { checkedBackoff } from "../retry-backoff.js";
 import { checkTopic } from "../topic.js";
 import { AnswerStream } from "./answer-stream.js";
 import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
 import { type Credit, controlTopic } from "./control.js";
-import { DispatchedJob, type JobQueues } from "./dispatched-job.js";
+import { DispatchedJob, defaultBackoff, type JobQueues } from "./dispatched-job.js";
 import { JobQueue } from "./job-queue.js";
 import { type Offers, Providers } from "./providers.js";
 import type { LiveQuestion } from "./question.js";
@@ -122,6 +123,7 @@ export class Caller {
   dispatch(topic: string, payload: Payload, options: DispatchOptions): Promise<Answer> {
     const { timeoutMs = Number.POSITIVE_INFINITY } = options;
     const attempts = limit("attempts", options.attempts ?? attemptsDefault);
+    const backoff = checkedBackoff(options.backoff, defaultBackoff);
     const call = this.#checked(topic, payload, options, timeoutMs);
     const bytes = call.payload.length + (call.note.headers === undefined ? 0 : JSON.stringify(call.note).length);
     if (this.#jobs >= jobsMax || this.#jobsBytes + bytes > jobsMaxBytes) {
@@ -141,7 +143,7 @@ export class Caller {
       if (entry.jobs === 0) this.#queues.delete(topic);
     };
     count(1);
-    return new DispatchedJob({ ...call, attempts }, this.#sources, entry, () => count(-1)).promise;
+    return new DispatchedJob(Object.assign(call, { attempts, backoff }), this.#sources, entry, () => count(-1)).promise;
   }
 
   /** The core has ended. */

@@ -6,6 +6,7 @@ import { HearsayError } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";
 import type { Bytes } from "../payload.js";
 import { Answer, type Miss } from "../requests.js";
+import { type Backoff, retryDelayMs } from "../retry-backoff.js";
 import { Call, type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf } from "./control.js";
 import type { JobQueue } from "./job-queue.js";
@@ -13,14 +14,14 @@ import type { Provider } from "./providers.js";
 import type { WaitingJob } from "./waiting-jobs.js";
 
 /** The pauses before a job is tried again after an error of its handler. */
-const againMinMs = 100;
-const againMaxMs = 5_000;
+export const defaultBackoff: Backoff = { initialMs: 100, maxMs: 5_000 };
 /** After so many deaths of its workers, a job may be their cause. One death is common, and isolation is slow. */
 const deathsBeforeIsolation = 2;
 
 /** A job, checked. */
 export interface DispatchArguments extends CallRequest {
   readonly attempts: number;
+  readonly backoff: Backoff;
 }
 
 /** The queues of one topic. */
@@ -218,7 +219,12 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
 
   #pause(): void {
     this.#leaveQueue();
-    const pauseMs = backoffMs(this.#attempts - 1, againMinMs, againMaxMs);
+    const { backoff } = this.request;
+    // Programs that don't set the option may rely on the documented delays, so they get no jitter.
+    const pauseMs =
+      backoff === defaultBackoff
+        ? backoffMs(this.#attempts - 1, backoff.initialMs, backoff.maxMs)
+        : retryDelayMs(backoff, this.#attempts, this.sources.random);
     this.#stopPause = this.sources.schedule.after(pauseMs, () => this.#goOn());
   }
 
