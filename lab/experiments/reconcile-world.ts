@@ -24,6 +24,7 @@ import { Comparison, type ComparisonEvent } from "../../src/core/sync/comparison
 import { noVersions } from "../../src/core/sync/versions.js";
 import { Pace } from "../../src/core/timing/pace.js";
 import { Timers } from "../../src/core/timing/timers.js";
+import { createTiming } from "../../src/core/timing/timing.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 
 /** Limits and intervals that differ from the defaults. */
@@ -78,7 +79,7 @@ export class ReconcilePeer {
     });
     const config = { ...peerDefaults.reconcile, ...options.reconcile };
     const io: PartIo<BroadcastEvent | GapsEvent | ServeEvent | ComparisonEvent> = {
-      timers: this.timers,
+      ...createTiming(this.timers),
       random,
       neighbors: this.#neighbors,
       dial: () => 0 as LinkId,

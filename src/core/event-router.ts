@@ -294,6 +294,7 @@ export class EventRouter {
         parts.watermarks.absence.heardOf(event.record.id, event.record.epoch);
         parts.suspicion.renewed(now, event.record, event.hasRestarted);
         if (event.hasRestarted) {
+          parts.timing.delays.joined(now, event.record.id, parts.directory.table.present, now - parts.startedAt);
           parts.straight.moved(now);
           parts.flapDamping.restarted(event.record.id);
           if (parts.isDirectoryKnown) parts.straight.subscriptionTimes.appeared(now, event.record.id);
@@ -456,6 +457,7 @@ export class EventRouter {
     const hasSpoken = how === "closed" || parts.keepalive.isUnresponsive(now, neighbor);
     parts.firstCopy?.neighborDown(neighbor);
     parts.keepalive.neighborDown(now, neighbor);
+    parts.timing.delays.forget(neighbor.contact.id);
     parts.broadcast.neighborDown(now, neighbor);
     parts.straight.moved(now);
     parts.serve.neighborDown(neighbor);
@@ -491,6 +493,7 @@ export class EventRouter {
   #acked(now: number, { neighbor, rttMs, isInTime, askedAt }: EventOf<"acked">): void {
     const parts = this.#parts;
     parts.firstCopy?.acked(now, neighbor);
+    parts.timing.delays.measured(now, neighbor.contact.id, rttMs);
     parts.pace.measured(rttMs);
     // A late ack says nothing about the path.
     if (isInTime) parts.promptPace.measured(rttMs);

@@ -5,14 +5,13 @@ import type { Message } from "./message.js";
 import type { PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
 import type { Signatures } from "./signatures.js";
-import type { Timers } from "./timing/timers.js";
+import type { Timing } from "./timing/timing.js";
 
 /** A peer as its own parts see it. */
 export type PartSelf = PeerSelf & { readonly signatures: Signatures };
 
 /** What a part of a peer may do. `event-router.ts` passes each emitted event on to the parts that need it. */
-export interface PartIo<Event> {
-  readonly timers: Timers;
+export interface PartIo<Event> extends Timing {
   readonly random: Random;
   /** The neighbors that the parts were told of, by slot. The overlay's own list is ahead while its events wait. */
   readonly neighbors: readonly Neighbor[];

@@ -46,6 +46,7 @@ import { LocalHealth } from "./timing/local-health.js";
 import { Pace } from "./timing/pace.js";
 import { Stillness } from "./timing/stillness.js";
 import { Timers } from "./timing/timers.js";
+import { createTiming, type Timing } from "./timing/timing.js";
 import { Topics, type TopicsEvent } from "./topics/topics.js";
 import { isUndialable } from "./undialable.js";
 
@@ -107,6 +108,7 @@ export class PeerParts {
   readonly straight: StraightWay;
   readonly keepalive: Keepalive;
   readonly timers = new Timers();
+  readonly timing: Timing = createTiming(this.timers, () => this.directory.table.present);
   readonly alarms = new Alarms(this.timers);
   /** Events that parts have emitted, oldest first, until the router takes them. */
   readonly outbox: PartEvent[] = [];
@@ -146,6 +148,8 @@ export class PeerParts {
   readonly stillness = new Stillness();
   /** See `Inspection.hasFoundNetwork`. The router sets it. */
   hasFoundNetwork = false;
+  /** When this peer began to join. */
+  startedAt = 0;
 
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
     const { timers, neighbors, pace, stillness } = this;
@@ -177,7 +181,7 @@ export class PeerParts {
     const emit = (_now: number, event: PartEvent): void => void this.outbox.push(event);
     const health = new LocalHealth(timers);
     const io: PartIo<PartEvent> = {
-      timers,
+      ...this.timing,
       random,
       neighbors,
       dial: (address, id, isFresh) => links.dial(address, id, isFresh),

@@ -5,7 +5,7 @@ import type { Neighbor } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import type { PartIo } from "../../src/core/part.js";
 import { seededRandom } from "../../src/core/random.js";
-import { Timers } from "../../src/core/timing/timers.js";
+import { createTiming } from "../../src/core/timing/timing.js";
 
 /** @param emit - is given what the part tells */
 export function partIo<Event>(emit: (now: number, event: Event) => void = () => {}) {
@@ -14,7 +14,7 @@ export function partIo<Event>(emit: (now: number, event: Event) => void = () => 
   const closed: LinkId[] = [];
   const neighbors: Neighbor[] = [];
   const io: PartIo<Event> = {
-    timers: new Timers(),
+    ...createTiming(),
     random: seededRandom(1),
     neighbors,
     dial: (address) => (dialed.push(address) - 1) as LinkId,

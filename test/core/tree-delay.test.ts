@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TreeDelay } from "../../src/core/history/tree-delay.js";
+import { TreeDelay } from "../../src/core/timing/tree-delay.js";
 import { spreadIdOf } from "../support/numbered.js";
 
 /** Batches of eight origins, ten a second, whose clocks are an hour apart. */

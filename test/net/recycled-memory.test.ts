@@ -13,7 +13,7 @@ import { History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { Neighbor, PeerId } from "../../src/core/identity.js";
 import { Uplink } from "../../src/core/straight/uplink.js";
-import { Timers } from "../../src/core/timing/timers.js";
+import { createTiming } from "../../src/core/timing/timing.js";
 import { NativeConnection } from "../../src/net/native-connection.js";
 import { encodeBatch, sealedBatch } from "../../src/wire/native/batch.js";
 import { NativeReader } from "../../src/wire/native.js";
@@ -92,7 +92,7 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
     keepalive: { request() {} },
     isAlone: () => false,
   };
-  const publisher = new Publisher(peerDefaults.publish, parts, { timers: new Timers(), neighbors: [next] } as never);
+  const publisher = new Publisher(peerDefaults.publish, parts, { ...createTiming(), neighbors: [next] } as never);
   await add(history, numbers, (batch) => {
     latest = batch;
     publisher.publish(0, { token: batch.seq, contents: [], allowAlone: false });

@@ -4,12 +4,14 @@ import type { Core, Dialect, DownReason, Effects, LinkId } from "../../src/core/
 import type { PartIo } from "../../src/core/part.js";
 import type { Random } from "../../src/core/random.js";
 import { Timers } from "../../src/core/timing/timers.js";
+import { createTiming } from "../../src/core/timing/timing.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 
 /** Runs its timers, hangs up when the other side does, and ignores all else. */
 export class ToyCore<Event = never> implements Core<AnyMessage> {
   readonly effects: Effects<AnyMessage, Event>;
   readonly timers = new Timers();
+  readonly timing = createTiming(this.timers);
 
   constructor(effects: Effects<AnyMessage, Event>) {
     this.effects = effects;
@@ -41,7 +43,7 @@ export class ToyCore<Event = never> implements Core<AnyMessage> {
   /** Connects one part of a peer to this core's links and timers. */
   protected partIo<PartEvent>(random: Random, emit: PartIo<PartEvent>["emit"]): PartIo<PartEvent> {
     return {
-      timers: this.timers,
+      ...this.timing,
       random,
       neighbors: [],
       dial: (address) => this.effects.dial(address, "native"),

@@ -11,7 +11,6 @@ import { type Batch, type Content, lastOfBatch, type MessageId, NewBatch, unreta
 import { Queue } from "../collections/queue.js";
 import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
-import type { TreeDelay } from "../history/tree-delay.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
@@ -20,6 +19,7 @@ import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import type { StraightWay } from "../straight/straight.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { lateMs, never, overloadFactor, type Timer } from "../timing/timers.js";
+import type { TreeDelay } from "../timing/tree-delay.js";
 import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */

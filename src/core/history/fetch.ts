@@ -8,8 +8,8 @@ import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
 import type { Pace } from "../timing/pace.js";
 import type { Timer, Timers } from "../timing/timers.js";
+import { TreeDelay } from "../timing/tree-delay.js";
 import type { History } from "./history.js";
-import { TreeDelay } from "./tree-delay.js";
 
 /**
  * How long to wait for an announced batch before asking for it. Less if neighbors are near (see `Pace`). More if

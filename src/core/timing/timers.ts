@@ -1,4 +1,5 @@
 /** The timers of one peer. Each part adds its own with their handlers: search for a name to find the part. */
+import { LocalLoad } from "./local-load.js";
 
 /**
  * All timers, in the order in which they run if several are due.
@@ -79,6 +80,7 @@ const timerNames = [
   "ask-all-readers",
   "dial-sessions",
   "build-links",
+  "admit-dials",
   "check-readers",
 
   // alarms.ts
@@ -176,6 +178,8 @@ export type { Timer };
 
 /** All timers of one peer. */
 export class Timers {
+  /** Learns how late the timers fire. */
+  readonly load = new LocalLoad();
   readonly #schedule = new Schedule();
   readonly #timers = timerNames.map((_name, place) => new Timer(this.#schedule, place));
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
@@ -201,6 +205,7 @@ export class Timers {
 
   /** Other peers answer late, or many start at once. This one may get its turns in time, and still shares their machine or network. */
   noteOverload(now: number): void {
+    this.load.penalize(now);
     if (!this.isOverloaded) this.#overloadedSince = now;
     const lingerMs = Math.min(lingerMaxMs, Math.max(lingerMinMs, now - this.#overloadedSince));
     this.#overloadedUntil = now + lingerMs;
@@ -257,6 +262,8 @@ export class Timers {
    */
   run(now: number, afterEach?: TimerHandler): void {
     this.ranAt = now;
+    if (this.next <= now) this.load.timerFired(now, now - this.next);
+    else this.load.advance(now);
     if (this.next <= now) this.lagMs = Math.floor((3 * this.lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
     if (this.lagMs >= overloadedMs) this.noteOverload(now);
     this.isOverloaded &&= now < this.#overloadedUntil;

@@ -1,0 +1,127 @@
+/**
+ * How loaded this process is: one health score, and a clock that stops while the process stalls.
+ *
+ * A slow process can't tell a silent peer from one whose reply is still unread, so it must not blame others (Lifeguard:
+ * Dadgar, Phillips, Currey, DSN-W 2018). The peers of a slow process often share its machine, and the work that
+ * timeouts cause would keep them all slow.
+ */
+
+/** A timer that is this late shows a stall. Garbage collection and ordinary handlers stay below it. */
+const stallMinMs = 150;
+/** The clock advances by this much in each stall, so that deadlines also pass in a process that stalls constantly. */
+const stallCostMs = 50;
+const stallsMax = 64;
+
+/** The score is at least the mean lateness of timers, in this unit. On a calm machine they are 1 to 2 ms late. */
+const pointMs = 10;
+const busyScore = 1;
+const overloadedScore = 5;
+/**
+ * The range of the score during an overload. It falls by one point per second, so an overload ends after 2 to 8 s of
+ * calm. Schedulers favor a process that sleeps, so a few punctual timers prove nothing.
+ */
+const penaltyScore = 7;
+const scoreMax = 13;
+/** Timeouts are this many times as long under overload. */
+const overloadFactor = 4;
+
+/** The grid of {@link LocalLoad.coalesce} is at most a quarter of the overload's age, so a short one delays little. */
+const gridSteps = 4;
+const gridMaxMs = 1_024;
+
+/** The load of one process. Only `src/core/timing/` may read its state; other code asks for a time. */
+export class LocalLoad {
+  /** The mean lateness of the last few timers. */
+  lagMs = 0;
+  #score = 0;
+  #now = Number.NEGATIVE_INFINITY;
+  #firedAt = Number.NEGATIVE_INFINITY;
+  #penalizedAt = 0;
+  #overloadedSince = 0;
+  #overloadedUntil = Number.NEGATIVE_INFINITY;
+  /** Oldest first. */
+  readonly #stalls: { readonly endedAt: number; readonly forMs: number }[] = [];
+
+  /** Whether the process competes for a core. */
+  get isBusy(): boolean {
+    return this.#score >= busyScore;
+  }
+
+  /** Whether it can't keep up. */
+  get isOverloaded(): boolean {
+    return this.#now < this.#overloadedUntil;
+  }
+
+  /** Records that a timer has fired `lateMs` after its time. */
+  timerFired(now: number, lateMs: number): void {
+    if (lateMs >= stallMinMs) {
+      // The stall began at an unknown time before the timer was due.
+      this.#stalls.push({ endedAt: now, forMs: Math.min(2 * lateMs, now - this.#firedAt) });
+      if (this.#stalls.length > stallsMax) this.#stalls.shift();
+    }
+    this.#firedAt = now;
+    this.advance(now);
+    // One long stall is not an overload.
+    this.lagMs = Math.floor((3 * this.lagMs + Math.min(stallMinMs, lateMs)) / 4);
+    if (this.lagMs >= overloadedScore * pointMs) this.penalize(now);
+    else this.#score = Math.max(this.#score, this.lagMs / pointMs);
+  }
+
+  /** Lets the score decay. */
+  advance(now: number): void {
+    if (now <= this.#now) return;
+    this.#score = Math.max(0, this.#score - (now - this.#now) / 1_000);
+    this.#now = now;
+  }
+
+  /** Records a sign of overload. While such signs keep coming, the score rises as fast as it would otherwise fall. */
+  penalize(now: number): void {
+    this.advance(now);
+    if (!this.isOverloaded) this.#overloadedSince = this.#penalizedAt = now;
+    const risen = this.#score + (2 * (now - this.#penalizedAt)) / 1_000;
+    this.#score = Math.min(scoreMax, Math.max(penaltyScore, risen));
+    this.#penalizedAt = now;
+    this.#overloadedUntil = now + Math.round((this.#score - overloadedScore) * 1_000);
+  }
+
+  /** Lengthens a timeout or an interval if the process is overloaded, or has been since `since`. */
+  scale(durationMs: number, since: number = this.#now): number {
+    return since < this.#overloadedUntil ? durationMs * overloadFactor : durationMs;
+  }
+
+  /** For how long the process has stalled since then. */
+  stalledMs(since: number): number {
+    let totalMs = 0;
+    for (let index = this.#stalls.length - 1; index >= 0; index--) {
+      const { endedAt, forMs } = this.#stalls[index]!;
+      if (endedAt <= since) break;
+      totalMs += Math.max(0, Math.min(forMs, endedAt - since) - stallCostMs);
+    }
+    return totalMs;
+  }
+
+  /** When the process will have run for `durationMs` since `since`. A stall moves that time, so ask again then. */
+  after(since: number, durationMs: number): number {
+    return since + durationMs + this.stalledMs(since);
+  }
+
+  /** When a wait that began at `since` times out. Stalls and overload move that time, so ask again then. */
+  deadline(since: number, timeoutMs: number): number {
+    return this.after(since, this.scale(timeoutMs, since));
+  }
+
+  /** How long to collect gossip for one write: `calmMs`, or up to `maxMs` when writes are expensive. */
+  batchingMs(calmMs: number, maxMs: number): number {
+    return Math.ceil(calmMs + Math.max(0, maxMs - calmMs) * Math.min(1, Math.floor(this.#score) / overloadedScore));
+  }
+
+  /** When to run maintenance that is due at `at`. Under overload it shares wakeups, and so one write per link. */
+  coalesce(at: number): number {
+    if (!this.isOverloaded) return at;
+    // Counted from the start of the overload, so that neighbors have different grids.
+    const since = this.#overloadedSince;
+    let gridMs = gridMaxMs;
+    while (gridMs > 1 && gridMs * gridSteps > this.#now - since) gridMs /= 2;
+    return since + Math.ceil((at - since) / gridMs) * gridMs;
+  }
+}

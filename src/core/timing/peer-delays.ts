@@ -1,0 +1,168 @@
+/**
+ * How long other peers may take. Every timeout for a remote peer is
+ *
+ *     clamp(trips × srtt + 4 × rttvar, floor, 4 × floor)
+ *
+ * counted from its last progress, on the clock of {@link LocalLoad}. The floor is the configured timeout, scaled by the
+ * local load. The cap keeps a slow peer from inflating its own allowance.
+ */
+import { setRecent } from "../collections/recent.js";
+import type { PeerId } from "../identity.js";
+import { smallNetworkMax } from "../members.js";
+import type { LocalLoad } from "./local-load.js";
+import { RoundTrip } from "./round-trip.js";
+import { never, type Timers } from "./timers.js";
+import { TreeDelay } from "./tree-delay.js";
+
+const capFactor = 4;
+/** A reply is prompt if it takes at most this much longer than the base, or twice as long. TCP retransmits later. */
+const jitterMaxMs = 150;
+/** This many late peers show an overload. One may be slow by itself, and two may share a bad path. */
+const latePeersMin = 3;
+/** A sample describes the present for this long: one round of probes. */
+const freshMs = 5_000;
+
+/** A process that joins a large network compiles its code, verifies the history and shakes hands with all. */
+const startupMs = 30_000;
+const newcomersMax = 4_096;
+/** This outlasts a burst of load, and still ends a handshake with a frozen process. */
+const handshakeMaxMs = 30_000;
+
+/** Gossip crosses the network in this many round trips. Garbage collection alone can take the minimum. */
+const gossipTrips = 6;
+const gossipMinMs = 25;
+/** The range of {@link PeerDelays.backlogMs}. The minimum covers the time until samples show the queues. */
+const backlogMinMs = 2_000;
+const backlogMaxMs = 20_000;
+/** A batch crosses this many links on average, and the longest way takes this many times the mean. */
+const hopsMean = 3;
+
+type Estimate = Pick<RoundTrip, "srttMs" | "rttvarMs">;
+
+/** The delays that one peer measures. */
+export class PeerDelays {
+  /** The queues beyond the neighbors. */
+  readonly tree = new TreeDelay();
+  readonly #timers: Timers;
+  readonly #load: LocalLoad;
+  readonly #peers = new Map<PeerId, RoundTrip>();
+  /** When the startup of each newcomer ends. */
+  readonly #newcomers = new Map<PeerId, number>();
+  /** The round trip to the farthest neighbors, without queueing. It rises at once and falls gradually. */
+  #pathMs: number | undefined;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+    this.#load = timers.load;
+  }
+
+  /** Records the round trip of a probe. @returns whether the reply was prompt */
+  measured(now: number, id: PeerId, rttMs: number): boolean {
+    const known = this.#peers.get(id);
+    const isPrompt = !isLate(rttMs, known?.baseMs ?? jitterMaxMs / 3);
+    if (known === undefined) this.#peers.set(id, new RoundTrip(now, rttMs));
+    else known.measured(now, rttMs);
+    if (isPrompt) this.#pathMs = Math.max(rttMs, (7 * (this.#pathMs ?? 0) + rttMs) / 8);
+    else {
+      // This process may get its turns in time, and still share the machine or the network of slow ones.
+      const late = [...this.#peers.values()].filter((one) => isFresh(now, one) && isLate(one.lastMs, one.baseMs));
+      if (late.length >= latePeersMin) this.#load.penalize(now);
+    }
+    return isPrompt;
+  }
+
+  /** A peer is no longer probed. From now on it counts as a typical one. */
+  forget(id: PeerId): void {
+    this.#peers.delete(id);
+  }
+
+  /** The round trip to a peer without queueing, if it is measured. */
+  baseRttMs(id: PeerId): number | undefined {
+    return this.#peers.get(id)?.baseMs;
+  }
+
+  /**
+   * A process has appeared. In a large network it may be slow while no other peer is, so its timeouts start at the cap.
+   * That lasts no longer than this peer's own uptime, because all peers appear new to one that has just started.
+   */
+  joined(now: number, id: PeerId, peerCount: number, uptimeMs: number): void {
+    if (peerCount > smallNetworkMax) setRecent(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), newcomersMax);
+  }
+
+  /** When a peer stops counting as a newcomer. */
+  startupEndsAt(id: PeerId): number {
+    return this.#newcomers.get(id) ?? -never;
+  }
+
+  /** The timeout for `trips` round trips to a peer, or to any peer, in a wait that began at `since`. */
+  timeoutMs(id: PeerId | undefined, since: number, configuredMs: number, trips = 1): number {
+    const floorMs = this.#load.scale(configuredMs, since);
+    if (id !== undefined && since < this.startupEndsAt(id)) return capFactor * floorMs;
+    const { srttMs, rttvarMs } = (id && this.#peers.get(id)) || this.#typical;
+    return bounded(trips * Math.max(srttMs, this.#pathMs ?? 0) + 4 * rttvarMs, floorMs);
+  }
+
+  /** When a wait for a peer times out, given its last progress. New delays move that time, so ask again then. */
+  deadline(id: PeerId | undefined, progressAt: number, configuredMs: number, trips = 1): number {
+    return this.#load.after(progressAt, this.timeoutMs(id, progressAt, configuredMs, trips));
+  }
+
+  /**
+   * Like {@link deadline}, for a dial that TCP has connected. The load counts twice, once for each end: a busy process
+   * accepts one connection per turn of its event loop, and a new dial would lose its place in that queue.
+   */
+  handshakeDeadline(id: PeerId | undefined, since: number, configuredMs: number, trips = 1): number {
+    const timeoutMs = this.timeoutMs(id, since, configuredMs, trips);
+    const longerMs = Math.min(handshakeMaxMs, this.#load.scale(timeoutMs, since));
+    return this.#load.after(since, Math.max(configuredMs, longerMs));
+  }
+
+  /** A timeout that depends on distance alone, for evidence that load can't cause. */
+  pathTimeoutMs(configuredMs: number, trips: number): number {
+    return bounded(trips * (this.#pathMs ?? 0), configuredMs);
+  }
+
+  /** How long gossip takes to arrive. `maxMs` suits any network that is not overloaded. */
+  gossipMs(maxMs: number): number {
+    if (this.#load.isBusy || this.#peers.size === 0) return maxMs;
+    let slowestMs = this.#pathMs ?? 0;
+    for (const { srttMs } of this.#peers.values()) slowestMs = Math.max(slowestMs, srttMs);
+    return Math.min(maxMs, Math.max(gossipMinMs, Math.ceil(gossipTrips * slowestMs)));
+  }
+
+  /** How long a batch may queue on a tree. Without overload it is 0, and a late batch is more likely lost. */
+  get backlogMs(): number {
+    if (!this.#load.isOverloaded) return 0;
+    return Math.min(backlogMaxMs, Math.max(backlogMinMs, Math.ceil(hopsMean * hopsMean * this.queueingMs)));
+  }
+
+  /** How long a frame queues at one hop of an overloaded network. Otherwise 0. */
+  get queueingMs(): number {
+    if (!this.#load.isOverloaded) return 0;
+    const now = this.#timers.ranAt;
+    let longestMs = this.tree.delayMs(now) / hopsMean;
+    for (const one of this.#peers.values()) {
+      if (isFresh(now, one)) longestMs = Math.max(longestMs, one.lastMs - one.baseMs);
+    }
+    return Math.ceil(longestMs);
+  }
+
+  /** The median, so that one slow peer does not lengthen the timeouts of others. */
+  get #typical(): Estimate {
+    const all = [...this.#peers.values()].sort((one, other) => one.srttMs - other.srttMs);
+    return all[(all.length - 1) >> 1] ?? { srttMs: 0, rttvarMs: 0 };
+  }
+}
+
+function bounded(estimateMs: number, floorMs: number): number {
+  return Math.ceil(Math.min(capFactor * floorMs, Math.max(floorMs, estimateMs)));
+}
+
+function isLate(rttMs: number, baseMs: number): boolean {
+  return rttMs > baseMs + Math.max(jitterMaxMs, baseMs);
+}
+
+/** A long queue takes long to drain, so its sample counts for longer. */
+function isFresh(now: number, { measuredAt, lastMs }: RoundTrip): boolean {
+  return now - measuredAt < Math.max(freshMs, capFactor * lastMs);
+}

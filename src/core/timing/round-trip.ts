@@ -1,0 +1,39 @@
+/** The round-trip estimator of RFC 6298, section 2. */
+
+const alpha = 1 / 8;
+const beta = 1 / 4;
+/**
+ * TCP takes a sample per round trip, and a peer only one every few seconds. So a shorter sample counts once for each of
+ * these periods since the last. Otherwise one stall would lengthen timeouts for minutes.
+ */
+const samplePeriodMs = 250;
+const repeatsMax = 32;
+/** How far the base moves towards each longer sample: the path may have become longer for good. */
+const baseGain = 1 / 32;
+
+/** The round trips to one peer. */
+export class RoundTrip {
+  srttMs: number;
+  rttvarMs: number;
+  /** The round trip without queueing. */
+  baseMs: number;
+  lastMs: number;
+  measuredAt: number;
+
+  constructor(now: number, firstMs: number) {
+    this.srttMs = this.baseMs = this.lastMs = firstMs;
+    this.rttvarMs = firstMs / 2;
+    this.measuredAt = now;
+  }
+
+  measured(now: number, rttMs: number): void {
+    const periods = rttMs < this.srttMs ? Math.floor((now - this.measuredAt) / Math.max(samplePeriodMs, rttMs)) : 1;
+    for (let left = Math.min(repeatsMax, Math.max(1, periods)); left > 0; left--) {
+      this.rttvarMs += beta * (Math.abs(this.srttMs - rttMs) - this.rttvarMs);
+      this.srttMs += alpha * (rttMs - this.srttMs);
+    }
+    this.baseMs = Math.min(rttMs, this.baseMs + baseGain * (rttMs - this.baseMs));
+    this.lastMs = rttMs;
+    this.measuredAt = now;
+  }
+}
