@@ -10,20 +10,10 @@ export class Deadlines<Thing> {
     this.#spanMs = spanMs;
   }
 
-  get size(): number {
-    return this.#endsAt.size;
-  }
-
   /** The next deadline, in milliseconds since 1970; `Infinity` if there is none. */
   get next(): number {
     for (const endsAt of this.#endsAt.values()) return endsAt;
     return Number.POSITIVE_INFINITY;
-  }
-
-  /** The thing with the next deadline. */
-  get first(): Thing | undefined {
-    for (const thing of this.#endsAt.keys()) return thing;
-    return undefined;
   }
 
   /** Gives a thing its whole time span from now on, even if it had some left. */

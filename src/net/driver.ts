@@ -13,6 +13,7 @@ import { createServer, type Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Address, isLoopback, joinAddress, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
+import { LocalLoad } from "../core/timing/local-load.js";
 import { lateMs } from "../core/timing/timers.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
 import { isolated, isolatedTimeout } from "./async-context.js";
@@ -23,7 +24,7 @@ import { Deadlines } from "./deadlines.js";
 import type { DialectOptions } from "./dialect-options.js";
 import { warnOfFakeTimers } from "./fake-timers.js";
 import { FaultInjection, type FaultTarget } from "./fault-injection.js";
-import { HandshakeDeadlines, Overload } from "./handshake-deadlines.js";
+import { HandshakeDeadlines, handshakeMaxMs } from "./handshake-deadlines.js";
 import { endWith } from "./last-words.js";
 import { listen } from "./listen.js";
 import { lookupOthers } from "./lookup-others.js";
@@ -68,15 +69,18 @@ export class Driver<C extends Core<AnyMessage>, Event>
   readonly #limits: NativeLimits;
   readonly #owner: DriverOwner<Event>;
   readonly #server: Server;
+  /** Separate from the core's, which learns of a stall only if one of the core's timers was due. */
+  readonly #load = new LocalLoad();
   readonly #random = systemRandom();
   readonly #connections = new Map<LinkId, Connection>();
   /** Undefined if only the classic dialect is spoken. */
   readonly #detection: ProtocolDetection | undefined;
   /** Deadlines of classic connections, and of dials until TCP has connected. */
-  readonly #lives: Deadlines<Connection>;
-  readonly #overload = new Overload();
+  readonly #lives: HandshakeDeadlines<Connection>;
   /** Deadlines of dials from then on, until the end of the TLS handshake. */
   readonly #securing: HandshakeDeadlines<Connection>;
+  /** Handshakes that have outlasted that deadline while the core, which has its own, still waited for them. */
+  readonly #awaited: HandshakeDeadlines<Connection>;
   /** Native connections that the core has closed. */
   readonly #lingering: Deadlines<Connection>;
   /** Classic connections whose text may be complete. */
@@ -101,8 +105,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
   #isTimerDeferred = false;
   /** The earliest deadline of a connection, or an earlier time. Most of the time there is none, and none is looked for. */
   #deadlineAt = Number.POSITIVE_INFINITY;
-  /** No deadline of a connection counts before this time. Set when this process was late, and has unread bytes. */
-  #patientUntil = 0;
   #isClosed = false;
   #isUnref = false;
   #onEmpty: (() => void) | undefined;
@@ -116,10 +118,10 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#owner = owner;
     this.#server = server;
     this.faults = new FaultInjection(this.#faultTarget(), options.wires);
-    this.#lives = new Deadlines(options.connectionLifeMs ?? 10_000);
-    // The core gives up a dial within seconds, unless it has seen overload.
-    const isAwaited = ({ isKnown }: Connection): boolean => isKnown && options.connectionLifeMs === undefined;
-    this.#securing = new HandshakeDeadlines(options.connectionLifeMs ?? 10_000, this.#overload, isAwaited);
+    const { connectionLifeMs: lifeMs = 10_000 } = options;
+    this.#lives = new HandshakeDeadlines(lifeMs, this.#load, lifeMs);
+    this.#securing = new HandshakeDeadlines(lifeMs, this.#load);
+    this.#awaited = new HandshakeDeadlines(Math.max(0, handshakeMaxMs - lifeMs), this.#load, 0);
     this.#settling = new Deadlines(options.settleMs ?? 150);
     this.#lingering = new Deadlines(options.lingerMs ?? 1_000);
     if (options.security !== undefined) {
@@ -127,7 +129,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
         links: () => (this.#isClosed ? [] : this.#connections.values()),
         renew: (connection, isLate) => this.#renew(connection, isLate),
       });
-      this.#tlsAcceptor = new TlsAcceptor(options.security, this, this.#overload);
+      this.#tlsAcceptor = new TlsAcceptor(options.security, this, this.#load);
     }
     if (options.guessedIp !== undefined) {
       this.#ownIp = new OwnIp(options.guessedIp, options.host === "0.0.0.0", (ip, before) =>
@@ -136,7 +138,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
     if (dialects.includes("native")) {
       const { undecidedMax = 256, undecidedLifeMs = 3_000 } = options;
-      this.#detection = new ProtocolDetection(this, { undecidedMax, undecidedLifeMs }, this.#overload);
+      this.#detection = new ProtocolDetection(this, { undecidedMax, undecidedLifeMs }, this.#load);
     }
   }
 
@@ -576,6 +578,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (connection instanceof NativeConnection) {
       this.#lives.stop(connection);
       this.#securing.stop(connection);
+      this.#awaited.stop(connection);
       connection.open();
     }
     this.#core.linkUp(at, connection.link, connection.remote, connection.dialect);
@@ -619,6 +622,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#connections.get(connection.link) === connection) this.#connections.delete(connection.link);
     this.#lives.stop(connection);
     this.#securing.stop(connection);
+    this.#awaited.stop(connection);
     this.#lingering.stop(connection);
     if (connection instanceof ClassicConnection) this.settled(connection);
     this.#dialQueued(connection);
@@ -707,13 +711,15 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   /** Call it after a deadline of a connection has started. */
   #schedule(): void {
-    const end = Math.min(
+    this.#deadlineAt = Math.min(
+      this.#settling.next,
+      this.#lingering.next,
       this.#lives.next,
       this.#securing.next,
+      this.#awaited.next,
       this.#detection?.next ?? Number.POSITIVE_INFINITY,
       this.#tlsAcceptor?.next ?? Number.POSITIVE_INFINITY,
     );
-    this.#deadlineAt = Math.min(this.#settling.next, this.#lingering.next, Math.max(end, this.#patientUntil));
     if (this.#core !== undefined) this.#setTimer();
   }
 
@@ -733,9 +739,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
   readonly #wake = (): void => {
     const at = now();
     this.inputAt = at;
-    const byMs = at - Math.max(this.#timerAt, this.#timerSetAt);
-    this.#overload.timerFired(at, byMs);
-    if (byMs > lateMs) this.#patientUntil = at + lateMs;
+    const byMs = Math.max(0, at - Math.max(this.#timerAt, this.#timerSetAt));
+    this.#load.timerFired(at, byMs);
     if (byMs > lateMs) this.#owner.late?.(byMs);
     this.#timerAt = Number.POSITIVE_INFINITY;
     if (this.#core.nextWake <= at) this.#core.wake(at);
@@ -745,12 +750,14 @@ export class Driver<C extends Core<AnyMessage>, Event>
 
   #expire(at: number): void {
     for (const connection of this.#settling.takeDue(at)) connection.quiet();
-    if (this.#patientUntil <= at) {
-      this.#detection?.expire(at);
-      this.#tlsAcceptor?.expire(at);
-      for (const connection of this.#securing.takeDue(at)) connection.expire();
-      for (const connection of this.#lives.takeDue(at)) connection.expire();
+    this.#detection?.expire(at);
+    this.#tlsAcceptor?.expire(at);
+    for (const connection of this.#securing.takeDue(at)) {
+      if (connection.isKnown && this.#options.connectionLifeMs === undefined) this.#awaited.start(connection, at);
+      else connection.expire();
     }
+    for (const connection of this.#awaited.takeDue(at)) connection.expire();
+    for (const connection of this.#lives.takeDue(at)) connection.expire();
     for (const connection of this.#lingering.takeDue(at)) connection.expire();
     this.#schedule();
   }

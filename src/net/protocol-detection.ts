@@ -8,8 +8,9 @@
 import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
 import type { Dialect } from "../core/effects.js";
+import type { LocalLoad } from "../core/timing/local-load.js";
 import { dialectBytes, dialectOf } from "../wire/dialect.js";
-import { HandshakeDeadlines, type Overload } from "./handshake-deadlines.js";
+import { HandshakeDeadlines } from "./handshake-deadlines.js";
 import type { Turned } from "./refusals.js";
 
 /** A connection that has not shown its dialect yet. */
@@ -38,11 +39,11 @@ export class ProtocolDetection {
   constructor(
     owner: DetectionOwner,
     limits: { readonly undecidedMax: number; readonly undecidedLifeMs: number },
-    overload: Overload,
+    load: LocalLoad,
   ) {
     this.#owner = owner;
     this.#most = limits.undecidedMax;
-    this.#strangers = new HandshakeDeadlines(limits.undecidedLifeMs, overload);
+    this.#strangers = new HandshakeDeadlines(limits.undecidedLifeMs, load);
   }
 
   get size(): number {

@@ -1,37 +1,36 @@
 /** Deadlines of handshakes under overload, in virtual time. */
 import { expect, test } from "vitest";
-import { HandshakeDeadlines, Overload } from "../../src/net/handshake-deadlines.js";
+import { LocalLoad } from "../../src/core/timing/local-load.js";
+import { HandshakeDeadlines } from "../../src/net/handshake-deadlines.js";
 
-/** When a deadline of 3 s ends, if timers are `lateByMs` late until `calmAt`. */
-function endOf(lateByMs: number, calmAt: number): number {
-  const overload = new Overload();
-  const deadlines = new HandshakeDeadlines<string>(3_000, overload);
+/** When a deadline ends, if a timer fires twice per second, and is `lateMs` late. */
+function endOf(timeoutMs: number, lateMs: number): number {
+  const load = new LocalLoad();
+  const deadlines = new HandshakeDeadlines<string>(timeoutMs, load);
   deadlines.start("a", 0);
-  for (let now = 500; ; now += 500) {
-    overload.timerFired(now, now < calmAt ? lateByMs : 0);
+  for (let now = 500; now < 600_000; now += 500) {
+    load.timerFired(now, lateMs);
     if (deadlines.takeDue(now).length > 0) return now;
   }
+  return Infinity;
 }
 
-test("a deadline ends after a whole span without overload, or after 30 s", () => {
-  expect(endOf(20, Infinity)).toBe(3_000);
-  expect(endOf(200, 1_000)).toBe(6_000);
-  expect(endOf(200, 7_000)).toBe(12_000);
-  expect(endOf(200, Infinity)).toBe(30_000);
+test("overload extends a timeout, up to 30 s", () => {
+  expect(endOf(3_000, 20)).toBe(3_000);
+  expect(endOf(3_000, 120)).toBe(12_000);
+  expect(endOf(10_000, 120)).toBe(30_000);
 });
 
-test("an extended deadline still belongs to the oldest", () => {
-  const overload = new Overload();
-  const deadlines = new HandshakeDeadlines<string>(3_000, overload);
+test("a deadline also ends in a process that stalls constantly", () => {
+  expect(endOf(10_000, 490)).toBeLessThanOrEqual(60_000);
+});
+
+test("after a stall of any length, there is time to read what has arrived, and the oldest expires first", () => {
+  const load = new LocalLoad();
+  const deadlines = new HandshakeDeadlines<string>(3_000, load);
   deadlines.start("old", 0);
-  deadlines.start("new", 2_000);
-  overload.timerFired(3_000, 200);
-  expect([deadlines.takeDue(3_000), deadlines.first, deadlines.next]).toEqual([[], "old", 5_000]);
-});
-
-test("an awaited handshake gets all of its 30 s without overload, also if each timer is a little late", () => {
-  const deadlines = new HandshakeDeadlines<string>(10_000, new Overload(), (thing) => thing === "awaited");
-  deadlines.start("awaited", 0);
-  deadlines.start("abandoned", 0);
-  expect([10_002, 20_004, 30_006].map((now) => deadlines.takeDue(now))).toEqual([["abandoned"], [], ["awaited"]]);
+  deadlines.start("new", 1_000);
+  load.timerFired(2_000, 0);
+  load.timerFired(100_000, 97_000);
+  expect([100_000, 100_500, 101_000, 102_000].map((now) => deadlines.takeDue(now))).toEqual([[], [], ["old"], ["new"]]);
 });

@@ -2,9 +2,10 @@
 import type { Socket } from "node:net";
 import type { Server, TLSSocket } from "node:tls";
 import { type Address, splitAddress } from "../../core/address.js";
+import type { LocalLoad } from "../../core/timing/local-load.js";
 import { distrustNotice } from "../../wire/native.js";
 import { now } from "../clock.js";
-import { HandshakeDeadlines, type Overload } from "../handshake-deadlines.js";
+import { HandshakeDeadlines } from "../handshake-deadlines.js";
 import { endWith } from "../last-words.js";
 import { inNextTurn } from "../next-turn.js";
 import type { Turned } from "../refusals.js";
@@ -54,8 +55,8 @@ export class TlsAcceptor {
   #begunInTurn = 0;
   readonly #bans = new HandshakeBans();
 
-  constructor(security: Security, owner: TlsAcceptorOwner, overload: Overload) {
-    this.#deadlines = new HandshakeDeadlines(handshakeTimeoutMs, overload);
+  constructor(security: Security, owner: TlsAcceptorOwner, load: LocalLoad) {
+    this.#deadlines = new HandshakeDeadlines(handshakeTimeoutMs, load);
     this.#security = security;
     this.#owner = owner;
     this.#server = security.listen({
