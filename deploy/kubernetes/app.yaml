@@ -54,7 +54,8 @@ spec:
             periodSeconds: 5
           resources:
             requests: { cpu: 50m, memory: 96Mi }
-            limits: { memory: 256Mi }
+            # Room for a full backlog of `dispatch`, so that it rejects with `busy` before the pod is killed.
+            limits: { memory: 768Mi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

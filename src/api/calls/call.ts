@@ -122,14 +122,20 @@ export abstract class Call<Result> implements Asked {
 
   /** Starts the time limit. The signal must not have fired yet. */
   protected begin(): void {
-    const { topic, timeoutMs, signal } = this.request;
+    const { timeoutMs, signal } = this.request;
     this.sources.open.set(this.request.note.call, this);
+    // Most jobs have no timeout, and a backlog would hold the closures of 100,000 timers that never fire.
+    if (timeoutMs !== Number.POSITIVE_INFINITY) this.#startTimer();
+    if (signal) this.#stopWatching = onAbort(signal, () => this.fail(abortError(signal)));
+  }
+
+  #startTimer(): void {
+    const { topic, timeoutMs } = this.request;
     const tokens = (): number[] => [this.token];
     this.#stopTimer = this.sources.requests.timeout(timeoutMs, tokens, () => {
       const who = this.provider === undefined ? "no peer has taken" : `${this.provider.peer.address} has not finished`;
       this.fail(new HearsayError("timeout", `${who} the call on ${JSON.stringify(topic)} within ${timeoutMs} ms`));
     });
-    if (signal) this.#stopWatching = onAbort(signal, () => this.fail(abortError(signal)));
   }
 
   protected send(provider: Provider, content: Content, orderingKey: "job" | "none"): void {

@@ -38,8 +38,8 @@ import { Request } from "./requester.js";
 
 const attemptsDefault = 5;
 /** Limits for the unfinished jobs of one peer. */
-const jobsMax = 100_000;
-const jobsMaxBytes = 268_435_456;
+export const jobsMax = 100_000;
+export const jobsMaxBytes = 268_435_456;
 
 type Payload = Uint8Array | string;
 
@@ -49,7 +49,7 @@ export class Caller {
   readonly #sources: CallSources;
   readonly #copies: PayloadCopies;
   /** By topic. Each has unfinished jobs. */
-  readonly #queues = new Map<string, JobQueues & { jobs: number }>();
+  readonly #queues = new Map<string, JobQueues>();
   #jobs = 0;
   #jobsBytes = 0;
   #lastCall = 0;
@@ -130,20 +130,8 @@ export class Caller {
       const open = `${this.#jobs} jobs with ${this.#jobsBytes} bytes are unfinished`;
       throw new HearsayError("busy", `${open}: start more workers, or await some jobs`);
     }
-    const entry = this.#queues.get(topic) ?? {
-      ordinary: new JobQueue(topic, false, this.#sources),
-      isolated: new JobQueue(topic, true, this.#sources),
-      jobs: 0,
-    };
-    this.#queues.set(topic, entry);
-    const count = (step: 1 | -1): void => {
-      this.#jobs += step;
-      this.#jobsBytes += step * bytes;
-      entry.jobs += step;
-      if (entry.jobs === 0) this.#queues.delete(topic);
-    };
-    count(1);
-    return new DispatchedJob(Object.assign(call, { attempts, backoff }), this.#sources, entry, () => count(-1)).promise;
+    const queues = this.#queues.get(topic) ?? this.#addQueues(topic);
+    return new DispatchedJob(Object.assign(call, { attempts, backoff, bytes }), this.#sources, queues).promise;
   }
 
   /** The core has ended. */
@@ -152,11 +140,27 @@ export class Caller {
     for (const call of [...this.#sources.open.current.values()]) call.fail(error);
   }
 
+  #addQueues(topic: string): JobQueues {
+    let jobs = 0;
+    const queues: JobQueues = {
+      ordinary: new JobQueue(topic, false, this.#sources),
+      isolated: new JobQueue(topic, true, this.#sources),
+      count: (step, bytes) => {
+        this.#jobs += step;
+        this.#jobsBytes += step * bytes;
+        jobs += step;
+        if (jobs === 0) this.#queues.delete(topic);
+      },
+    };
+    this.#queues.set(topic, queues);
+    return queues;
+  }
+
   #checked(topic: string, payload: Payload, options: RequestOptions | DispatchOptions, timeoutMs: number): CallRequest {
     const { signal } = options;
     checkTopic(topic);
     if (topic === controlTopic) throw new HearsayError("bad-topic", `the topic ${controlTopic} is reserved`);
-    const note = { ...noteOf(options, this.#sources.schedule.clockMs), call: ++this.#lastCall };
+    const note = Object.assign(noteOf(options, this.#sources.schedule.clockMs) ?? {}, { call: ++this.#lastCall });
     const bytes = this.#copies.copy(payload);
     if (signal?.aborted) throw abortError(signal);
     const call = { topic, payload: bytes, note, timeoutMs: timeLimit(timeoutMs), signal };

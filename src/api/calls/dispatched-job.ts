@@ -17,11 +17,14 @@ import type { WaitingJob } from "./waiting-jobs.js";
 export const defaultBackoff: Backoff = { initialMs: 100, maxMs: 5_000 };
 /** After so many deaths of its workers, a job may be their cause. One death is common, and isolation is slow. */
 const deathsBeforeIsolation = 2;
+const noWorkers: readonly Provider[] = [];
 
 /** A job, checked. */
 export interface DispatchArguments extends CallRequest {
   readonly attempts: number;
   readonly backoff: Backoff;
+  /** What it counts toward the limit for unfinished jobs. */
+  readonly bytes: number;
 }
 
 /** The queues of one topic. */
@@ -29,15 +32,16 @@ export interface JobQueues {
   readonly ordinary: JobQueue;
   /** For jobs that may crash their workers. Each runs without others beside it. */
   readonly isolated: JobQueue;
+  /** A job of this size begins or ends. */
+  count(step: 1 | -1, bytes: number): void;
 }
 
 /** One job, until a worker has finished it. */
 export class DispatchedJob extends Call<Answer> implements WaitingJob {
   place = -1;
-  failedAt: readonly Provider[] = [];
+  failedAt: readonly Provider[] = noWorkers;
   declare protected readonly request: DispatchArguments;
   readonly #queues: JobQueues;
-  readonly #onEnded: () => void;
   /** The queue that it is in, or that has sent it. */
   #queue: JobQueue;
   /** The attempts that a worker may have begun. */
@@ -47,7 +51,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   /** Those that have ended so, and still count. */
   #sharedDeaths = 0;
   /** The workers that were declared dead while they had it. */
-  #lostAt: readonly Provider[] = [];
+  #lostAt = noWorkers;
   /** The tokens of open questions for the results of earlier attempts. */
   #recalls: Map<Provider, number> | undefined;
   /** Set when no attempt is left. */
@@ -55,11 +59,11 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   #stopPause: (() => void) | undefined;
   #stopExpiry: (() => void) | undefined;
 
-  constructor(request: DispatchArguments, sources: CallSources, queues: JobQueues, onEnded: () => void) {
+  constructor(request: DispatchArguments, sources: CallSources, queues: JobQueues) {
     super(request, sources);
     this.#queues = queues;
     this.#queue = queues.ordinary;
-    this.#onEnded = onEnded;
+    queues.count(1, request.bytes);
     this.begin();
     const { expiresAt } = request.note;
     if (expiresAt !== undefined) {
@@ -153,7 +157,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     if (worker !== undefined) this.#queue.released(worker, "lost");
     this.#leaveQueue();
     this.#stopExpiry?.();
-    this.#onEnded();
+    this.#queues.count(-1, this.request.bytes);
     for (const [{ peer }, token] of this.#recalls ?? []) {
       schedule.soon(() => {
         requests.forget(token);
