@@ -22,7 +22,6 @@ import type { Gap } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { Comparison, type ComparisonEvent } from "../../src/core/sync/comparison.js";
 import { noVersions } from "../../src/core/sync/versions.js";
-import { Pace } from "../../src/core/timing/pace.js";
 import { Timers } from "../../src/core/timing/timers.js";
 import { createTiming } from "../../src/core/timing/timing.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
@@ -87,10 +86,9 @@ export class ReconcilePeer {
       close: () => {},
       emit: (now, event) => this.#on(now, event),
     };
-    const pace = new Pace();
-    this.fetch = new Fetch(this.history, pace, this.timers);
+    this.fetch = new Fetch(this.history, io);
     const self = idOf(random.below(0x1_0000_0000));
-    this.#broadcast = new Broadcast(self, peerDefaults.broadcast, this.history, this.fetch, pace, io);
+    this.#broadcast = new Broadcast(self, peerDefaults.broadcast, this.history, this.fetch, io);
     this.#serve = new Serve(this.history, io);
     this.#gaps = new Gaps(config, this.history, this.fetch, () => false, io);
     const parts = { history: this.history, fetch: this.fetch, gaps: this.#gaps, isCaughtUp: () => true };

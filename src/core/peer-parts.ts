@@ -193,8 +193,8 @@ export class PeerParts {
     this.keepalive = new Keepalive(config.links, health, io);
     const { history, sequencer, keepalive, own } = this;
     const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
-    const fetch = new Fetch(history, pace, timers, isComing, ({ link }) => links.isTransferringOn(link));
-    this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, pace, io);
+    const fetch = new Fetch(history, io, isComing, ({ link }) => links.isTransferringOn(link));
+    this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, io);
     this.serve = new Serve(history, io, signatures);
     const isRunning: IsRunning = ({ origin, epoch }) =>
       this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;
@@ -248,7 +248,7 @@ export class PeerParts {
     const { broadcast, straight } = this;
     const isAlone = () => this.overlay.isAlone;
     const isLarge = () => this.holdsAll && members.present > smallNetworkMax;
-    const publishing = { ...shared, own, broadcast, treeDelay: fetch.treeDelay, straight, isAlone, isLarge };
+    const publishing = { ...shared, own, broadcast, treeDelay: io.delays.tree, straight, isAlone, isLarge };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(

@@ -10,7 +10,6 @@ import type { LinkId } from "../../src/core/effects.js";
 import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
 import type { Announcement, Beacon } from "../../src/core/message.js";
-import { Pace } from "../../src/core/timing/pace.js";
 import { spreadIdOf as idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
@@ -35,9 +34,8 @@ function peerWith(count: number) {
     if (event.type === "delivered") delivered.push(event.batch.seq);
   });
   const history = new History(peerDefaults.history);
-  const pace = new Pace();
-  const fetch = new Fetch(history, pace, io.timers);
-  const broadcast = new Broadcast(idOf(0), peerDefaults.broadcast, history, fetch, pace, io);
+  const fetch = new Fetch(history, io);
+  const broadcast = new Broadcast(idOf(0), peerDefaults.broadcast, history, fetch, io);
   for (let slot = 0; slot < count; slot++) {
     neighbors.push(neighborOf(slot, (100 + slot) as LinkId));
     broadcast.neighborUp(neighbors[slot]!);
@@ -62,7 +60,7 @@ function peerWith(count: number) {
     /** Like `runTo`, while the peer is overloaded. */
     overloadedTo(from: number, to: number) {
       for (let now = from; now <= to; now += 100) {
-        io.timers.noteOverload(now);
+        io.load.penalize(now);
         run(now);
       }
       return take();

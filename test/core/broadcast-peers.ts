@@ -9,7 +9,6 @@ import { History } from "../../src/core/history/history.js";
 import type { Neighbor, PeerId } from "../../src/core/identity.js";
 import type { Message } from "../../src/core/message.js";
 import { seededRandom } from "../../src/core/random.js";
-import { Pace } from "../../src/core/timing/pace.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { addressOf, neighborOf, spreadIdOf } from "../support/numbered.js";
 import { ToyCore } from "../support/toy-cores.js";
@@ -29,10 +28,9 @@ class TreeCore extends ToyCore {
   constructor(index: number, effects: Effects<AnyMessage, never>) {
     super(effects);
     this.#self = spreadIdOf(index);
-    const pace = new Pace();
-    const fetch = new Fetch(this.#history, pace, this.timers);
+    const fetch = new Fetch(this.#history, this.timing);
     const io = this.partIo<BroadcastEvent>(seededRandom(index), (_now, event) => this.#on(event));
-    this.broadcast = new Broadcast(this.#self, peerDefaults.broadcast, this.#history, fetch, pace, {
+    this.broadcast = new Broadcast(this.#self, peerDefaults.broadcast, this.#history, fetch, {
       ...io,
       neighbors: this.#bySlot,
     });

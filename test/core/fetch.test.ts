@@ -3,11 +3,10 @@ import { peerDefaults } from "../../src/core/config.js";
 import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
 import { type Neighbor, parsePeerId } from "../../src/core/identity.js";
-import { Pace } from "../../src/core/timing/pace.js";
-import { Timers } from "../../src/core/timing/timers.js";
+import { createTiming } from "../../src/core/timing/timing.js";
 
 test("a neighbor that keeps a message no longer is not waited for: another one is asked at once", () => {
-  const fetch = new Fetch(new History(peerDefaults.history), new Pace(), new Timers());
+  const fetch = new Fetch(new History(peerDefaults.history), createTiming());
   const life = { origin: parsePeerId("ab".repeat(16))!, epoch: 1 };
   const [first, second] = [1, 2].map((link) => ({ link }) as Neighbor);
   for (const neighbor of [first!, second!]) fetch.add(0, neighbor, life, [3, 4], untreed, 0);

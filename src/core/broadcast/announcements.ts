@@ -7,11 +7,12 @@
  * While no message is missing, announcements are useless, so they are rare and large. After a missing message or a lost
  * neighbor they are frequent.
  */
+
 import type { BroadcastConfig } from "../config.js";
 import { bySlot, type Neighbor, type PeerId } from "../identity.js";
 import type { Announcement } from "../message.js";
-import type { Pace } from "../timing/pace.js";
-import { never, type Timer, type TimerHandler, type Timers } from "../timing/timers.js";
+import { never, type Timer, type TimerHandler } from "../timing/timers.js";
+import type { Timing } from "../timing/timing.js";
 
 /** The longest wait of an announcement while no message is missing. */
 export const calmMs = 8_000;
@@ -21,8 +22,8 @@ const restlessMs = 250;
 const unrestMs = 10_000;
 /** Full batches of announcements wait at least this long. */
 const pauseMs = 100;
-/** The shortest wait under overload. Neighbors then wait as long before they ask, and gain nothing from an early word. */
-const overloadedMs = 2_000;
+/** Neighbors wait out a backlog before they ask, so announcements may wait for it too, up to this long. */
+const backlogMaxMs = 2_000;
 /** Entries kept for all neighbors together. The oldest are dropped: reconciliation finds those messages. */
 export const announcementsMax = 1_024;
 
@@ -57,8 +58,7 @@ interface Waiting {
 
 /** All announcements that wait. */
 export class Announcements {
-  readonly #pace: Pace;
-  readonly #timers: Timers;
+  readonly #timing: Timing;
   readonly #timer: Timer;
   readonly #batchCount: number;
   readonly #waiting: Waiting[] = [];
@@ -69,10 +69,9 @@ export class Announcements {
    * @param jitter - 0 to 1, different for each peer, so that neighbors do not announce at the same time
    * @param send - sends the announcements that are {@link due}
    */
-  constructor(config: BroadcastConfig, pace: Pace, jitter: number, timers: Timers, send: TimerHandler) {
-    this.#pace = pace;
-    this.#timers = timers;
-    this.#timer = timers.add("send-announcements", send);
+  constructor(config: BroadcastConfig, jitter: number, timing: Timing, send: TimerHandler) {
+    this.#timing = timing;
+    this.#timer = timing.timers.add("send-announcements", send);
     this.#batchCount = Math.max(1, Math.round(config.ihaveBatchCount * (0.75 + jitter / 2)));
   }
 
@@ -101,7 +100,7 @@ export class Announcements {
         this.#flushBy(waiting, now + (isHasty ? this.#restlessMs(now) : calmMs));
       }
       if (before < this.#batchCount && waiting.count >= this.#batchCount) {
-        this.#flushBy(waiting, waiting.since + (this.#timers.isOverloaded ? overloadedMs : pauseMs));
+        this.#flushBy(waiting, waiting.since + pauseMs);
       }
     }
   }
@@ -121,10 +120,11 @@ export class Announcements {
     return undefined;
   }
 
-  #flushBy(waiting: Waiting, at: number): void {
+  #flushBy(waiting: Waiting, wantedAt: number): void {
+    const at = Math.max(wantedAt, waiting.since + Math.min(backlogMaxMs, this.#timing.delays.backlogMs));
     if (at >= waiting.flushAt) return;
     waiting.flushAt = at;
-    this.#timer.setBy(this.#timers.coalesced(at));
+    this.#timer.setBy(this.#timing.load.coalesce(at));
   }
 
   /** A message was missing, or a neighbor was lost: announce often for a while, beginning with all that waits now. */
@@ -136,16 +136,14 @@ export class Announcements {
   /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
   #restlessMs(now: number): number {
     const sinceMs = now < this.#unrestUntil ? now - (this.#unrestUntil - unrestMs) : 0;
-    if (this.#timers.isOverloaded) return overloadedMs;
-    const firstMs = this.#timers.isBusy ? restlessMs : this.#pace.atMost(restlessMs);
-    return Math.max(firstMs, Math.floor(sinceMs / 4));
+    return Math.max(this.#timing.delays.gossipMs(restlessMs), Math.floor(sinceMs / 4));
   }
 
   /** The neighbors that must get their announcements now. The caller must {@link take} these. */
   due(now: number): Neighbor[] {
     let next = never;
     for (const { flushAt } of this.#waiting) if (flushAt > now && flushAt < next) next = flushAt;
-    this.#timer.set(this.#timers.coalesced(next));
+    this.#timer.set(this.#timing.load.coalesce(next));
     return this.#waiting.filter(({ flushAt }) => flushAt <= now).map(({ neighbor }) => neighbor);
   }
 

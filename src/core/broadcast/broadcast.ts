@@ -14,7 +14,6 @@ import { repairOf } from "../history/serve.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair } from "../message.js";
 import type { PartIo } from "../part.js";
-import type { Pace } from "../timing/pace.js";
 import type { Timer } from "../timing/timers.js";
 import { Announcements } from "./announcements.js";
 import { type Tree, Trees } from "./trees.js";
@@ -40,21 +39,13 @@ export class Broadcast {
   /** How many more times neighbors are asked for missing messages. */
   #inquiriesLeft = 0;
 
-  /** @param pace - knows the round trips to the neighbors */
-  constructor(
-    self: PeerId,
-    config: BroadcastConfig,
-    history: History,
-    fetch: Fetch,
-    pace: Pace,
-    io: PartIo<BroadcastEvent>,
-  ) {
+  constructor(self: PeerId, config: BroadcastConfig, history: History, fetch: Fetch, io: PartIo<BroadcastEvent>) {
     this.#history = history;
     this.#fetch = fetch;
     this.#io = io;
     this.trees = new Trees(self, io);
     const jitter = Number.parseInt(self.slice(-2), 16) / 255;
-    this.#announcements = new Announcements(config, pace, jitter, io.timers, (now) => {
+    this.#announcements = new Announcements(config, jitter, io, (now) => {
       for (const neighbor of this.#announcements.due(now)) this.#flush(neighbor);
     });
     io.timers.add("fetch-missing", (now) => this.#ask(now));
@@ -176,7 +167,7 @@ export class Broadcast {
 
   #gossip(now: number, neighbor: Neighbor, { tree: id, round, batch }: NativeGossip): void {
     const tree = this.trees.use(now, id);
-    this.#fetch.treeDelay.arrived(now, batch);
+    this.#io.delays.tree.arrived(now, batch);
     if (!this.#history.add(now, batch, round, neighbor.slot)) {
       this.#io.emit(now, { type: "duplicate" });
       const slot = this.#history.get(batch)?.from;
@@ -248,11 +239,11 @@ export class Broadcast {
   }
 
   /**
-   * Under overload the wait for a batch is long. But what a neighbor on the tree has only announced will not come by
+   * Behind a backlog the wait for a batch is long. But what a neighbor on the tree has only announced will not come by
    * itself: it has passed there before the link joined the tree.
    */
   #hasBypassed(tree: PeerId, announcer: Neighbor): boolean {
-    return this.#io.timers.isOverloaded && this.trees.isEager(tree, announcer);
+    return this.#fetch.backlogMs > 0 && this.trees.isEager(tree, announcer);
   }
 
   /** Asks for batches that have not arrived, and repairs the trees on which they should have come. */
@@ -274,6 +265,6 @@ export class Broadcast {
     if (id === undefined) this.trees.graftedAll(now, neighbor);
     else this.trees.grafted(now, [this.trees.use(now, id)], neighbor);
     // Its former parent may be seconds behind this peer, and will not send what lies between.
-    if (this.#io.timers.isOverloaded) this.#flush(neighbor);
+    this.#flush(neighbor);
   }
 }

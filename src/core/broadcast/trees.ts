@@ -143,7 +143,7 @@ export class Trees {
       const isGrowing = this.#growTimer.isOn;
       // The budget runs out only for a peer that keeps publishing.
       const isWorthIt = mayGrow && tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
-      if (!isGrowing && (tree.id === this.#self || isWorthIt) && !this.#io.timers.isBusy) {
+      if (!isGrowing && (tree.id === this.#self || isWorthIt) && this.#io.admission.permits("optional")) {
         this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
       }
     }
@@ -247,7 +247,7 @@ export class Trees {
   isBroken(now: number, tree: Tree, announcedAt: number): boolean {
     if (tree.activeAt <= announcedAt) return true;
     if (now - tree.missedAt > missingForgottenMs) tree.missedAt = now;
-    if (now - tree.missedAt < missingLongMs * this.#io.timers.slowdown) return false;
+    if (now - tree.missedAt < this.#io.load.scale(missingLongMs)) return false;
     tree.missedAt = never;
     return true;
   }
@@ -358,7 +358,7 @@ export class Trees {
 
   /** Whether the neighbor was pruned so recently that copies may still be under way. */
   #isPruned(now: number, { prunedAt }: Edge): boolean {
-    return now - prunedAt < settlingMs * this.#io.timers.slowdown;
+    return now - prunedAt < this.#io.load.scale(settlingMs);
   }
 
   /** Changes the parent. The old one sends for a moment longer, so that no message is lost between the two. */

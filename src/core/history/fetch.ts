@@ -2,27 +2,22 @@
  * Fetches batches that neighbors have and this peer lacks. Neighbors announce such batches, or name them in a
  * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
  */
+
 import type { Batch, EpochId, MessageId } from "../batch.js";
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { epochKey, type Ranges } from "../message.js";
-import type { Pace } from "../timing/pace.js";
-import type { Timer, Timers } from "../timing/timers.js";
-import { TreeDelay } from "../timing/tree-delay.js";
+import type { Timer } from "../timing/timers.js";
+import type { Timing } from "../timing/timing.js";
 import type { History } from "./history.js";
 
 /**
- * How long to wait for an announced batch before asking for it. Less if neighbors are near (see `Pace`). More if
+ * How long to wait for an announced batch before asking for it. Less if neighbors are near. More if
  * batches have come late: 1.5 times the longest recent delay.
  */
 const waitMs = 300;
 /** Upper limit for {@link waitMs} when batches come late. */
 const waitMaxMs = 2_000;
-/** Limits for the wait of an overloaded peer. The first covers the time until acks show how long the queues are. */
-const overloadWaitMinMs = 2_000;
-const overloadWaitMaxMs = 20_000;
-/** The longest way on a tree takes about this many times the mean delay, measured in a burst among 64 processes. */
-const slowestPerMean = 3;
 /** The next neighbor is asked if one sends nothing for this time, or for 1.5 times the longest recent delay. */
 const retryMs = 400;
 /** Upper limit for {@link retryMs} when batches come late. */
@@ -77,10 +72,8 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
 
 /** The batches that one peer lacks, and the neighbors that have them. */
 export class Fetch {
-  readonly treeDelay = new TreeDelay();
   readonly #history: History;
-  readonly #pace: Pace;
-  readonly #timers: Timers;
+  readonly #timing: Timing;
   readonly #timer: Timer;
   readonly #missing = new Map<string, Missing>();
   readonly #asked = new Map<Neighbor, Asked>();
@@ -94,17 +87,15 @@ export class Fetch {
   /** @param isTransferring - whether bulk data moves on the link to a neighbor */
   constructor(
     history: History,
-    pace: Pace,
-    timers: Timers,
+    timing: Timing,
     isComing: IsComing = () => false,
     isTransferring: (neighbor: Neighbor) => boolean = () => false,
   ) {
     this.#isComing = isComing;
     this.#isTransferring = isTransferring;
     this.#history = history;
-    this.#pace = pace;
-    this.#timers = timers;
-    this.#timer = timers.get("fetch-missing");
+    this.#timing = timing;
+    this.#timer = timing.timers.get("fetch-missing");
   }
 
   /** Number of epochs with missing batches. */
@@ -113,16 +104,13 @@ export class Fetch {
   }
 
   get waitMs(): number {
-    // While processes compete for processors, a batch that is late is not lost, and a repair would be as late.
-    const usualMs = this.#timers.isBusy ? waitMs : this.#pace.atMost(waitMs);
-    return Math.max(this.overloadWaitMs, Math.min(Math.max(usualMs, Math.ceil(1.5 * this.#latenessMs)), waitMaxMs));
+    const usualMs = Math.max(this.#timing.delays.gossipMs(waitMs), Math.ceil(1.5 * this.#latenessMs));
+    return Math.max(this.backlogMs, Math.min(usualMs, waitMaxMs));
   }
 
-  /** How long a batch may take to cross a tree while this peer is overloaded. Otherwise 0. */
-  get overloadWaitMs(): number {
-    if (!this.#timers.isOverloaded || this.#isHurried) return 0;
-    const treeMs = Math.min(overloadWaitMaxMs, slowestPerMean * this.treeDelay.delayMs(this.#timers.ranAt));
-    return Math.max(overloadWaitMinMs, this.#pace.atMost(overloadWaitMaxMs), treeMs);
+  /** How long a batch may still be queued on its tree. A repair would be as late. */
+  get backlogMs(): number {
+    return this.#isHurried ? 0 : this.#timing.delays.backlogMs;
   }
 
   /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */
@@ -141,8 +129,8 @@ export class Fetch {
    */
   add(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, seqs: Ranges, tree: PeerId, forMs: number): void {
     const key = epochKey({ origin, epoch });
-    // A longer wait is one of overload. It goes on in steps, and ends with the overload.
-    const dueAt = now + Math.min(forMs, overloadWaitMinMs);
+    // A longer wait goes on in steps, because the backlog may drain early.
+    const dueAt = now + Math.min(forMs, waitMaxMs);
     const missing = this.#missing.get(key) ?? { origin, epoch, sources: [], dueAt };
     const news = missing.sources.reduce(
       (left, one) => (one.neighbor === neighbor ? subtract(left, one.seqs) : left),
@@ -153,7 +141,7 @@ export class Fetch {
     missing.sources.push({ neighbor, seqs: news, tree, knownSince: now, dueAt, askedAt: undefined });
     missing.dueAt = Math.min(missing.dueAt, dueAt);
     this.#rangesHeld += news.length / 2;
-    this.#timer.setBy(forMs === 0 ? dueAt : this.#timers.coalesced(dueAt));
+    this.#timer.setBy(forMs === 0 ? dueAt : this.#timing.load.coalesce(dueAt));
   }
 
   /** The history has taken a batch from a neighbor. @returns what was known of the batch */
@@ -212,14 +200,17 @@ export class Fetch {
       if (missing.dueAt <= now) this.#look(now, missing, requests);
       next = Math.min(next, missing.dueAt);
     }
-    this.#timer.set(this.#timers.coalesced(next));
+    this.#timer.set(this.#timing.load.coalesce(next));
     return requests;
   }
 
   /** Gives up on neighbors whose time is over, and asks others. Those with the fewest open requests come first. */
   #look(now: number, missing: Missing, requests: Request[]): void {
     const { origin, epoch } = missing;
-    const answerMs = Math.min(Math.max(retryMs * this.#timers.slowdown, Math.ceil(1.5 * this.#latenessMs)), retryMaxMs);
+    const answerMs = Math.min(
+      Math.max(this.#timing.load.scale(retryMs), Math.ceil(1.5 * this.#latenessMs)),
+      retryMaxMs,
+    );
     this.#tidy(missing);
     this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;
@@ -235,10 +226,10 @@ export class Fetch {
       openUntil = Math.min(openUntil, dueAt);
     }
     // Queues may have grown since the announcement.
-    const { overloadWaitMs } = this;
+    const { backlogMs } = this;
     for (const source of missing.sources) {
       const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince;
-      const waitsUntil = Math.min(source.knownSince + overloadWaitMs, now + overloadWaitMinMs);
+      const waitsUntil = Math.min(source.knownSince + backlogMs, now + waitMaxMs);
       if (mayWait) source.dueAt = Math.max(source.dueAt, waitsUntil);
     }
     const due = missing.sources.filter(({ askedAt, dueAt }) => askedAt === undefined && dueAt <= now);

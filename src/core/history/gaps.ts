@@ -99,7 +99,7 @@ export class Gaps {
     for (const log of [...this.#history.holed]) {
       while (this.#history.hasTooManyHoles(log)) this.giveUp(now, log, log.seen.lowestHole!);
       for (const neighbor of this.#look(now, log)) unclear.get(neighbor)!.add(log.origin);
-      this.#timer.setBy(now + holeLookMs * this.#io.timers.slowdown);
+      this.#timer.setBy(now + this.#io.load.scale(holeLookMs));
     }
     for (const [neighbor, ids] of unclear) this.#ask(neighbor, [...ids]);
   }
@@ -189,7 +189,7 @@ export class Gaps {
   #look(now: number, log: EpochView): readonly Neighbor[] {
     const { holeAfterMs } = this.#config;
     // Under overload, batches on different paths overtake each other by seconds.
-    if (now < log.holedAt + Math.max(holeLookMs * this.#io.timers.slowdown, this.#fetch.overloadWaitMs)) return [];
+    if (now < log.holedAt + Math.max(this.#io.load.scale(holeLookMs), this.#fetch.backlogMs)) return [];
     const holes = holesOf(log.seen.bounds);
     const hole = this.#holes.get(log) ?? {
       since: now,
