@@ -113,7 +113,7 @@ export class Publications {
     const { token, contents, how } = batch;
     try {
       const pauseMs = this.#schedule.runner.call((core, now, publishedAt) => {
-        const dueInMs = mayWait && how.retain && core.isBusy ? core.publishPauseMs(now) : 0;
+        const dueInMs = mayWait && how.retain ? core.publishPauseMs(now) : 0;
         if (dueInMs > 0) return dueInMs;
         this.#count(batch);
         core.publish(now, { token, contents, ...how, publishedAt });

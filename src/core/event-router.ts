@@ -165,9 +165,7 @@ export class EventRouter {
         break;
       case "was-away":
         parts.suspicion.wasAway(now);
-        parts.straight.wasAway(now);
         parts.directory.wasAway(now, event.forMs);
-        parts.publisher.wasAway(now, event.forMs);
         break;
       case "neighbor-up":
         this.#neighborUp(now, event.neighbor);

@@ -9,7 +9,7 @@
 
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
-import type { Publisher, PublishRequest } from "./broadcast/publisher.js";
+import type { PublishRequest } from "./broadcast/publisher.js";
 import type { ClassicMessage, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
@@ -159,9 +159,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** See {@link Publisher.pauseMs}. */
+  /** See `Admission.publishPauseMs`. */
   publishPauseMs(now: number): number {
-    return this.#parts.publisher.pauseMs(now);
+    return this.#parts.timing.admission.publishPauseMs(now);
   }
 
   /** See {@link Sessions.prepareLink}. Unless `isUrgent`, it does nothing while queues are long or a dial is under way. */

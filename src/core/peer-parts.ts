@@ -248,7 +248,7 @@ export class PeerParts {
     const { broadcast, straight } = this;
     const isAlone = () => this.overlay.isAlone;
     const isLarge = () => this.holdsAll && members.present > smallNetworkMax;
-    const publishing = { ...shared, own, broadcast, treeDelay: io.delays.tree, straight, isAlone, isLarge };
+    const publishing = { ...shared, own, broadcast, straight, isAlone };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(

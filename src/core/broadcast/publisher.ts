@@ -17,9 +17,7 @@ import type { StandingLinks } from "../links/standing-links.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import type { StraightWay } from "../straight/straight.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { lateMs, never, overloadFactor, type Timer } from "../timing/timers.js";
-import type { TreeDelay } from "../timing/tree-delay.js";
+import { never, type Timer } from "../timing/timers.js";
 import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
@@ -53,14 +51,11 @@ export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 export interface PublisherParts {
   readonly own: Pick<OwnEpoch, "next" | "has">;
   readonly broadcast: Pick<Broadcast, "publish" | "keep" | "resend">;
-  readonly treeDelay: TreeDelay;
   readonly straight: Pick<StraightWay, "dispatch" | "publish" | "publishUnretained" | "uplink">;
-  readonly keepalive: Pick<Keepalive, "queueingDelayMs" | "request">;
+  readonly keepalive: Pick<Keepalive, "request">;
   readonly links: Pick<StandingLinks, "progressAt">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
-  /** Whether the network is too large for links between all peers. */
-  isLarge(): boolean;
 }
 
 interface Waiting {
@@ -94,19 +89,6 @@ interface Sent {
 /** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
 const lazyReceiptMs = 2_500;
 
-/**
- * In an overloaded network, the pause between a publisher's batches is this many times the queueing delay above the
- * target. Measured with 64 peers on two cores: their start stays below the target, and a burst needs such pauses.
- */
-const targetDelayMs = 350;
-const pausePerDelay = 16;
-const pauseMaxMs = 12_000;
-/** A publisher within this budget of messages is not paused: a usual pause would collect no second message. */
-const unpacedPerSecond = 0.2;
-const unpacedBurst = 8;
-/** The queueing delay of a tree counts as that of this many hops. */
-const hopsMean = 3;
-
 /** The publishing side of one peer. */
 export class Publisher {
   readonly #config: PublishConfig;
@@ -125,12 +107,7 @@ export class Publisher {
   readonly #unretained = new Map<number, Pick<Sent, "token" | "allowAlone" | "batch" | "deadline">>();
   /** The neighbor that sent the last acknowledgement: it is alive and fast. */
   #lastTaker: Neighbor | undefined;
-  /** No request times out before this time. */
-  #patientUntil = Number.NEGATIVE_INFINITY;
   #lastMark = 0;
-  /** When the last retained batch went out. */
-  #sentAt = -never;
-  readonly #unpaced = new TokenBucket(unpacedPerSecond, unpacedBurst);
   #hasLeft = false;
 
   constructor(config: PublishConfig, parts: PublisherParts, io: PartIo<PublisherEvent>) {
@@ -162,19 +139,6 @@ export class Publisher {
     }
   }
 
-  /**
-   * How long the next retained batch should stay open for more messages. One ack admits a batch, but every peer must
-   * handle it. So many publishers can give a network minutes of work in seconds, unless they yield to its queues.
-   */
-  pauseMs(now: number): number {
-    if (!this.#io.timers.isOverloaded || !this.#parts.isLarge() || this.#unpaced.take(now, 0)) return 0;
-    const { keepalive, treeDelay } = this.#parts;
-    const hopMs = Math.max(keepalive.queueingDelayMs(now), treeDelay.delayMs(now) / hopsMean);
-    const leftMs = this.#sentAt + Math.min(pauseMaxMs, pausePerDelay * (hopMs - targetDelayMs)) - now;
-    // The queues may be gone much sooner, so the caller asks again.
-    return Math.max(0, Math.min(leftMs, lateMs));
-  }
-
   /** A neighbor has received everything that was sent before this mark was requested. */
   taken(now: number, neighbor: Neighbor, mark: number): void {
     this.#lastTaker = neighbor;
@@ -188,7 +152,7 @@ export class Publisher {
       if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
     }
     // While other batches are open, the timer may be too early, which does no harm.
-    if (this.#sent.size === 0) this.#setTimer();
+    if (this.#sent.size === 0) this.#clearIdleTimer();
     this.roomMade(now);
   }
 
@@ -241,13 +205,13 @@ export class Publisher {
   alone(now: number): void {
     for (const sent of this.#unconfirmed()) if (sent.allowAlone) this.#giveUp(now, sent);
     while (this.#waiting.size > 0) this.#endWait(now, "alone");
-    this.#setTimer();
+    this.#clearIdleTimer();
   }
 
   /** The last other member has ended, so no ack will come. Unretained batches end with the sessions of their readers. */
   lastPeerEnded(now: number): void {
     for (const sent of this.#sent.values()) this.#giveUp(now, sent);
-    this.#setTimer();
+    this.#clearIdleTimer();
   }
 
   /** All open requests fail. */
@@ -259,25 +223,24 @@ export class Publisher {
     this.#unretained.clear();
   }
 
-  /** This process was stopped or blocked for `forMs`. Acks may wait unread: overdue requests get more time. */
-  wasAway(now: number, forMs: number): void {
-    if (this.#deadline < now - forMs) return;
-    this.#patientUntil = now + lateMs;
-    this.#setTimer();
-  }
-
   /** Fails overdue requests. */
   timeout(now: number): void {
-    // Under overload an ack is late, not lost. An error would make the application publish again, and add to the load.
-    const { publishTimeoutMs } = this.#config;
-    // The reader may still be working off an overload that has ended here.
-    const wasOverloaded = this.#io.timers.wasOverloadedSince(this.#deadline - publishTimeoutMs);
-    const extraMs = wasOverloaded ? publishTimeoutMs * (overloadFactor - 1) : 0;
-    // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
-    this.#patientUntil = Math.max(this.#patientUntil, this.#parts.links.progressAt + publishTimeoutMs);
-    if (this.#patientUntil <= now) this.#failOverdue(now, now - extraMs);
-    if (extraMs > 0) this.#patientUntil = Math.max(this.#patientUntil, this.#io.timers.coalesced(now + lateMs));
-    this.#setTimer();
+    const code = this.#io.neighbors.length === 0 ? "alone" : "timeout";
+    while (this.#waiting.first !== undefined && this.#dueAt(this.#waiting.first) <= now) this.#endWait(now, code);
+    if (this.#waiting.first !== undefined) this.#deadlineTimer.setBy(this.#dueAt(this.#waiting.first));
+    for (const sent of this.#unconfirmed()) {
+      let dueAt = this.#dueAt(sent);
+      if (dueAt <= now && this.#unretained.has(sent.batch.seq)) {
+        const { publishTimeoutMs } = this.#config;
+        dueAt = this.#parts.straight.dispatch.handshakeDeadline(
+          sent.batch,
+          sent.deadline - publishTimeoutMs,
+          publishTimeoutMs,
+        );
+      }
+      if (dueAt <= now) this.#giveUp(now, sent);
+      else this.#deadlineTimer.setBy(this.#io.load.coalesce(dueAt));
+    }
     this.roomMade(now);
   }
 
@@ -301,32 +264,20 @@ export class Publisher {
     }
   }
 
-  /** The earliest deadline of all open requests. */
-  get #deadline(): number {
-    let first = this.#waiting.first?.deadline ?? never;
-    for (const { deadline } of this.#unconfirmed()) if (deadline < first) first = deadline;
-    return first;
+  /** When a request fails. An early error would make the application publish again, and add to the delay. */
+  #dueAt({ deadline }: Pick<Waiting, "deadline">): number {
+    const { publishTimeoutMs } = this.#config;
+    const { load } = this.#io;
+    // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
+    return load.deadline(Math.max(deadline - publishTimeoutMs, this.#parts.links.progressAt), publishTimeoutMs);
   }
 
   #unconfirmed(): Pick<Sent, "token" | "allowAlone" | "batch" | "deadline">[] {
     return [...this.#sent.values(), ...this.#unretained.values()];
   }
 
-  #setTimer(): void {
-    this.#deadlineTimer.set(Math.max(this.#deadline, this.#patientUntil));
-  }
-
-  #failOverdue(now: number, dueBy: number): void {
-    const code = this.#io.neighbors.length === 0 ? "alone" : "timeout";
-    while (this.#waiting.first !== undefined && this.#waiting.first.deadline <= dueBy) this.#endWait(now, code);
-    const sentBy = dueBy - this.#config.publishTimeoutMs;
-    for (const sent of this.#unconfirmed()) {
-      if (sent.deadline > dueBy) continue;
-      // Under overload a handshake alone may take longer than the wait for an ack, so that wait begins with the link.
-      const mayWait = dueBy < now && this.#unretained.has(sent.batch.seq);
-      if (mayWait && this.#parts.straight.dispatch.wasBehindHandshake(sent.batch, sentBy)) continue;
-      this.#giveUp(now, sent);
-    }
+  #clearIdleTimer(): void {
+    if (this.#waiting.size + this.#sent.size + this.#unretained.size === 0) this.#deadlineTimer.clear();
   }
 
   /** Ends the wait for an ack. The code is never `alone`, which tells the caller that nothing was sent. */
@@ -369,8 +320,7 @@ export class Publisher {
       this.#goUnretained(now, request, batch, deadline);
       return;
     }
-    this.#sentAt = now;
-    this.#unpaced.spend(now, batch.count);
+    this.#io.admission.published(now, batch.count);
     const { windowMax, windowMaxBytes } = this.#config;
     const isHalfFull =
       2 * (this.#sent.size + 1) > windowMax || 2 * (this.#sentBytes + batch.payloadBytes) > windowMaxBytes;
@@ -384,7 +334,7 @@ export class Publisher {
       if (isAlone) return;
     }
     const token = ack ? request.token : undefined;
-    const askAllAt = now + askAllAfterMs * this.#io.timers.slowdown;
+    const askAllAt = now + this.#io.load.scale(askAllAfterMs);
     const resendAt = readers === undefined ? now : ack ? askAllAt : now + lazyReceiptMs;
     const mark = ++this.#lastMark;
     const neighbors = readers ?? holders.length;

@@ -134,7 +134,7 @@ export class Dispatch {
       for (const { broadcast } of table.absent) if (broadcast.reads(batch.topics, true)) broadcast.lose(parcel);
     if (parcel.isAwaited && readers.length > 0) {
       // An ack leaves the timer set, so that steady traffic does not move it for each batch.
-      this.#askTimer.setBy(now + askAllAfterMs * this.#io.timers.slowdown);
+      this.#askTimer.setBy(now + this.#io.load.scale(askAllAfterMs));
       this.#awaited.add(parcel);
     }
   }
@@ -166,13 +166,15 @@ export class Dispatch {
     if (--parcel.readers === 0) this.#settle(now, parcel);
   };
 
-  /** Whether the first handshake with a reader of this batch is under way, or has ended after `since`. */
-  wasBehindHandshake({ topics }: Batch, since: number): boolean {
-    for (const { linkedAt, isDialing, dials, broadcast } of this.#sessions.table.all) {
+  /** When a batch published at `since` times out, if it had to wait for the first handshake with a reader. */
+  handshakeDeadline({ topics }: Batch, since: number, timeoutMs: number): number {
+    let deadline = -never;
+    for (const { process, linkedAt, isDialing, dials, broadcast } of this.#sessions.table.all) {
       const isNew = linkedAt === never ? isDialing && dials === 1 : linkedAt > since;
-      if (isNew && broadcast.reads(topics)) return true;
+      if (!isNew || !broadcast.reads(topics)) continue;
+      deadline = Math.max(deadline, this.#io.delays.handshakeDeadline(process.id, since, timeoutMs));
     }
-    return false;
+    return deadline;
   }
 
   /** The batches that are queued for readers whose links move bulk data. */
@@ -199,7 +201,7 @@ export class Dispatch {
    */
   askAll(now: number, isUrgent = false): void {
     const [oldest] = this.#awaited;
-    const dueAt = (oldest?.publishedAt ?? never) + askAllAfterMs * this.#io.timers.slowdown;
+    const dueAt = (oldest?.publishedAt ?? never) + this.#io.load.scale(askAllAfterMs);
     this.#askTimer.set(dueAt > now && !isUrgent ? dueAt : never);
     if (dueAt > now && !isUrgent) return;
     const isLeftOut = (session: Session): boolean =>

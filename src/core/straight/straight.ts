@@ -269,7 +269,7 @@ export class StraightWay {
     if (session?.link === undefined || !session.isPresent) return false;
     const { retainedSeq, retainedAt } = session.broadcast;
     const since = seq === retainedSeq + 1 ? Math.max(retainedAt, knownSince) : retainedAt;
-    return retainedSeq > 0 && seq > retainedSeq && now < since + 3 * holdMs * this.#io.timers.slowdown;
+    return retainedSeq > 0 && seq > retainedSeq && now < since + this.#io.load.scale(3 * holdMs);
   }
 
   receive(now: number, standing: StandingLink, frame: StraightMessage): void {
@@ -389,11 +389,6 @@ export class StraightWay {
     this.#checkTimer.setBy(now);
   }
 
-  /** This process was stopped or blocked. Acks may wait unread. */
-  wasAway(now: number): void {
-    for (const { broadcast } of this.#table.all) if (broadcast.waitingSince < now) broadcast.waitingSince = now;
-  }
-
   /** An application must know a peer before it gets its messages. So they wait for the record, with all behind them. */
   #postpones(standing: StandingLink, frame: StraightMessage, isEarly: boolean): boolean {
     const early = this.#early.get(standing);
@@ -422,7 +417,7 @@ export class StraightWay {
   #stalledMsOf({ broadcast: { expectedDelayMs: delayMs } }: Session): number {
     // The reader may count a few more peers than this one, and so be lazier.
     const marginMs = gridMs + this.#config.links.probeTimeoutMs + (delayMs > ackDelayMs ? delayMs / 2 : 0);
-    return (Math.max(delayMs, ackDelayMs) + marginMs) * this.#io.timers.slowdown;
+    return Math.max(delayMs, ackDelayMs) + marginMs;
   }
 
   /** Sends the acks that could not be piggybacked, and gives up on readers that acknowledge nothing. */
@@ -450,7 +445,11 @@ export class StraightWay {
         if (session.link === undefined) dialer.connect(now, session);
       }
       // While the reader reports progress, the batch that it must acknowledge is on its way.
-      const dueAt = () => Math.max(lane.waitingSince, session.link?.progressAt ?? -never) + this.#stalledMsOf(session);
+      const dueAt = () =>
+        this.#io.load.deadline(
+          Math.max(lane.waitingSince, session.link?.progressAt ?? -never),
+          this.#stalledMsOf(session),
+        );
       if (now >= dueAt()) this.#overdue(now, session);
       this.#context.checkBy(dueAt());
     }
