@@ -18,7 +18,7 @@ import { broken } from "../invariant.js";
 import { type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { backoffMs } from "../timing/backoff.js";
-import { lateMs, never } from "../timing/timers.js";
+import { never } from "../timing/timers.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
 import { SliceJoiner, SliceWindow, sliceOf } from "./slicer.js";
@@ -72,8 +72,8 @@ const retryMs = 1_000;
 const retryMaxMs = 8_000;
 /** A link without acks is replaced after this many timeouts: three seconds at first. */
 const stuckRetries = 2;
-/** While this process is overloaded, nothing is retransmitted until the receiver has been silent for this long. */
-const overloadWaitMs = 12_000;
+/** Without a permit for second copies, nothing is retransmitted until the receiver has been silent for this long. */
+const silenceMaxMs = 12_000;
 /** A large frame gets the time that it needs at this speed. Older releases report no progress. */
 const slowBytesPerMs = 250;
 /** A payload up to one TLS record waits for no larger one with another ordering key. */
@@ -231,7 +231,7 @@ export class ReliableLane {
       const { bytes, slicedAt } = queue.first;
       this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / rateMs);
       this.#ackedAt = now;
-      if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt, this.#context.io.timers.lagMs);
+      if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt, this.#context.io.load.lagMs);
       if (slicedAt !== never) this.#context.links.progressAt = now;
       this.#tell(now, this.#release(queue.shift()));
     }
@@ -291,12 +291,11 @@ export class ReliableLane {
     this.#remote.schedule();
   }
 
-  /** @param latenessMs - how late the timer is. A stop of this process does not count against the receiver */
-  timeout(now: number, latenessMs: number): void {
-    if (latenessMs > lateMs) this.#expiresAt = Math.min(this.#expiresAt + latenessMs, now + limits.timeoutMs);
+  timeout(now: number): void {
     if (this.isActive && this.#retryAt <= now) {
       if (this.#remote.isTransferring(now)) this.#restart(now);
-      else if (this.#expiresAt <= now) this.#expire(now);
+      else if (this.#context.io.load.after(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now)
+        this.#expire(now);
       else this.#retry(now);
     }
     this.sendAckBy(now);
@@ -458,11 +457,13 @@ export class ReliableLane {
     const { io, links } = this.#context;
     if (this.#isDead) for (const entry of this.#all) this.#tell(now, entry, "gone");
     // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
-    const since = Math.max(this.#expiresAt - limits.timeoutMs, now - overloadWaitMs);
+    const since = Math.max(this.#expiresAt - limits.timeoutMs, now - silenceMaxMs);
     const isSlow =
-      io.timers.isOverloaded && (since > now - overloadWaitMs || links.wasHeardSince(remote.process.id, since));
+      !io.admission.permits("redundant") &&
+      (since > now - silenceMaxMs || links.wasHeardSince(remote.process.id, since));
     // A process that runs late has delayed its own dial. Once relayed, a question could not move to another responder.
-    const awaitsDial = io.timers.isBusy && remote.isDialing && remote.dials === 1 && this.#writtenOn === undefined;
+    const awaitsDial =
+      !io.admission.permits("optional") && remote.isDialing && remote.dials === 1 && this.#writtenOn === undefined;
     if ((isSlow && remote.isConnected) || awaitsDial) {
       // On a grid, so that all sessions share one wake-up.
       this.#retryAt = (Math.floor(now / retryMs) + 2) * retryMs;

@@ -48,7 +48,7 @@ export interface SessionSources {
 /** What all sessions of a peer share. */
 export interface LaneContext extends SessionSources {
   readonly self: PartSelf;
-  readonly io: Pick<PartIo<never>, "timers" | "random" | "neighbors">;
+  readonly io: Omit<PartIo<never>, "dial" | "send" | "close" | "emit">;
   readonly questions: Questions;
   readonly ownInterest: OwnInterest;
   readonly directLinks: DirectLinks;

@@ -96,7 +96,7 @@ export class Session extends RemoteProcess {
   /** A frame of the reliable lane has come on a link. If processors are short, that link was slow and is not stuck. */
   heardOn(now: number, link: StandingLink): void {
     this.reliableUsedAt = now;
-    if (link !== this.link || link.link > this.stuckUpTo || !this.#context.io.timers.isBusy) return;
+    if (link !== this.link || link.link > this.stuckUpTo || this.#context.io.admission.permits("redundant")) return;
     this.stuckUpTo = -never;
     this.routeChanged(now);
   }

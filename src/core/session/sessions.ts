@@ -221,7 +221,7 @@ export class Sessions {
     const record = members.isPresent(frame.to) ? members.get(frame.to) : undefined;
     if (record === undefined || from !== (frame.type === "receipt" ? frame.by : frame.batch.origin)) return;
     // Under overload the sender's own dial is slow, and one from here would make it slower.
-    if (this.#io.timers.isOverloaded && !links.isStandingTo(frame.to)) return;
+    if (!this.#io.admission.permits("redundant") && !links.isStandingTo(frame.to)) return;
     const neighbor = this.#io.neighbors.find(({ contact }) => contact.id === frame.to);
     if (neighbor !== undefined) this.#io.send(neighbor.link, frame);
     else this.table.open(record).forward(now, frame);
@@ -274,9 +274,8 @@ export class Sessions {
   }
 
   #timeout(now: number): void {
-    const latenessMs = now - this.#timer.dueAt;
     for (const session of [...this.#scheduled]) {
-      session.reliable.timeout(now, latenessMs);
+      session.reliable.timeout(now);
       if (session.reliable.isParked) this.#park(session);
     }
     for (let due = this.#questions.first; due !== undefined && due.deadline <= now; due = this.#questions.first) {
