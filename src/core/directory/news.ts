@@ -58,15 +58,15 @@ export class NewsSpreader {
    * with the network: all together then send about as many frames as a small one. A busy peer collects more, too.
    */
   get holdMs(): number {
-    const { isBusy, isOverloaded } = this.#io.timers;
-    const factor = (this.#table.present / holdPeers) * (isBusy ? holdFactorMax : 1);
-    return Math.ceil(this.#holdMs * Math.min(holdFactorMax * (isOverloaded ? 2 : 1), factor));
+    const size = this.#table.present / holdPeers;
+    const calmMs = this.#holdMs * Math.min(holdFactorMax, size);
+    return this.#io.load.batchingMs(calmMs, this.#holdMs * holdFactorMax * Math.min(2, size));
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */
   tellRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
     const at = this.#throttle.nextAt(now, kind === "refutation" ? urgentBurst : burst);
-    this.#spread(kind === "join" ? this.#io.timers.coalesced(at) : at, this.#records, record.id, record, from);
+    this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
   }
 
   /** Passes an accusation on to all neighbors but `from`. */

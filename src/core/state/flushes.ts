@@ -1,5 +1,6 @@
 /** Finds out when this peer's writes are at another peer. */
-import { lateMs, type Timer } from "../timing/timers.js";
+import type { LocalLoad } from "../timing/local-load.js";
+import type { Timer } from "../timing/timers.js";
 import type { Held } from "./entry.js";
 import type { Feed } from "./feed.js";
 
@@ -13,6 +14,7 @@ export const flushTimeoutMs = 5_000;
 export interface FlushSources {
   /** Runs {@link Flushes.timeout}. */
   readonly timer: Timer;
+  readonly load: LocalLoad;
   feeds(): Iterable<Feed>;
   /** Whether a neighbor stays, and so keeps what it confirms. An observer may leave at any moment. */
   keeps(feed: Feed): boolean;
@@ -82,10 +84,8 @@ export class Flushes {
   }
 
   timeout(now: number): void {
-    // This process was stopped or blocked, so it has not sent or read anything.
-    if (now - this.#sources.timer.dueAt > lateMs) this.#progressAt = now;
     for (const flush of this.#open) {
-      const deadline = Math.max(flush.since, this.#progressAt) + flushTimeoutMs;
+      const deadline = this.#sources.load.after(Math.max(flush.since, this.#progressAt), flushTimeoutMs);
       if (deadline > now) this.#sources.timer.setBy(deadline);
       else this.#end(flush, this.unconfirmed.size === 0 ? "confirmed" : "timeout");
     }

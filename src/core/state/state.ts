@@ -112,7 +112,7 @@ export class SharedState implements ComparedSet {
     const keeps = ({ neighbor }: Feed): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
     const hasKeeper = (): boolean | undefined =>
       [...feeds()].some(keeps) || sources.hasOthers() || (this.#firstCopy.isDone ? false : undefined);
-    this.flushes = new Flushes({ timer: flushTimer, feeds, keeps, hasKeeper });
+    this.flushes = new Flushes({ timer: flushTimer, load: io.load, feeds, keeps, hasKeeper });
   }
 
   /** Number of entries, deleted keys included. */

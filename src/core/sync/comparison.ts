@@ -165,8 +165,9 @@ export class Comparison {
   }
 
   #nextTurn(now: number): number {
-    const factor = Math.max(this.#stillness.factor(now), this.#io.timers.slowdown);
-    return this.#io.timers.coalesced(now + nearly(this.#io.random, this.#intervalMs * factor));
+    const { load, random } = this.#io;
+    const intervalMs = Math.max(this.#intervalMs * this.#stillness.factor(now), load.scale(this.#intervalMs));
+    return load.coalesce(now + nearly(random, intervalMs));
   }
 
   #tell(now: number, neighbor: Neighbor, side: Side, set: SetName, ids: Iterable<PeerId>, isAll = false): void {

@@ -86,11 +86,11 @@ export abstract class InitialSync<Request = unknown> {
   }
 
   protected check(now: number): void {
-    if (this.sources.size > 0) this.#timer.set(this.#timers.coalesced(now + checkMs * this.#timers.slowdown));
+    if (this.sources.size > 0) this.#timer.set(this.#timers.load.coalesce(now + this.#timers.load.scale(checkMs)));
     this.decide(now, true);
   }
 
-  protected decide(now: number, mayTell = !this.#timers.isBusy): void {
+  protected decide(now: number, mayTell = this.#timers.load.batchingMs(0, checkMs) === 0): void {
     const { distanceMax, searchMinMs, searchMaxMs } = this.#rules;
     const searchedMs = now - this.#linkedAt;
     // Only the first search counts: a peer with few neighbors searches again and again.

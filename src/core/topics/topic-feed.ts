@@ -81,7 +81,7 @@ export class TopicFeed {
   spreadPage(now: number, { id, version }: TopicPage, from?: Neighbor): void {
     const dueAt = this.#throttle.nextAt(now, pagesBurst);
     // Calls wait for a first page that is missing. They can't know that a later one is.
-    const at = version === 1 ? this.#io.timers.coalesced(dueAt) : dueAt;
+    const at = version === 1 ? this.#io.load.coalesce(dueAt) : dueAt;
     for (const [neighbor, due] of this.#due) {
       if (neighbor === from) continue;
       const versions = due.wanted.has(id) ? due.wanted : due.pushed;

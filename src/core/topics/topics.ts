@@ -21,8 +21,6 @@ import {
 import type { PartIo, PartSelf } from "../part.js";
 import type { ComparedSet } from "../sync/comparison.js";
 import type { ComparedVersions } from "../sync/versions.js";
-import type { LocalHealth } from "../timing/local-health.js";
-import type { Pace } from "../timing/pace.js";
 import { Throttle } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
 import { OwnTopics } from "./own-topics.js";
@@ -42,8 +40,6 @@ export type TopicsEvent =
 export interface TopicsSources extends Pick<PollSources, "flushTo" | "links"> {
   readonly directory: Pick<Directory, "table" | "news">;
   /** Round trips to the neighbors. */
-  readonly pace: Pace;
-  readonly health: LocalHealth;
   isDirectoryKnown(): boolean;
 }
 
@@ -311,9 +307,8 @@ export class Topics implements ComparedSet {
 
   /** Each hop takes half a round trip, and a flood among peers with five neighbors has some log₂(n) / 2 + 1 hops. */
   get #spreadMs(): number {
-    const { pace, health } = this.#sources;
     const hops = Math.ceil(Math.log2(this.#members.present) / 2) + 1;
-    return pace.atLeast(spreadMinMs, hops) * health.patience;
+    return this.#io.delays.timeoutMs(undefined, this.#io.timers.ranAt, spreadMinMs, hops);
   }
 
   #heard(now: number, neighbor: Neighbor, head: TopicHead): void {
