@@ -160,7 +160,7 @@ export class PeerParts {
     this.effects = effects;
     // Logs count only behind their records, so a peer without the whole directory can pass none on.
     const capabilities = peerCapabilities & ~(this.holdsAll ? 0 : topicsCapability);
-    const links = new StandingLinks({ ...self, capabilities }, effects, timers);
+    const links = new StandingLinks({ ...self, capabilities }, effects, this.timing);
     this.links = links;
     this.history = new History(
       config.history,

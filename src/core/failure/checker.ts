@@ -49,10 +49,7 @@ export interface CheckerSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly stillness: Stillness;
-  readonly links: Pick<
-    StandingLinks,
-    "isConnecting" | "isStandingTo" | "isTransferringWith" | "takeRedial" | "wasHeardSince"
-  >;
+  readonly links: Pick<StandingLinks, "isConnecting" | "isStandingTo" | "isTransferringWith" | "wasHeardSince">;
 }
 
 interface Check extends Conversation {
@@ -60,6 +57,8 @@ interface Check extends Conversation {
   readonly begunAt: number;
   /** If this check fails, neighbors are asked to check the peer too. */
   isUrgent: boolean;
+  /** Whether the peer has failed as a neighbor of this one. */
+  isFirstHand: boolean;
   /** The peer was active a moment ago. If it can't be dialed now, it is unresponsive rather than silent. */
   hasSpoken: boolean;
   /** Whether to compare directories with the peer after it answers. */
@@ -179,7 +178,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     this.#dials.delete(record.address);
     const check = this.#begin(now, record);
     if (check === undefined) return;
-    check.isUrgent = true;
+    check.isUrgent = check.isFirstHand = true;
     check.hasSpoken ||= hasSpoken;
   }
 
@@ -237,7 +236,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     // A channel comes up together with its hello.
     if (!isChannel(link)) check.greetedAt = now;
     // The end of a handshake is an answer, and a slow peer needs as long again for its hello.
-    if (check.hangUps === 0) check.deadline += now - check.begunAt;
+    if (check.hangUps === 0) this.wait(now, check, check.timeoutMs);
     this.setTimer();
   }
 
@@ -289,19 +288,25 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     super.timeout(now);
     for (const check of this.all) {
       if (check.redialAt > now) continue;
-      if (check.links.length > 0 && !this.#sources.links.takeRedial(now)) {
+      if (check.links.length > 0 && !this.io.admission.takeHedge(now)) {
         check.redialAt = never;
         continue;
       }
       check.links = [...check.links, this.io.dial(check.record.address, check.record.id, true)];
-      check.redialAt = check.links.length >= dialsMax ? never : now + Math.ceil((check.deadline - now) / 2);
+      check.redialAt = check.links.length >= dialsMax ? never : now + Math.ceil((this.deadlineOf(check) - now) / 2);
     }
     this.setTimer();
   }
 
-  /** A check gets its time from the local health, and that has a cap: overload must not hide a frozen peer for long. */
-  protected override isExtensible(): boolean {
-    return false;
+  protected override deadlineOf(check: Check): number {
+    const { record, progressAt, timeoutMs, begunAt, isFirstHand } = check;
+    const { links } = this.#sources;
+    const isLinked = links.isStandingTo(record.id);
+    const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
+    // Load must not hide a frozen peer from those whose links to it are silent. Others know only of a slow handshake.
+    return (isFirstHand || isLinked || !this.isConnected(check)) && !links.wasHeardSince(record.id, begunAt)
+      ? this.io.delays.deadline(record.id, progressAt, timeoutMs, trips)
+      : this.io.delays.handshakeDeadline(record.id, progressAt, timeoutMs, trips);
   }
 
   protected override get nextAt(): number {
@@ -340,14 +345,12 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   /** @returns the running check of this peer; undefined if a limit forbids a new one */
   #begin(now: number, record: PeerRecord, timeoutFactor = 1): Check | undefined {
-    const { pace, health, links } = this.#sources;
-    const trips = checkTrips * (isUndialable(record) && !links.isStandingTo(record.id) ? callFactor : 1);
-    const timeoutMs = pace.atLeast(this.#config.checkTimeoutMs * Math.max(timeoutFactor, health.patience), trips);
-    const redialAt = now + Math.ceil(timeoutMs / dialsMax);
+    const timeoutMs = this.#config.checkTimeoutMs * timeoutFactor;
+    const redialAt = now + Math.ceil(this.io.delays.timeoutMs(record.id, now, timeoutMs, checkTrips) / dialsMax);
     const known = this.all.find((check) => check.record.id === record.id);
     if (known !== undefined) {
       known.isRoutine = false;
-      known.deadline = Math.min(known.deadline, now + timeoutMs);
+      if (now + timeoutMs < known.progressAt + known.timeoutMs) this.wait(now, known, timeoutMs);
       if (known.redialAt !== never) known.redialAt = Math.min(known.redialAt, redialAt);
       this.setTimer();
       return known;
@@ -366,6 +369,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       record,
       begunAt: now,
       isUrgent: false,
+      isFirstHand: false,
       hasSpoken: false,
       isComparing: false,
       isRoutine: false,
@@ -373,7 +377,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       hangUps: 0,
       redialAt,
       greetedAt: now,
-      deadline: now + timeoutMs,
+      timeoutMs,
     });
   }
 
@@ -410,8 +414,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (isGone && this.io.neighbors.length === 0 && health.isDoubtful(now)) this.hurry(now);
     // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
     const wasHeard = links.wasHeardSince(id, begunAt);
-    const isBehind = this.io.timers.isOverloaded && (isRoutine || wasHeard);
-    const isExcused = isBehind || links.isTransferringWith(id);
+    const isExcused = links.isTransferringWith(id);
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (!health.isDoubtful(now) && !isExcused) {
       const neighbor = this.#neighbor(id);

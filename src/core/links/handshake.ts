@@ -2,8 +2,7 @@
  * A conversation is a short exchange of messages on a link: a dial, two hellos, a request, an answer.
  *
  * Both sides say hello first: the dialing side when the link is up, the other side after it has received that hello.
- * Each step has a deadline. After a stop, a process sees its timers before its sockets. Answers may then wait unread,
- * so a late timer gives all conversations a little more time.
+ * Each step has a deadline from the timing model.
  */
 import type { Address } from "../address.js";
 import type { DownReason, LinkId } from "../effects.js";
@@ -12,7 +11,7 @@ import { type Hello, type Message, seedCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
-import { lateMs, never, type Timer, type TimerName } from "../timing/timers.js";
+import { never, type Timer, type TimerName } from "../timing/timers.js";
 
 /** The version of the protocol that this code speaks. */
 export const nativeVersion = 1;
@@ -34,12 +33,12 @@ export interface Conversation {
   links: readonly LinkId[];
   /** `parting`: the other side must close the link. If this side did, a reset could destroy the last message. */
   state: "dialing" | "greeting" | "greeted" | "asked" | "parting";
-  /** When the current step times out. */
+  /** When the current step began, and its configured timeout. */
+  progressAt: number;
+  timeoutMs: number;
+  /** When to look whether the step has timed out. */
   deadline: number;
 }
-
-/** Under overload, a step gets its time again this often. Some 30 s outlast a burst, and still end a dial to nowhere. */
-const extensionsMax = 9;
 
 /** The conversations of one part of a peer. `Reason`: why they may fail although their link works. */
 export abstract class Conversations<One extends Conversation, Event = never, Reason = never> {
@@ -51,7 +50,6 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
   /** When the regular work of a subclass is due, beside the deadlines. Only {@link setDue} changes it. */
   protected dueAt = never;
   readonly #timeoutMs: number;
-  readonly #overdueSince = new WeakMap<One, number>();
 
   /** @param timeoutMs - limit for a dial and its hello together, and then for each answer */
   constructor(timer: TimerName, timeoutMs: number, self: HelloSelf, io: PartIo<Event>) {
@@ -86,30 +84,27 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
   /** Ends overdue conversations. */
   timeout(now: number): void {
-    const isLate = now - this.timer.dueAt > lateMs;
     for (const one of [...this.all]) {
       // The failure of one conversation may have ended others.
       if (one.deadline > now || !this.all.includes(one)) continue;
-      if (this.#isExtended(now, one)) continue;
-      if (isLate) one.deadline = now + lateMs;
-      else this.fail(now, one, "timeout");
+      // In steps, because the deadline also moves closer when a delay ends.
+      one.deadline = Math.min(this.deadlineOf(one), now + one.timeoutMs);
+      if (one.deadline <= now) this.fail(now, one, "timeout");
     }
     this.setTimer();
   }
 
-  /** Under overload a new attempt would be no quicker, and would waste the work of this one. So this one goes on. */
-  #isExtended(now: number, one: One): boolean {
-    if (!this.isOverloaded(now, one) || !this.isExtensible(one)) return false;
-    const since = this.#overdueSince.get(one) ?? now;
-    this.#overdueSince.set(one, since);
-    one.deadline = Math.min(now + this.#timeoutMs, since + this.#timeoutMs * extensionsMax);
-    return one.deadline > now;
+  /** Begins the next step of a conversation. The caller sets the timer. */
+  protected wait(now: number, one: One, timeoutMs: number = this.#timeoutMs): void {
+    one.progressAt = now;
+    one.timeoutMs = timeoutMs;
+    one.deadline = now + timeoutMs;
   }
 
   /** Sends a message, if there is one. Then the other side must answer in time, or (`parting`) close the link. */
   say(now: number, one: One, state: One["state"], message?: Message): void {
     one.state = state;
-    one.deadline = now + this.#timeoutMs;
+    this.wait(now, one);
     this.setTimer();
     if (message !== undefined) this.io.send(one.links[0]!, message);
   }
@@ -138,7 +133,8 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
   /** By default the link is being dialed, and has the usual time. */
   protected begin(now: number, link: LinkId, fields: Omit<One, keyof Conversation> & Partial<Conversation>): One {
-    const one = { links: [link], state: "dialing", deadline: now + this.#timeoutMs, ...fields } as Conversation as One;
+    const one = { links: [link], state: "dialing", ...fields } as Conversation as One;
+    this.wait(now, one, fields.timeoutMs);
     this.all.push(one);
     this.setTimer();
     return one;
@@ -153,14 +149,15 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
     this.timer.set(this.nextAt);
   }
 
-  /** Whether overload explains a late answer. */
-  protected isOverloaded(_now: number, _one: One): boolean {
-    return this.io.timers.isOverloaded;
+  /** When the current step times out. A link that is only idle gets no extra time under load. */
+  protected deadlineOf({ state, progressAt, timeoutMs }: One): number {
+    const { load } = this.io;
+    return load.after(progressAt, state === "parting" || state === "greeted" ? timeoutMs : load.scale(timeoutMs));
   }
 
-  /** Whether its deadline grows under overload. That of a link which is only idle does not. */
-  protected isExtensible({ state }: One): boolean {
-    return state !== "parting" && state !== "greeted";
+  /** Whether the other machine has answered, so that only its process can be slow. */
+  protected isConnected({ links }: One): boolean {
+    return links.some((link) => this.io.isConnecting?.(link) !== true);
   }
 
   /** When {@link timeout} must run next. */
@@ -174,6 +171,8 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
 
 /** By then TCP has repaired two lost packets. */
 const timeoutMs = 3_000;
+/** A contact that takes longer than this has a queue of newcomers. */
+const slowSearchMs = 500;
 /** Incoming links of peers that are not neighbors. More are closed: this limits the memory that strangers can take. */
 const acceptedMax = 128;
 /** Simultaneous outgoing handshakes. */
@@ -235,7 +234,7 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
 
   /** Whether a search waits for a slow peer. Further dials would mostly go to the same few peers, and slow them more. */
   isSearchSlow(now: number): boolean {
-    return this.searches().some(({ purpose, since }) => purpose === "search" && now - since > lateMs);
+    return this.searches().some(({ purpose, since }) => purpose === "search" && now - since > slowSearchMs);
   }
 
   /** @returns false if there are too many handshakes, or others have named too many addresses lately */
@@ -295,18 +294,9 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
     this.begin(now, one.link, { ...one, since: now, saidAt: now, rttMs: 0, epoch: 0, capabilities: 0 });
   }
 
-  /**
-   * A peer that waits for its first neighbor sleeps, and so gets its turns in time while the overload goes on. If it
-   * dialed again, it would lose its place in the queue of its contact, which would still work on the first dial.
-   */
-  protected override isOverloaded(now: number, { link }: Handshake): boolean {
-    const { neighbors, timers } = this.io;
-    const isQueued = neighbors.length === 0 && this.io.isConnecting?.(link) === false;
-    return isQueued ? timers.wasOverloadedSince(now - extensionsMax * timeoutMs) : timers.isOverloaded;
-  }
-
-  /** After its hello, the other side may have sent a window of direct messages, and would send all again. */
-  protected override isExtensible({ state }: Handshake): boolean {
-    return state !== "parting";
+  protected override deadlineOf(one: Handshake): number {
+    const usual = super.deadlineOf(one);
+    if (one.state === "parting" || !this.isConnected(one)) return usual;
+    return Math.max(usual, this.io.delays.handshakeDeadline(one.contact?.id, one.since, timeoutMs));
   }
 }

@@ -10,7 +10,6 @@ import type { PeerId } from "../identity.js";
 import type { Members } from "../members.js";
 import type { Call, DialOutcome, DialRequest, Message } from "../message.js";
 import type { PartIo } from "../part.js";
-import type { LocalHealth } from "../timing/local-health.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { type Conversation, Conversations, type HelloSelf } from "./handshake.js";
 import type { StandingLink, StandingLinks } from "./standing-links.js";
@@ -19,7 +18,6 @@ import type { StandingLink, StandingLinks } from "./standing-links.js";
 export interface RequestedDialsSources {
   readonly links: StandingLinks;
   readonly members: Pick<Members, "get">;
-  readonly health: LocalHealth;
   readonly meetings: MeetingEffects | undefined;
   readonly checkTimeoutMs: number;
 }
@@ -67,8 +65,8 @@ export class RequestedDials extends Conversations<RequestedDial> {
     const asker = standing.hello.self.id;
     const isUnderWay = this.all.some((one) => one.asker === asker && one.reportTo !== undefined);
     if (isUnderWay || !this.#hasRoom || !this.#tests.take(now, 1)) return;
-    const deadline = now + Math.min(testMaxMs, this.#sources.checkTimeoutMs * this.#sources.health.patience);
-    this.begin(now, this.io.dial(address), { asker, address, since: now, reportTo: standing, deadline });
+    const timeoutMs = Math.min(testMaxMs, this.#sources.checkTimeoutMs);
+    this.begin(now, this.io.dial(address), { asker, address, since: now, reportTo: standing, timeoutMs });
   }
 
   /** A call for this peer, or for one whose relay it is. */
@@ -89,7 +87,7 @@ export class RequestedDials extends Conversations<RequestedDial> {
     const isAsker = message.type === "hello" && message.self.id === dial.asker;
     if (isAsker && dial.reportTo === undefined) {
       dial.state = "parting";
-      dial.deadline = now + lingerMs;
+      this.wait(now, dial, lingerMs);
       this.setTimer();
     } else {
       this.close(dial);

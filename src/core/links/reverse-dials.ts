@@ -17,7 +17,6 @@ import type { PeerId } from "../identity.js";
 import { type Call, type CallFailed, type Message, relayCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { backoffMs } from "../timing/backoff.js";
-import type { Pace } from "../timing/pace.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { relaysMax, relaysOf, siteOf } from "../undialable.js";
 import { type Conversation, Conversations, type HelloSelf } from "./handshake.js";
@@ -25,8 +24,7 @@ import type { RequestedDialsSources } from "./requested-dials.js";
 import type { StandingLink } from "./standing-links.js";
 
 /** What the calls need of the other parts. */
-export interface ReverseDialsSources extends Omit<RequestedDialsSources, "health"> {
-  readonly pace: Pace;
+export interface ReverseDialsSources extends RequestedDialsSources {
   /** Whether nothing has shown yet that this peer can be dialed. */
   isUntested(): boolean;
 }
@@ -61,16 +59,12 @@ const dialTrips = 4;
 const roundsMax = 2;
 /** The time for a hello from a near peer's own address, or from a relay, before the next way is tried too. */
 const headStartMs = 100;
-/** The budget for asking a further relay while the first is only late. */
-const hedgesPerSecond = 0.5;
-const hedgesBurst = 4;
 const addressesMax = 1_024;
 
 /** One peer's calls to peers that can't be dialed. */
 export class ReverseDials extends Conversations<Ask> {
   readonly #sources: ReverseDialsSources;
   readonly #searches = new Map<PeerId, Search>();
-  readonly #hedges = new TokenBucket(hedgesPerSecond, hedgesBurst);
   /** Failures that each address has left. Invented peers may all name the address of a victim. */
   readonly #failures = new Map<Address, TokenBucket>();
   /** The addresses of peers that are suspect or gone. Records may still name them as relays. */
@@ -120,7 +114,7 @@ export class ReverseDials extends Conversations<Ask> {
     const meeting = links.isUndialable || ask.search.asks > plainMax ? this.#newMeeting() : undefined;
     links.sendStraight(standing, this.#callTo(ask.search.id, meeting));
     if (meeting !== undefined) meetings?.accept(ask.address, meeting);
-    ask.search.nextAt = now + this.#stepMs(ask.search);
+    ask.search.nextAt = now + this.#stepMs(now, ask.search);
     this.say(now, ask, "asked");
   }
 
@@ -185,7 +179,7 @@ export class ReverseDials extends Conversations<Ask> {
   }
 
   #askNext(now: number, search: Search): void {
-    const { links, members, pace } = this.#sources;
+    const { links, members } = this.#sources;
     const { id } = search;
     if (search.untried.length === 0) {
       const rank = (relay: Address) => Number(this.#ailing.has(relay));
@@ -200,19 +194,19 @@ export class ReverseDials extends Conversations<Ask> {
       return;
     }
     if (this.#mustWait(now, search)) {
-      search.nextAt = now + this.#stepMs(search);
+      search.nextAt = now + this.#stepMs(now, search);
       return;
     }
     const isNear = siteOf(members.get(id)?.address ?? this.self.contact.address) === siteOf(this.self.contact.address);
     const goesFirst = isNear || links.isUndialable || search.untried.every((relay) => this.#ailing.has(relay));
     if (search.asks > 0) this.#tryOwnAddress(now, search);
     else if (goesFirst && search.ownAddress === "untried" && this.#tryOwnAddress(now, search)) {
-      search.nextAt = now + headStartMs * this.io.timers.slowdown;
+      search.nextAt = now + this.io.load.scale(headStartMs);
       return;
     }
     const relay = search.untried.pop()!;
     search.asks++;
-    search.nextAt = now + this.#stepMs(search);
+    search.nextAt = now + this.#stepMs(now, search);
     if (relay === this.self.contact.address) {
       search.isSentByMe = links.sendTo(id, this.#callTo(id, undefined));
       search.hasLinklessRelay ||= !search.isSentByMe;
@@ -224,30 +218,30 @@ export class ReverseDials extends Conversations<Ask> {
     else if (earlier !== undefined) return;
     if (!this.#dial(now, search, relay, true)) this.#goOn(now, search);
     // A check has no time to wait for a relay that is frozen or has moved. Such a relay may be why it runs.
-    else if (search.untried.length > 0) search.nextAt = now + pace.atLeast(headStartMs, 2) * this.io.timers.slowdown;
+    else if (search.untried.length > 0) search.nextAt = now + this.io.delays.timeoutMs(undefined, now, headStartMs, 2);
   }
 
   /** If many calls are late, the cause is load. Each further one would cost a relay two connections. */
   #mustWait(now: number, search: Search): boolean {
     const isOpen = (ask: Ask): boolean => ask.search === search && ask.isRelay && !this.#ailing.has(ask.address);
-    return this.all.some(isOpen) && !this.#hedges.take(now, 1);
+    return this.all.some(isOpen) && !this.io.admission.takeHedge(now);
   }
 
   /** How long a call gets before the next one follows. */
-  #stepMs({ asks }: Search): number {
-    const { pace, checkTimeoutMs } = this.#sources;
-    const firstMs = pace.atLeast(checkTimeoutMs / 3, 2 * dialTrips) * this.io.timers.slowdown;
+  #stepMs(now: number, { asks }: Search): number {
+    const { checkTimeoutMs } = this.#sources;
+    const firstMs = this.io.delays.timeoutMs(undefined, now, checkTimeoutMs / 3, 2 * dialTrips);
     return Math.ceil(backoffMs(Math.max(0, asks - relaysMax), firstMs, 8 * firstMs));
   }
 
   /** A relay is of no use. */
   #goOn(now: number, search: Search): void {
-    const { pace, checkTimeoutMs } = this.#sources;
+    const { checkTimeoutMs } = this.#sources;
     const isDialing = this.#tryOwnAddress(now, search);
     if (search.untried.length > 0) search.nextAt = now;
     else if (search.isSentByMe || this.all.some((one) => one.search === search && one.isRelay)) return;
     else if (++search.failedRounds < roundsMax) {
-      search.nextAt = now + Math.ceil(pace.atLeast(checkTimeoutMs / 5, dialTrips)) * this.io.timers.slowdown;
+      search.nextAt = now + this.io.delays.timeoutMs(undefined, now, checkTimeoutMs / 5, dialTrips);
       search.asks = 0;
     } else if (search.hasLinklessRelay) this.#fail(now, search, "refused");
     else if (isDialing) search.ownAddress = "last";

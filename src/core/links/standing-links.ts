@@ -5,11 +5,12 @@
  * already, such a link is a numbered channel of that connection, and needs no handshake. The link that made the
  * connection is channel 0. A connection may stay after its last channel, for batches that go straight to their readers.
  *
- * A connection can be dead without anybody knowing. So a channel that is not accepted soon becomes a real dial. That has a
- * budget: if many channels are late, the cause is load, and dials would add to it.
+ * A connection can be dead without anybody knowing. So a channel that is not accepted soon becomes a real dial. That needs
+ * a permit: if many channels are late, the cause is load, and dials would add to it.
  *
  * A link to a peer that can't be dialed is *called*: it waits until that peer opens a connection (`reverse-dials.ts`).
  */
+
 import type { Address } from "../address.js";
 import type { Core, DownReason, Effects, LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
@@ -24,8 +25,8 @@ import {
   straightCapability,
   undialableBit,
 } from "../message.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import type { Timer, Timers } from "../timing/timers.js";
+import type { Timer } from "../timing/timers.js";
+import type { Timing } from "../timing/timing.js";
 import type { HelloSelf } from "./handshake.js";
 
 /** A connection to a peer that knows channels, as other parts see it. */
@@ -119,9 +120,6 @@ interface Place {
 
 /** A channel that is not accepted within this time becomes a real dial. */
 const acceptMs = 1_000;
-/** The budget for such dials. The burst has room for all neighbors after a split. */
-const redialsPerSecond = 0.5;
-const redialsBurst = 8;
 /** Limit for the channels of one connection. The parts of two honest peers need fewer. */
 const channelsMax = 16;
 /** Time between two looks for connections that nobody needs. */
@@ -160,8 +158,7 @@ export class StandingLinks {
   owner!: LinkOwner;
   readonly #self: HelloSelf;
   readonly #effects: LinkEffects;
-  readonly #timers: Timers;
-  readonly #redials = new TokenBucket(redialsPerSecond, redialsBurst);
+  readonly #timing: Timing;
   readonly #tendTimer: Timer;
   readonly #idleTimer: Timer;
   /** By the driver's id. */
@@ -183,10 +180,11 @@ export class StandingLinks {
   /** Whether this peer can't be dialed. Its hellos say so. */
   isUndialable = false;
 
-  constructor(self: HelloSelf, effects: LinkEffects, timers: Timers) {
+  constructor(self: HelloSelf, effects: LinkEffects, timing: Timing) {
+    const { timers } = timing;
     this.#self = self;
     this.#effects = effects;
-    this.#timers = timers;
+    this.#timing = timing;
     this.#tendTimer = timers.add("tend-links", (now) => this.#tend(now));
     this.#idleTimer = timers.add("close-idle-links", (now) => {
       this.#closeIdle();
@@ -218,7 +216,7 @@ export class StandingLinks {
     const number = connection.nextNumber;
     connection.nextNumber += 2;
     this.#place(link, connection, number);
-    const deadline = this.now + acceptMs * this.#timers.slowdown;
+    const deadline = this.#timing.delays.deadline(target.id, this.now, acceptMs);
     this.#opening.set(link, { ...target, deadline });
     this.#tendTimer.setBy(deadline);
     this.#say(connection, "open", number);
@@ -288,11 +286,6 @@ export class StandingLinks {
   isConnecting(link: LinkId): boolean {
     const connection = this.#places.get(link)?.connection;
     return connection !== undefined && this.#effects.isConnecting?.(connection.link) === true;
-  }
-
-  /** Whether a part may dial once more, because an answer is late. */
-  takeRedial(now: number): boolean {
-    return !this.#timers.isOverloaded && this.#redials.take(now, 1);
   }
 
   isOpen({ link }: Pick<StandingLink, "link">): boolean {
@@ -486,7 +479,8 @@ export class StandingLinks {
   #tend(now: number): void {
     for (const [link, target] of this.#opening) {
       if (target.deadline > now) this.#tendTimer.setBy(target.deadline);
-      else if (this.isTransferringOn(link) || !this.takeRedial(now)) this.#tendTimer.setBy(now + acceptMs);
+      else if (this.isTransferringOn(link) || !this.#timing.admission.takeHedge(now))
+        this.#tendTimer.setBy(now + acceptMs);
       else {
         this.close(link);
         this.#connect(target, link);
@@ -597,7 +591,11 @@ export class StandingLinks {
       if (connection.channels.size > 0) continue;
       const isUseless = connection.isDoubted || !this.#stays(connection);
       // At a busy peer, an answer or a new request may wait unread. A new handshake could outlast that request.
-      const isSpared = isUseless && this.#timers.isBusy && !connection.isRetired && ++this.#unwanted <= unwantedMax;
+      const isSpared =
+        isUseless &&
+        !this.#timing.admission.permits("optional") &&
+        !connection.isRetired &&
+        ++this.#unwanted <= unwantedMax;
       if (isUseless && !isSpared) this.#close(connection);
       else this.#closeSpares(connection);
     }

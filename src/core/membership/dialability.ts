@@ -28,7 +28,7 @@ export type DialabilityEvent =
   | { readonly type: "undialable"; readonly address: Address; readonly message: string };
 
 /** What the tests need of the other parts. */
-export interface DialabilitySources extends Pick<RequestedDialsSources, "links" | "health"> {
+export interface DialabilitySources extends Pick<RequestedDialsSources, "links"> {
   readonly members: Pick<Members, "get" | "isPresent">;
   /** A relay of this peer, to replace a witness that is gone. */
   anyRelay(): Contact | undefined;
@@ -83,7 +83,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
 
   /** A peer says that this one does not answer. If this one is slow and was dialed before, that is the cause. */
   accusedBy(now: number, accuser: Contact): void {
-    const isExplained = this.#wasDialed && this.#sources.health.patience > 1;
+    const isExplained = this.#wasDialed && !this.io.admission.permits("optional");
     // The first tests may have timed out, and an accuser that can't be dialed itself makes none.
     const others = this.#wasDialed ? [] : this.#capableNeighbors();
     const tester = [accuser, ...others].find((one) => this.#needsTest(one));
@@ -186,7 +186,7 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
       this.io.emit(now, { type: "dial-test-failed", witness: tester });
     }
     // A process that was blocked could not answer in time.
-    if (outcome === "silent" && this.#sources.health.isDoubtful(now)) return;
+    if (outcome === "silent" && this.io.load.stalledMs(now - timeoutMs) > 0) return;
     // A relay will be asked in its place.
     if (isUndialable(this.#sources.members.get(tester.id)) && this.#sources.anyRelay() !== undefined) return;
     if (++this.#failures < 2 || this.#hasTold) return;

@@ -607,7 +607,7 @@ export class Overlay {
     const pauseMs = nearly(random, shuffleMs * this.#stillness.factor(now));
     this.#shuffleTimer.set(now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
     const contact = next ?? (this.#handshakes.isSearchSlow(now) ? undefined : this.#views.anyContact());
-    const isExchange = this.#views.isFull && now >= this.#exchangeAt && !this.#io.timers.isBusy;
+    const isExchange = this.#views.isFull && now >= this.#exchangeAt && this.#io.admission.permits("optional");
     if (contact === undefined || !isExchange) this.#shuffle(now, contact);
     else {
       this.#exchangeAt = Number.POSITIVE_INFINITY;
@@ -621,7 +621,7 @@ export class Overlay {
    */
   #shuffle(now: number, contact: Contact | undefined): void {
     const [neighbor] = sample(this.#io.random, this.neighbors, 1);
-    const isWorthDial = this.#views.hasFarNeighbors(now) && !this.#io.timers.isBusy;
+    const isWorthDial = this.#views.hasFarNeighbors(now) && this.#io.admission.permits("optional");
     if (contact !== undefined && (isWorthDial || !this.#ask.isLarge?.())) this.#dial(now, "shuffle", contact);
     else if (neighbor !== undefined) this.#io.send(neighbor.link, this.#makeShuffle());
   }
@@ -664,7 +664,7 @@ export class Overlay {
       if (next === undefined) break;
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && this.#ask.isLarge?.();
       if (next !== successor && this.#makesDoWith(count + searches)) break;
-      if (isSpare && (this.#io.timers.isBusy || !this.#spareDials.take(now, 1))) break;
+      if (isSpare && (!this.#io.admission.permits("optional") || !this.#spareDials.take(now, 1))) break;
       // The start addresses are the bottleneck of a slow start. The first neighbor will bring other contacts.
       if (typeof next === "string" && count > 0 && this.#handshakes.isSearchSlow(now)) break;
       const address = typeof next === "string" ? next : next.address;
@@ -690,7 +690,7 @@ export class Overlay {
 
   /** Under overload half of the neighbors suffice. The free places take newcomers without a refusal or an eviction. */
   #makesDoWith(neighbors: number): boolean {
-    return this.#io.timers.isOverloaded && 2 * neighbors > this.#views.neighborsMax;
+    return !this.#io.admission.permits("redundant") && 2 * neighbors > this.#views.neighborsMax;
   }
 
   #searchLater(now: number): void {

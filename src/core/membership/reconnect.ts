@@ -133,7 +133,7 @@ export class Reconnect {
   /** Dials all addresses that are due. */
   timeout(now: number): void {
     // A newcomer that only waits for its contacts runs its timers in time, and sees no overload.
-    const isJoinSlow = this.#io.timers.isOverloaded || this.#handshakes.isSearchSlow(now);
+    const isJoinSlow = !this.#io.admission.permits("redundant") || this.#handshakes.isSearchSlow(now);
     for (const [address, place] of this.#places) {
       if (place.callAt > now) continue;
       const { lost, since, isVacated } = place;

@@ -168,7 +168,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
       this.io.send(link, { type: "unregister" });
       this.close(question);
     } else if (question !== undefined) {
-      question.deadline = now + helloTimeoutMs;
+      this.wait(now, question, helloTimeoutMs);
       this.setTimer();
     }
   }

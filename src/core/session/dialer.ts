@@ -6,12 +6,10 @@
 import type { DownReason, LinkId } from "../effects.js";
 import type { Contact } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
-import { smallNetworkMax } from "../members.js";
 import { type Hello, type Message, sessionCapability, straightCapability } from "../message.js";
 import type { PartIo } from "../part.js";
 import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
-import { isUndialable } from "../undialable.js";
 import type { Session, SessionContext } from "./session.js";
 
 /** A peer that should be present could not be dialed. */
@@ -25,8 +23,6 @@ interface Dial extends Conversation {
 const dialTimeoutMs = 3_000;
 /** A handshake around the world takes less. One that takes longer most likely leads nowhere. */
 const quickDialMs = 1_000;
-/** On busy cores, a process may need this long to check the past of a large network, and is slow to accept meanwhile. */
-const catchUpMs = 60_000;
 /** By who waits: how many dials may be under way, and the pauses between those to one process, which double. */
 const policies = {
   reliable: { dialsMax: 64, pauseMinMs: 100, pauseMaxMs: 1_000 },
@@ -143,9 +139,6 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   }
 
   override timeout(now: number): void {
-    // Only the reader is short of processor time. Its messages need the patience of an overload all the same.
-    const isLate = (dial: Dial): boolean => dial.deadline <= now && dial.session.broadcast.isAwaited;
-    if (this.all.some((dial) => isLate(dial) && this.#isQueuedAtNewcomer(now, dial))) this.io.timers.noteOverload(now);
     super.timeout(now);
     for (const session of [...this.#waiting]) if (this.#dialAtOf(session) <= now) this.connect(now, session);
     this.setTimer();
@@ -163,17 +156,9 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     return Math.max(next, this.#context.links.now);
   }
 
-  protected override isOverloaded(now: number, dial: Dial): boolean {
-    return this.io.timers.isOverloaded || this.#isQueuedAtNewcomer(now, dial);
-  }
-
-  /** Whether TCP has connected to a process that may still catch up. Another dial would only lengthen its queue. */
-  #isQueuedAtNewcomer(now: number, { session, links }: Dial): boolean {
-    const { members } = this.#context;
-    const { id, epoch } = session.process;
-    const isNewcomer = members.present > smallNetworkMax && Math.abs(now - epoch) < catchUpMs;
-    const isFirstDial = session.linkedAt === never && !isUndialable(members.get(id));
-    return isNewcomer && isFirstDial && this.io.isConnecting?.(links[0]!) === false;
+  protected override deadlineOf(dial: Dial): number {
+    if (!this.isConnected(dial)) return super.deadlineOf(dial);
+    return this.io.delays.handshakeDeadline(dial.session.process.id, dial.progressAt, dial.timeoutMs);
   }
 
   protected failed(now: number, { session, state }: Dial, reason: DownReason): void {

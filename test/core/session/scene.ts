@@ -22,7 +22,7 @@ export function sessionsWith(others: readonly number[], topics = {}) {
   const events = [];
   const part = partIo((_now, event) => events.push(event));
   const { io } = part;
-  const links = new StandingLinks(self, { ...io, dial: (address) => io.dial(address) }, io.timers);
+  const links = new StandingLinks(self, { ...io, dial: (address) => io.dial(address) }, io);
   const sources = { links, members, topics: { own: new OwnTopics(), ...topics }, maxPayloadBytes: 100 };
   const sessions = new Sessions(self, sources, io);
   const straight = new StraightWay(config, { sessions, isDirectoryKnown: () => true }, io);

@@ -60,14 +60,14 @@ export class DirectLinks extends Conversations<DirectLink> {
 
   receive(now: number, link: LinkId, message: Message): void {
     const one = this.on(link)!;
-    one.deadline = now + idleMs;
+    this.wait(now, one);
     if (message.type === "direct" || message.type === "receipt")
       this.#owner.receive(now, link, one.process.id, message);
     else this.fail(now, one, "closed");
   }
 
   override timeout(now: number): void {
-    for (const one of this.all) if (this.#links.isTransferringOn(one.links[0]!)) one.deadline = now + idleMs;
+    for (const one of this.all) if (this.#links.isTransferringOn(one.links[0]!)) this.wait(now, one);
     super.timeout(now);
   }
 
