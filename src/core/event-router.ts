@@ -270,7 +270,7 @@ export class EventRouter {
         parts.directory.accused(now, event);
         break;
       case "unclear":
-        parts.checker.secondOpinion(now, event.record.id, true, event.mustDial);
+        parts.checker.probe(now, event.record.id, { indirect: true });
         break;
       case "cleared":
         parts.directory.table.clear(now, event.record);

@@ -39,6 +39,7 @@ import type { EntryRequest } from "./state/replica.js";
 import type { SharedState } from "./state/state.js";
 import type { StoreLimit } from "./state/store.js";
 import type { StraightWay } from "./straight/straight.js";
+import type { SheddableWork } from "./timing/admission.js";
 import type { Alarms } from "./timing/alarms.js";
 import type { Topics } from "./topics/topics.js";
 import { relaysOf } from "./undialable.js";
@@ -164,11 +165,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.timing.admission.publishPauseMs(now);
   }
 
-  /** See {@link Sessions.prepareLink}. Unless `isUrgent`, it does nothing while queues are long or a dial is under way. */
+  /** See {@link Sessions.prepareLink}. */
   prepareLink(now: number, id: PeerId, isUrgent = false): void {
     this.#linksAt(now);
-    const { keepalive, sessions } = this.#parts;
-    if (isUrgent || (sessions.dialer.all.length === 0 && !keepalive.hasLongQueues(now))) sessions.prepareLink(now, id);
+    this.#parts.sessions.prepareLink(now, id, isUrgent);
   }
 
   /** Sends messages to one peer. The outcome is a `sent` or `send-failed` event with the request's token. */
@@ -245,9 +245,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.isDirectoryKnown;
   }
 
-  /** Whether this process is short of processor time, so that a handshake would be slow and would delay other work. */
-  get isBusy(): boolean {
-    return this.#parts.timers.isBusy;
+  /** See `Admission.permits`. */
+  permits(work: SheddableWork): boolean {
+    return this.#parts.timing.admission.permits(work);
   }
 
   /** Whether messages reach a peer without a handshake. */
@@ -257,9 +257,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Whether a message to or from a peer may have to wait behind bulk data, or behind the backlog of the trees. */
   isTransferringWith(id: PeerId): boolean {
-    const { links, keepalive, neighbors } = this.#parts;
+    const { links, timing, neighbors } = this.#parts;
     if (links.isTransferringWith(id)) return true;
-    return neighbors.some(({ contact }) => contact.id === id) && keepalive.hasLongQueues(links.now);
+    return neighbors.some(({ contact }) => contact.id === id) && timing.delays.hasLongQueues;
   }
 
   /** Whether any peer still reads bulk data of this one. */
@@ -577,7 +577,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.sessions.receive(now, link, neighbor.contact.id, message);
         break;
       case "probe-request":
-        parts.checker.secondOpinion(now, message.subject, false);
+        parts.checker.probe(now, message.subject, { indirect: false });
         break;
       default:
         if (!parts.overlay.receive(now, link, message)) this.#router.drop(now, neighbor, "misbehaved");

@@ -169,7 +169,9 @@ export class Request extends Call<Answer | AnswerStream> {
   #dialNext(all: readonly Provider[], stalled: Provider): void {
     const next = all[(all.indexOf(stalled) + 1) % all.length];
     if (next === undefined || this.#isLinked(stalled)) return;
-    this.sources.schedule.runner.call((core, now) => core.isBusy && core.prepareLink(now, next.peer.id, true));
+    this.sources.schedule.runner.call(
+      (core, now) => !core.permits("optional") && core.prepareLink(now, next.peer.id, true),
+    );
   }
 
   #isLinked({ peer }: Provider): boolean {
@@ -199,7 +201,7 @@ export class Request extends Call<Answer | AnswerStream> {
     if (this.#refusals > 0) choices = preferred(choices, ({ isOverloaded }) => !isOverloaded);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
     choices = this.sources.schedule.runner.call((core, at) =>
-      core.isBusy || this.#needsLink ? linked(core, at, choices, random) : choices,
+      !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices,
     );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);

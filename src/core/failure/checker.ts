@@ -9,7 +9,7 @@
  * - The sweep reaches the peer. Each peer regularly checks another one, because after many deaths at once some dead
  *   peers have no living neighbor. It uses links that stand, and seldom dials, unless this peer has witnessed a death.
  *
- * Silence is also what overload looks like. So it starts no further checks by itself, and all checks have a budget.
+ * Silence is also what overload looks like. So it starts no further checks by itself, and checks for others need a permit.
  */
 
 import type { Address } from "../address.js";
@@ -49,7 +49,7 @@ export interface CheckerSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly stillness: Stillness;
-  readonly links: Pick<StandingLinks, "isConnecting" | "isStandingTo" | "isTransferringWith" | "wasHeardSince">;
+  readonly links: Pick<StandingLinks, "now" | "isConnecting" | "isStandingTo" | "isTransferringWith" | "wasHeardSince">;
 }
 
 interface Check extends Conversation {
@@ -94,8 +94,6 @@ const hurriedPerDeath = 8;
 const hurriedMax = 40;
 /** Without that, the sweep dials at one turn in this many. */
 const turnsPerDial = 4;
-/** The budget for checks that others ask for. After many deaths at once, each neighbor asks for a few. */
-const checksPerSecond = 4;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
 /** A check that follows no probe lasts as long as a probe and a check together: 1.8 s by default. */
@@ -128,7 +126,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** Peers that are new at their address, and until when a failed dial says nothing about them. Oldest first. */
   readonly #untested = new Map<PeerId, number>();
   #isSweepOffset = false;
-  readonly #budget = new TokenBucket(checksPerSecond, checksMax);
   readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
   /** Turns of the sweep that are left to make in a hurry. */
   #hurried = 0;
@@ -190,29 +187,32 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (this.#isUntested(now, id)) return;
     if (reason === "refused") this.#accuse(now, record, "refused", true);
     // If many dials time out together, the cause is most likely this peer's path, or a relay.
-    else if (reason === "timeout" && this.all.length === 0) this.secondOpinion(now, id, true);
+    else if (reason === "timeout" && this.all.length === 0) this.probe(now, id, { indirect: true });
   }
 
   /**
-   * Checks a peer that others find silent, or to which a dial has timed out. Under overload a slow handshake says
-   * nothing, and one more would make it slower. So only a link that stands is used then.
+   * Checks a peer that others find silent, or to which a dial has timed out, as soon as admission permits.
    *
-   * @param isUrgent - whether neighbors are asked too if the check fails
-   * @param mustDial - whether it is worth a handshake also under overload, because the peer would die unchecked
+   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails
    */
-  secondOpinion(now: number, id: PeerId, isUrgent: boolean, mustDial = false): void {
-    const { members, links } = this.#sources;
+  probe(now: number, id: PeerId, { indirect }: { readonly indirect: boolean }): void {
+    const { members } = this.#sources;
     const record = members.get(id);
     if (record === undefined || !members.isPresent(id) || id === this.self.contact.id) return;
-    if (this.io.timers.isOverloaded && !mustDial && !links.isStandingTo(id) && !this.#isSaidGone(id)) return;
-    if (!this.all.some((check) => check.record.id === id) && !this.#budget.take(now, 1)) return;
-    const check = this.#begin(now, record, unprobedFactor);
-    if (check !== undefined) check.isUrgent ||= isUrgent;
+    const start = (then: number): boolean => {
+      // A newer record has settled the doubt while this check waited.
+      const check = members.get(id) === record && members.isPresent(id) && this.#begin(then, record, unprobedFactor);
+      if (!check) return false;
+      check.isUrgent ||= indirect;
+      return true;
+    };
+    if (this.all.some((check) => check.record.id === id)) start(now);
+    else this.io.admission.dials.request(now, id, "check", start);
   }
 
-  /** A refused dial costs nothing, and is evidence under any load. */
-  #isSaidGone(id: PeerId): boolean {
-    return this.#sources.members.accusationsOf(id).some(({ evidence }) => evidence === "refused");
+  override remove(check: Check): void {
+    this.io.admission.dials.release(this.#sources.links.now, check.record.id);
+    super.remove(check);
   }
 
   /** This peer has witnessed a death, or a sign of a split. More peers may be affected. */
@@ -333,7 +333,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #isAffordable(id: PeerId): boolean {
     const { members, links } = this.#sources;
     if (members.present <= smallNetworkMax) return true;
-    return !this.io.timers.isBusy && (links.isStandingTo(id) || this.io.random.below(turnsPerDial) === 0);
+    return (
+      this.io.admission.permits("optional") && (links.isStandingTo(id) || this.io.random.below(turnsPerDial) === 0)
+    );
   }
 
   #isUntested(now: number, id: PeerId): boolean {
@@ -468,6 +470,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { members, stillness } = this.#sources;
     const calmFactor = members.present > smallNetworkMax ? stillFactor : stillness.factor(now);
     const factor = this.#hurried > 0 ? hurryShare : calmFactor;
-    return nearly(this.io.random, this.#config.sweepIntervalMs * factor * this.io.timers.slowdown);
+    return nearly(this.io.random, this.io.load.scale(this.#config.sweepIntervalMs * factor));
   }
 }

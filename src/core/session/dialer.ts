@@ -21,37 +21,26 @@ interface Dial extends Conversation {
 
 /** By then TCP has repaired two lost packets. */
 const dialTimeoutMs = 3_000;
-/** A handshake around the world takes less. One that takes longer most likely leads nowhere. */
-const quickDialMs = 1_000;
-/** By who waits: how many dials may be under way, and the pauses between those to one process, which double. */
-const policies = {
-  reliable: { dialsMax: 64, pauseMinMs: 100, pauseMaxMs: 1_000 },
-  broadcast: { dialsMax: 32, pauseMinMs: 100, pauseMaxMs: 30_000 },
-  nobody: { dialsMax: 32, pauseMinMs: 5_000, pauseMaxMs: 30_000 },
+/** The backoff between the dials to one process, by what waits for them. */
+const backoffs = {
+  call: { firstMs: 100, maxMs: 1_000 },
+  broadcast: { firstMs: 100, maxMs: 30_000 },
+  maintenance: { firstMs: 5_000, maxMs: 30_000 },
 } as const;
-/**
- * The pause between the dials for one broadcast. A handshake takes milliseconds of processor time on both sides. If all
- * began at once, they would delay probes, and each other. So the pause grows while this process runs its timers late.
- */
-const staggerMs = 4;
-const lagFactor = 4;
+type Priority = keyof typeof backoffs;
+/** A link that nothing waits for is dialed only within this time after it would last have been of use. */
+const usefulMs = 20_000;
 
 /** The dials of all sessions. */
 export class Dialer extends Conversations<Dial, DialerEvent> {
   readonly #context: SessionContext;
-  /** Sessions that wait for a free dial, or for the end of a pause. */
-  readonly #waiting = new Set<Session>();
-  #staggeredUntil = 0;
+  /** Sessions that wait for the end of a backoff, and when that is. */
+  readonly #waiting = new Map<Session, number>();
   #hasLeft = false;
 
   constructor(context: SessionContext, io: PartIo<DialerEvent>) {
     super("dial-sessions", dialTimeoutMs, context.self, io);
     this.#context = context;
-  }
-
-  /** Whether a dial is under way that may still be quick. */
-  get isDialing(): boolean {
-    return this.all.some(({ session }) => this.#context.links.now - session.dialedAt < quickDialMs);
   }
 
   /** Whether a link to a process stands. The session uses it from now on. */
@@ -64,36 +53,52 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
 
   /** Whether a session still waits for its first dial. */
   isUndialed(session: Session): boolean {
-    return session.dials === 0 && this.#waiting.has(session);
+    return session.dials === 0 && this.io.admission.dials.isWaiting(session);
   }
 
   /** Gives a session a link if it needs one. */
   connect(now: number, session: Session): void {
     this.#waiting.delete(session);
-    if (this.#hasLeft) return;
-    const isServed = session.reach === "legacy" || this.isLinked(now, session);
-    const isUrgent = session.hasReliableWork && session.ownRoute === undefined;
-    if (session.isDialing || (!isUrgent && (isServed || !session.isPresent || !session.broadcast.needsLink))) return;
-    const at = this.#dialAtOf(session);
-    if (now < at) {
-      this.#waiting.add(session);
+    const priority = this.#priorityOf(now, session);
+    if (priority === undefined) return;
+    const at = this.#dialAt(session, priority);
+    if (now >= at) this.io.admission.dials.request(now, session, priority, (then) => this.#dial(then, session));
+    else {
+      this.#waiting.set(session, at);
       this.timer.setBy(at);
-      return;
     }
-    if (!isUrgent) this.#staggeredUntil = now + staggerMs + lagFactor * this.io.timers.lagMs;
-    // The wait for a free dial was not the reader's fault.
-    if (!isUrgent && session.dials === 0 && session.reach === "fine") session.broadcast.waitingSince = now;
-    this.#dial(now, session);
   }
 
-  /** Whether {@link build} would dial. */
-  mayBuild(now: number, session: Session): boolean {
-    return !this.#hasLeft && !session.isDialing && session.reach !== "legacy" && now >= this.#after(session, "nobody");
+  /**
+   * Opens a link that nothing waits for, so that later messages need no handshake or tree.
+   *
+   * @param spreadMs - if many peers want the same link at once, each dials at a random time within this span
+   */
+  prepare(now: number, session: Session, spreadMs = 0): void {
+    const isPlanned = now < session.usefulUntil;
+    session.usefulUntil = now + usefulMs;
+    if (!isPlanned && spreadMs > 0) {
+      const startupMs = Math.max(0, this.io.delays.startupEndsAt(session.process.id) - now);
+      session.prepareAt ??= now + Math.ceil(startupMs / 2) + this.io.random.below(spreadMs);
+    }
+    if (!this.#waiting.has(session)) this.connect(now, session);
   }
 
-  /** Dials a process for which nothing waits. The caller has a budget for that. */
-  build(now: number, session: Session): void {
-    if (this.mayBuild(now, session)) this.#dial(now, session);
+  /** Opens a link to a second responder while calls wait for a slow first one. */
+  hedge(now: number, session: Session): void {
+    if (this.#hasLeft || session.isDialing || now < this.#backoffEndsAt(session, "maintenance")) return;
+    if (this.all.length < 2 && !this.isLinked(now, session)) this.#begin(now, session);
+  }
+
+  /** What waits for a dial to a session; undefined if it needs none. */
+  #priorityOf(now: number, session: Session): Priority | undefined {
+    if (this.#hasLeft) return undefined;
+    const isServed = session.reach === "legacy" || this.isLinked(now, session);
+    if (session.isDialing) return undefined;
+    if (session.hasReliableWork && session.ownRoute === undefined) return "call";
+    if (isServed) return undefined;
+    if (session.isPresent && session.broadcast.needsLink) return "broadcast";
+    return now < session.usefulUntil && session.isListed ? "maintenance" : undefined;
   }
 
   /** Ends the dial of a session, if it has one. */
@@ -135,12 +140,13 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
 
   override remove(dial: Dial): void {
     dial.session.isDialing = false;
+    this.io.admission.dials.release(this.#context.links.now, dial.session);
     super.remove(dial);
   }
 
   override timeout(now: number): void {
     super.timeout(now);
-    for (const session of [...this.#waiting]) if (this.#dialAtOf(session) <= now) this.connect(now, session);
+    for (const [session, at] of [...this.#waiting]) if (at <= now) this.connect(now, session);
     this.setTimer();
   }
 
@@ -152,7 +158,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
 
   protected override get nextAt(): number {
     let next = super.nextAt;
-    for (const session of this.#waiting) next = Math.min(next, this.#dialAtOf(session));
+    for (const at of this.#waiting.values()) next = Math.min(next, at);
     return Math.max(next, this.#context.links.now);
   }
 
@@ -168,7 +174,18 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     this.connect(now, session);
   }
 
-  #dial(now: number, session: Session): void {
+  /** Uses a permit. @returns false if the session needs no dial any more */
+  #dial(now: number, session: Session): boolean {
+    const priority = this.#priorityOf(now, session);
+    if (priority === undefined) return false;
+    // The wait for the permit was not the reader's fault.
+    if (priority === "broadcast" && session.dials === 0 && session.reach === "fine")
+      session.broadcast.waitingSince = now;
+    this.#begin(now, session);
+    return true;
+  }
+
+  #begin(now: number, session: Session): void {
     const { id, address } = this.#contactOf(session);
     session.dials++;
     session.dialedAt = now;
@@ -178,18 +195,16 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     this.begin(now, this.io.dial(address, id, isFresh), { session });
   }
 
-  #dialAtOf(session: Session): number {
-    if (session.hasReliableWork) return this.#after(session, "reliable");
-    return Math.max(this.#after(session, "broadcast"), this.#staggeredUntil);
+  #dialAt(session: Session, priority: Priority): number {
+    const at = this.#backoffEndsAt(session, priority);
+    return priority === "maintenance" ? Math.max(at, session.prepareAt ?? at) : at;
   }
 
-  /** The end of the pause after a session's last dial; `never` while too many dials are under way. */
-  #after({ dials, dialedAt, isListed, reliable }: Session, waiter: keyof typeof policies): number {
-    const { dialsMax, pauseMinMs, pauseMaxMs } = policies[waiter];
-    if (this.all.length >= dialsMax) return never;
+  #backoffEndsAt({ dials, dialedAt, isListed, reliable }: Session, priority: Priority): number {
+    const { firstMs, maxMs } = backoffs[priority];
     // An asker that the directory lacks is most likely gone.
-    const limitMs = reliable.isActive && !isListed ? 8 * pauseMaxMs : pauseMaxMs;
-    return dials === 0 ? -never : dialedAt + backoffMs(dials - 1, pauseMinMs, limitMs);
+    const limitMs = reliable.isActive && !isListed ? 8 * maxMs : maxMs;
+    return dials === 0 ? -never : dialedAt + backoffMs(dials - 1, firstMs, limitMs);
   }
 
   /** Where a process listens now. It may have moved, and the directory may not know it yet. */

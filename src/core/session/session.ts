@@ -44,7 +44,9 @@ export class Session extends RemoteProcess {
   reliableUsedAt = -never;
   /** The start of the last dial, and the earliest time for one that nothing waits for. */
   dialedAt = -never;
-  buildAt: number | undefined = undefined;
+  prepareAt: number | undefined = undefined;
+  /** Until when a link is worth a dial although nothing waits for it. */
+  usefulUntil = -never;
   /** When it got its first link. */
   linkedAt = never;
   readonly #context: SessionContext;

@@ -121,12 +121,12 @@ export class Sessions {
     this.#admits = (topic) => earlier(topic) && admits(topic);
   }
 
-  /** Opens a link that no message waits for, if the budget allows. Later messages to that peer need no handshake. */
-  prepareLink(now: number, id: PeerId): void {
+  /** Opens a link to a further responder. `isUrgent`: calls are stuck at the others. */
+  prepareLink(now: number, id: PeerId, isUrgent: boolean): void {
     const { members } = this.context;
-    const record = members.isPresent(id) ? members.get(id) : undefined;
-    if (record === undefined || this.dialer.all.some(({ session }) => session.process.id === id)) return;
-    if (this.#preparations.take(now, 1)) this.dialer.build(now, this.table.open(record));
+    if (!members.isPresent(id)) return;
+    if (isUrgent) this.dialer.hedge(now, this.table.open(members.get(id)!));
+    else if (this.#preparations.take(now, 1)) this.dialer.prepare(now, this.table.open(members.get(id)!));
   }
 
   /** A peer drains. @returns a function that says whether the messages and questions that it has coming are settled */

@@ -1,7 +1,7 @@
 /**
  * Which way a broadcast takes. A publisher gives each batch to the session of every peer that it has a link to. Nobody
  * relays, announces or verifies it, because the link proves the origin. A tree reaches the rest, while
- * `link-builder.ts` makes more links. In a small network the publisher dials all at once.
+ * The dialer makes more links. In a small network the publisher dials all at once.
  *
  * Gossip is the safety net. If a reader stops acknowledging, the others announce what it lacks, and then trees take over.
  */
@@ -9,7 +9,6 @@ import { type Batch, lastOfBatch, type MessageId, unretainedSeqMin } from "../ba
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
 import type { PeerId } from "../identity.js";
-import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLink } from "../links/standing-links.js";
 import { smallNetworkMax } from "../members.js";
 import { type Direct, type Forward, type Hello, listMax, type StraightMessage } from "../message.js";
@@ -25,11 +24,15 @@ import { never, type Timer } from "../timing/timers.js";
 import { bitsOf } from "../topics/topic-set.js";
 import { Dispatch, type DispatchEvent, holdMs } from "./dispatch.js";
 import { InterestRounds } from "./interest-rounds.js";
-import { LinkBuilder } from "./link-builder.js";
 import { PublishedTopics } from "./published-topics.js";
 import { SubscriptionTimes } from "./subscription-times.js";
 import { Uplink } from "./uplink.js";
 
+/**
+ * All publishers hear of a reader at once. They spread their dials, so that it gets about one in this time: a dial that
+ * somebody waits for would queue behind them.
+ */
+const acceptPauseMs = 150;
 /** Events of the straight way. */
 export type StraightEvent =
   /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
@@ -52,7 +55,6 @@ export type StraightEvent =
 /** What the straight way needs of the other parts. */
 export interface StraightSources {
   readonly sessions: Sessions;
-  readonly keepalive: Pick<Keepalive, "hasLongQueues">;
   /** The tree for a batch of this peer. */
   chooseTree(now: number): PeerId;
   isDirectoryKnown(): boolean;
@@ -83,7 +85,6 @@ export class StraightWay {
   readonly #table: SessionTable;
   readonly #io: PartIo<StraightEvent>;
   readonly #checkTimer: Timer;
-  readonly #builder: LinkBuilder;
   readonly #early = new Map<StandingLink, StraightMessage[]>();
   #earlyBytes = 0;
   #hasUsedTable = false;
@@ -98,7 +99,6 @@ export class StraightWay {
     this.#io = io;
     this.uplink = new Uplink(config.overlay.activeViewMax);
     this.dispatch = new Dispatch(sessions, this.uplink, io);
-    this.#builder = new LinkBuilder(sessions, sources.keepalive);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
@@ -169,7 +169,7 @@ export class StraightWay {
       this.dispatch.send(now, batch, true, isAwaited, all);
       return all.length;
     }
-    this.#builder.published(now);
+    for (const one of all) if (one.link === undefined) dialer.prepare(now, one, acceptPauseMs * all.length);
     const readers = all.filter(isServed);
     // The rest pass it on along the tree, mostly to peers that have it. With fewer links, the tree alone is cheaper.
     if (2 * readers.length < all.length || all.length - readers.length > listMax) return undefined;

@@ -36,6 +36,7 @@ const backlogMinMs = 2_000;
 const backlogMaxMs = 20_000;
 /** A batch crosses this many links on average, and the longest way takes this many times the mean. */
 const hopsMean = 3;
+const longQueueMs = 500;
 
 type Estimate = Pick<RoundTrip, "srttMs" | "rttvarMs">;
 
@@ -145,6 +146,11 @@ export class PeerDelays {
       if (isFresh(now, one)) longestMs = Math.max(longestMs, one.lastMs - one.baseMs);
     }
     return Math.ceil(longestMs);
+  }
+
+  /** Whether a call to a neighbor would wait behind the backlog of the trees for longer than a handshake takes. */
+  get hasLongQueues(): boolean {
+    return this.queueingMs > longQueueMs;
   }
 
   /** The median, so that one slow peer does not lengthen the timeouts of others. */

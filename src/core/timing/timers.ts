@@ -79,7 +79,6 @@ const timerNames = [
   "write-held",
   "ask-all-readers",
   "dial-sessions",
-  "build-links",
   "admit-dials",
   "check-readers",
 
