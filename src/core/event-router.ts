@@ -5,6 +5,7 @@
  * returned before any of its events is handled, and handlers never run inside each other. The model is the outbox in
  * iroh-gossip's `proto/topic.rs`.
  */
+
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import { isObserver } from "./directory/observer.js";
@@ -12,6 +13,7 @@ import { saysUnresponsive } from "./failure/suspicion.js";
 import { firstHand } from "./history/history.js";
 import type { Neighbor } from "./identity.js";
 import { broken } from "./invariant.js";
+import { maxPauseMsOf } from "./max-pause.js";
 import { smallNetworkMax } from "./members.js";
 import type { DropReason } from "./membership/overlay.js";
 import { failures } from "./membership/registration.js";
@@ -164,7 +166,6 @@ export class EventRouter {
         this.drop(now, event.neighbor, event.type);
         break;
       case "was-away":
-        parts.suspicion.wasAway(now);
         parts.directory.wasAway(now, event.forMs);
         break;
       case "neighbor-up":
@@ -455,7 +456,6 @@ export class EventRouter {
     const hasSpoken = how === "closed" || parts.keepalive.isUnresponsive(now, neighbor);
     parts.firstCopy?.neighborDown(neighbor);
     parts.keepalive.neighborDown(now, neighbor);
-    parts.timing.delays.forget(neighbor.contact.id);
     parts.broadcast.neighborDown(now, neighbor);
     parts.straight.moved(now);
     parts.serve.neighborDown(neighbor);
@@ -488,13 +488,9 @@ export class EventRouter {
     overlay.becomeAlone(now);
   }
 
-  #acked(now: number, { neighbor, rttMs, isInTime, askedAt }: EventOf<"acked">): void {
+  #acked(now: number, { neighbor, isInTime, askedAt }: EventOf<"acked">): void {
     const parts = this.#parts;
     parts.firstCopy?.acked(now, neighbor);
-    parts.timing.delays.measured(now, neighbor.contact.id, rttMs);
-    parts.pace.measured(rttMs);
-    // A late ack says nothing about the path.
-    if (isInTime) parts.promptPace.measured(rttMs);
     parts.watermarks.confirmed(now, neighbor, askedAt);
     parts.serve.confirmed(now, neighbor, askedAt);
     parts.flapDamping.acked(now, neighbor, isInTime);
@@ -517,8 +513,8 @@ export class EventRouter {
 
   /** Of a dead peer that was allowed to pause, that evidence says only that its machine could not be reached. */
   #wasUnresponsive(record: PeerRecord): boolean {
-    const { directory, suspicion } = this.#parts;
-    const mayPause = suspicion.maxPauseMsOf(directory.table.sinceOf(record), record) > 0;
+    const { directory } = this.#parts;
+    const mayPause = maxPauseMsOf(record) > 0;
     return !mayPause && directory.table.accusationsOf(record.id).some(saysUnresponsive);
   }
 

@@ -105,7 +105,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Joins the network. Without seeds and peers, this is the first peer, and others will join it. */
   start(now: number, beginning: Beginning): void {
-    if (beginning.isOverloaded) this.#parts.timers.noteOverload(now);
+    if (beginning.isOverloaded) this.#parts.timing.load.penalize(now);
     this.#parts.startedAt = now;
     this.#parts.directory.start(now);
     this.#router.drain(now);

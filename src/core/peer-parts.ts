@@ -42,8 +42,6 @@ import { SharedState, type StateEvent } from "./state/state.js";
 import { type StraightEvent, StraightWay } from "./straight/straight.js";
 import { Comparison, type ComparisonEvent } from "./sync/comparison.js";
 import { Alarms } from "./timing/alarms.js";
-import { LocalHealth } from "./timing/local-health.js";
-import { Pace } from "./timing/pace.js";
 import { Stillness } from "./timing/stillness.js";
 import { Timers } from "./timing/timers.js";
 import { createTiming, type Timing } from "./timing/timing.js";
@@ -142,9 +140,6 @@ export class PeerParts {
   readonly config: PeerConfig;
   readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
   readonly states = new PeerStates(this);
-  /** Round-trip times to the neighbors. `promptPace` leaves out answers that came late. */
-  readonly pace = new Pace();
-  readonly promptPace = new Pace();
   readonly stillness = new Stillness();
   /** See `Inspection.hasFoundNetwork`. The router sets it. */
   hasFoundNetwork = false;
@@ -152,7 +147,7 @@ export class PeerParts {
   startedAt = 0;
 
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
-    const { timers, neighbors, pace, stillness } = this;
+    const { timers, neighbors, stillness } = this;
     const signatures = given.signatures ?? noSignatures;
     const self = { ...given, contact: { ...given.contact }, signatures };
     this.self = self;
@@ -179,7 +174,6 @@ export class PeerParts {
       timers,
     );
     const emit = (_now: number, event: PartEvent): void => void this.outbox.push(event);
-    const health = new LocalHealth(timers);
     const io: PartIo<PartEvent> = {
       ...this.timing,
       random,
@@ -190,7 +184,7 @@ export class PeerParts {
       isConnecting: (link) => links.isConnecting(link),
       emit,
     };
-    this.keepalive = new Keepalive(config.links, health, io);
+    this.keepalive = new Keepalive(config.links, io);
     const { history, sequencer, keepalive, own } = this;
     const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
     const fetch = new Fetch(history, io, isComing, ({ link }) => links.isTransferringOn(link));
@@ -226,12 +220,12 @@ export class PeerParts {
     );
     const isDirectoryKnown = () => this.isDirectoryKnown;
     // Each of the following parts names in its sources which of these it reads.
-    const shared = { links, members, health, keepalive, stillness, pace: this.promptPace, isDirectoryKnown };
+    const shared = { links, members, keepalive, stillness, isDirectoryKnown };
     const flushTo = (now: number, id: PeerId) => this.sessions.flushTo(now, id);
     this.topics = new Topics(self, config.directory, { ...shared, directory: this.directory, flushTo }, io);
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
-    this.suspicion = new Suspicion(self, config.directory, { ...shared, queuedPace: pace }, io);
+    this.suspicion = new Suspicion(self, config.directory, shared, io);
     this.checker = new Checker(config.directory, self, { ...shared, suspicion: this.suspicion }, io);
     const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
     this.reverseDials = new ReverseDials(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);

@@ -129,7 +129,7 @@ test.each([
   const failures: number[] = [];
   const self = { contact: contactOf(1, 0), epoch: 1, network: "test" };
   const handshakes = new Handshakes(self, { ...io, isConnecting: () => isConnecting }, (now) => failures.push(now));
-  if (isOverloaded) io.timers.noteOverload(0);
+  if (isOverloaded) io.timers.load.penalize(0);
   handshakes.dial(0, "search", addressOf(2));
   run(minuteMs);
   expect(failures).toEqual([endsAt]);

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../src/core/config.js";
 import type { Contact, Neighbor } from "../../src/core/identity.js";
 import { Keepalive, type KeepaliveEvent } from "../../src/core/links/keepalive.js";
-import { LocalHealth } from "../../src/core/timing/local-health.js";
 import { partIo } from "./part-io.js";
 
 interface Scene {
@@ -13,7 +12,6 @@ interface Scene {
   readonly doubted: [slot: number, at: number][];
   readonly away: number[];
   readonly acked: [slot: number, isInTime: boolean][];
-  readonly health: LocalHealth;
   now: number;
   /** Lets time pass, waking the watch when it asks for it. */
   run(untilMs: number): void;
@@ -30,7 +28,6 @@ function scene(): Scene {
   const doubted: [number, number][] = [];
   const away: number[] = [];
   const acked: [number, boolean][] = [];
-  const health = new LocalHealth();
   const sent: string[] = [];
   const { io, run } = partIo<KeepaliveEvent>((now, event) => {
     if (event.type === "was-away") away.push(event.forMs);
@@ -45,7 +42,7 @@ function scene(): Scene {
   const send: typeof io.send = (link, message) => {
     if (message.type === "probe" || message.type === "ack") sent.push(`${link} ${message.type} ${message.nonce}`);
   };
-  const watch: Keepalive = new Keepalive(peerDefaults.links, health, { ...io, send });
+  const watch: Keepalive = new Keepalive(peerDefaults.links, { ...io, send });
   return {
     watch,
     sent,
@@ -54,7 +51,6 @@ function scene(): Scene {
     doubted,
     away,
     acked,
-    health,
     now: 0,
     run(until) {
       run(until, this.now);
@@ -147,42 +143,15 @@ describe("a watch over links", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.neighborUp(0, neighbors[1]!);
+    world.run(1_500);
     world.now = 120_000;
-    world.watch.timeout(120_000);
-    expect(world.lost).toEqual([]);
-    expect(world.away).toEqual([119_000]);
-    expect(world.health.isDoubtful(121_000)).toBe(true);
-    // From now on it has more patience: as much as its health says.
-    expect(world.health.patience).toBe(8);
+    world.run(120_500);
+    expect([world.doubted, world.lost, world.away.length]).toEqual([[], [], 1]);
     world.run(126_000);
     expect(world.lost).toEqual([]);
     world.watch.heard(126_000, neighbors[0]!);
     world.run(160_000);
     expect(world.lost.map(([slot]) => slot)).toEqual([1, 0]);
-    expect(world.lost[0]![2]).toBeGreaterThanOrEqual(120_000 + 3 * 8 * peerDefaults.links.probeTimeoutMs);
-  });
-
-  test("gives a silent neighbor up the sooner, the sooner others answer again: its patience was for all", () => {
-    const lostAt = (answersAgain: boolean) => {
-      const world = scene();
-      for (const slot of [0, 1, 2]) world.watch.neighborUp(0, neighbors[slot]!);
-      world.now = 120_000;
-      world.watch.timeout(120_000);
-      for (let now = 120_010; world.lost.length === 0; now += 10) {
-        world.run(now);
-        for (const line of world.sent.splice(0)) {
-          const [link, type, nonce] = line.split(" ");
-          if (answersAgain && link !== "9" && type === "probe") {
-            world.watch.heard(now, neighbors[Number(link) - 7]!);
-            world.watch.receive(now, neighbors[Number(link) - 7]!, { type: "ack", nonce: Number(nonce) });
-          }
-        }
-        if (answersAgain) for (const slot of [0, 1]) world.watch.probeNow(now, neighbors[slot]!);
-      }
-      return world.lost[0]![2] - 120_000;
-    };
-    expect(lostAt(true)).toBeLessThan(2_500);
-    expect(lostAt(false)).toBeGreaterThan(10_000);
   });
 
   test("gives up a neighbor that is heard and never answers: it is unresponsive", () => {
@@ -193,24 +162,6 @@ describe("a watch over links", () => {
       if (world.lost.length === 0) world.watch.heard(now, neighbors[0]!);
     }
     expect(world.lost).toEqual([[0, "unresponsive", 6_000]]);
-  });
-
-  test("does not give up as unresponsive who goes on after a stop, even if this peer has less patience by then", () => {
-    const world = scene();
-    world.watch.neighborUp(0, neighbors[0]!);
-    world.now = 120_000;
-    world.watch.timeout(120_000);
-    // For ten seconds it says nothing; what was sent to it meanwhile will be sent again after about as long.
-    world.run(130_000);
-    for (const at of [130_000, 130_900, 131_800, 132_700, 133_600, 134_500]) {
-      world.run(at);
-      world.watch.heard(at, neighbors[0]!);
-      world.health.answered();
-      world.health.answered();
-    }
-    world.run(135_000);
-    expect(world.health.patience).toBe(1);
-    expect(world.lost).toEqual([]);
   });
 
   test.each([1_500, 3_000])(
@@ -235,9 +186,10 @@ describe("a watch over links", () => {
     alone.run(60_000);
     const several = scene();
     for (const slot of [0, 1, 2]) several.watch.neighborUp(0, neighbors[slot]!);
+    several.run(2_000);
+    expect(several.watch.isIsolated).toBe(true);
     several.run(60_000);
     expect(several.lost[0]![2]).toBeGreaterThan(alone.lost[0]![2]);
-    expect(several.health.isDoubtful(several.doubted[0]![1])).toBe(true);
   });
 
   test("takes an answer for late that may have been sent twice", () => {

@@ -117,9 +117,9 @@ describe("a publisher", () => {
   test("keeps the longer time limit of an overload that ends while a message waits", () => {
     const world = scene();
     world.publish(1);
-    world.timers.noteOverload(100);
+    world.timers.load.penalize(100);
     world.run(19_999);
-    expect(world.timers.isOverloaded).toBe(false);
+    expect(world.timers.load.isOverloaded).toBe(false);
     expect(world.log).not.toContain("failed 1 timeout");
     world.run(20_000);
     world.publish(2, { now: 20_000 });

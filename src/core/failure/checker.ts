@@ -20,6 +20,7 @@ import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
 import { isChannel, type StandingLinks } from "../links/standing-links.js";
+import { maxPauseMsOf } from "../max-pause.js";
 import { smallNetworkMax } from "../members.js";
 import type { Message, Summary } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -100,10 +101,6 @@ const hurryShare = 1 / 8;
 const unprobedFactor = 1.5;
 /** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
 const routineFactor = 4;
-/** More starts than this are a wave. A rollout has fewer, and must not hide a frozen peer. */
-const startsPerSecond = 2;
-/** A process counts as starting for this long. A newcomer also hears of all older ones at once. */
-const startingMs = 30_000;
 /** Directory entries that one step of the sweep may skip. */
 const stepsMax = 64;
 
@@ -126,7 +123,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   /** Peers that are new at their address, and until when a failed dial says nothing about them. Oldest first. */
   readonly #untested = new Map<PeerId, number>();
   #isSweepOffset = false;
-  readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
   /** Turns of the sweep that are left to make in a hurry. */
   #hurried = 0;
   #isRunning = false;
@@ -154,12 +150,13 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   /** A peer has joined or moved. If it dies right now, those that have links to it still notice. */
-  appeared(now: number, { id, epoch }: PeerRecord): void {
-    // A process that starts needs much processor time, and so do its first neighbors. Where many do, all are slow.
-    const isWave = now - epoch < startingMs && !this.#starts.take(now, 1);
-    const { timers } = this.io;
-    if (isWave && (timers.isBusy || timers.wasOverloadedSince(epoch))) timers.noteOverload(now);
-    setRecent(this.#untested, id, now + untestedFactor * this.#config.checkTimeoutMs, sightingsMax);
+  appeared(now: number, { id }: PeerRecord): void {
+    setRecent(
+      this.#untested,
+      id,
+      this.io.delays.deadline(id, now, untestedFactor * this.#config.checkTimeoutMs),
+      sightingsMax,
+    );
   }
 
   // Reasons for a check
@@ -339,8 +336,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   #isUntested(now: number, id: PeerId): boolean {
-    const { members, suspicion } = this.#sources;
-    return (now < (this.#untested.get(id) ?? -never) || suspicion.isSettling(id)) && !isUndialable(members.get(id));
+    return now < (this.#untested.get(id) ?? -never) && !isUndialable(this.#sources.members.get(id));
   }
 
   // Steps of a check
@@ -383,10 +379,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     });
   }
 
-  #answered(now: number, { record, begunAt, greetedAt }: Check, epoch: number): void {
-    const { health, suspicion } = this.#sources;
-    health.heard(now);
-    if (now - begunAt <= this.#config.checkTimeoutMs / 3) health.answered();
+  #answered(now: number, { record, greetedAt }: Check, epoch: number): void {
+    const { suspicion } = this.#sources;
     setRecent(this.#sightings, record.id, { seenAt: now, rttMs: now - greetedAt }, sightingsMax);
     // A restarted peer announces itself with a new record.
     if (epoch === record.epoch) suspicion.found(now, record);
@@ -406,23 +400,22 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   #missed(now: number, check: Check, evidence: Evidence): void {
     const { record, isUrgent, isRoutine, hasSpoken, isUnreachable, state, begunAt } = check;
-    const { members, health, keepalive, links } = this.#sources;
+    const { members, suspicion, keepalive, links } = this.#sources;
     const { id, address, epoch } = record;
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
-    // Without a neighbor no news comes, and silence does not count yet. So the sweep must be quick when the doubt ends.
+    // Without a neighbor no news comes, so only the sweep can find further deaths.
     const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
-    if (isGone && this.io.neighbors.length === 0 && health.isDoubtful(now)) this.hurry(now);
+    if (isGone && this.io.neighbors.length === 0) this.hurry(now);
     // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
     const wasHeard = links.wasHeardSince(id, begunAt);
-    const isExcused = links.isTransferringWith(id);
+    const isExcused = keepalive.isIsolated || links.isTransferringWith(id);
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
-    else if (!health.isDoubtful(now) && !isExcused) {
+    else if (suspicion.credibility.mayAccuse(now) && !isExcused) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
-      const isUndialed =
-        this.#sources.suspicion.maxPauseMsOf(now, current) > 0 ? isUnreachable : hasSpoken && state === "dialing";
+      const isUndialed = maxPauseMsOf(current) > 0 ? isUnreachable : hasSpoken && state === "dialing";
       const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
       if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent);
       else if (!wasHeard) this.#accuse(now, current, "silent", isUrgent);

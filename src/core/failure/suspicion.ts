@@ -8,18 +8,17 @@
  * This is the suspicion of SWIM (Das et al., DSN 2002) with the several observers of Rapid (Suresh et al., ATC 2018).
  */
 
-import { setRecent } from "../collections/recent.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
+import type { Keepalive } from "../links/keepalive.js";
 import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
 import { smallNetworkMax } from "../members.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
-import type { LocalHealth } from "../timing/local-health.js";
-import type { Pace } from "../timing/pace.js";
 import { never, type Timer } from "../timing/timers.js";
 import { isUndialable } from "../undialable.js";
+import { Credibility } from "./credibility.js";
 
 /** Events of the suspicion. */
 export type SuspicionEvent =
@@ -34,17 +33,14 @@ export type SuspicionEvent =
     }
   /** A peer is no longer suspect. */
   | { readonly type: "cleared"; readonly record: PeerRecord }
-  /** A suspect has too few accusers, or doubtful ones: this peer must check it. `mustDial`: also under overload. */
-  | { readonly type: "unclear"; readonly record: PeerRecord; readonly mustDial: boolean }
+  /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
+  | { readonly type: "unclear"; readonly record: PeerRecord }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
 /** Parts of the peer that the suspicion reads. */
 export interface SuspicionSources {
   readonly members: Members;
-  readonly health: LocalHealth;
-  readonly pace: Pace;
-  /** Like `pace`, with the acks that came late. */
-  readonly queuedPace?: Pace;
+  readonly keepalive: Pick<Keepalive, "lastHeardAt">;
   isDirectoryKnown(): boolean;
 }
 
@@ -64,7 +60,10 @@ interface Case {
   checkAt: number;
   /** When it passes the accusations on a second time, if they are still too few. */
   repeatAt: number;
-  decideAt: number;
+  /** When enough accusers first said that the process is gone. */
+  goneAt: number;
+  /** Since when this peer could have heard a refutation. */
+  hearingSince: number;
 }
 
 /** Accusers needed if they say that the process is gone. In a network of two, one is enough. */
@@ -86,19 +85,10 @@ const checkSpacingMs = 5;
 const refutationTrips = 4;
 /** The longest time to refute after other accusations turned out to be wrong. */
 const doubtMaxMs = 6_000;
-/** A peer that receives nothing from anybody, or is overloaded, waits up to this many times {@link suspicionMaxMs}. */
+/** A peer that receives nothing for this long is cut off: normally something arrives every second. */
+const unheardMs = 5_000;
+/** Such a peer waits up to this many times {@link suspicionMaxMs}. */
 const unheardFactor = 4;
-/** How often such a peer looks whether that has changed. */
-const recheckMs = 5_000;
-/**
- * A process that joins a large, running network compiles its code, checks every signature of the past, and shakes hands
- * with all. On a busy machine it alone is slow for a while, and no other peer sees a sign of overload.
- */
-const newcomerMs = 30_000;
-const newcomerPauseMs = 10_000;
-/** By then a peer has its neighbors, and has found out whether it can be dialed, even if many have started with it. */
-const settlingMs = 15_000;
-const settlingFactor = 4;
 /** Accusers remembered per case. A decision needs no more. */
 export const accusersMax = 8;
 /** Limit for open cases. Above it, accusations of further peers are ignored. */
@@ -121,11 +111,8 @@ export class Suspicion {
   readonly #sources: SuspicionSources;
   readonly #io: PartIo<SuspicionEvent>;
   readonly #timer: Timer;
-  readonly #credibility = new Credibility();
+  readonly credibility = new Credibility();
   readonly #cases = new Map<PeerId, Case>();
-  #hasSeenUndialable = false;
-  /** Until then, the processes that have started together with this one may still be slow: see {@link #startEndsAt}. */
-  #slowStartUntil = -never;
 
   constructor(self: PartSelf, config: DirectoryConfig, sources: SuspicionSources, io: PartIo<SuspicionEvent>) {
     this.#self = self;
@@ -138,15 +125,7 @@ export class Suspicion {
   /** Whether enough observers accuse a peer. */
   hasEnoughAccusers(id: PeerId): boolean {
     const one = this.#cases.get(id);
-    return one !== undefined && this.#graceMs(decisive(one)) !== undefined;
-  }
-
-  /** How long a peer may stand still: what it has announced, or the allowance of a newcomer to a large network. */
-  maxPauseMsOf(now: number, record: PeerRecord): number {
-    const isLater =
-      record.epoch > this.#self.epoch + newcomerPauseMs && this.#sources.members.present > smallNetworkMax;
-    const isNewcomer = isLater && Math.abs(now - record.epoch) < newcomerMs;
-    return Math.max(maxPauseMsOf(record), isNewcomer ? newcomerPauseMs : 0);
+    return one !== undefined && this.#isAgreed(decisive(one));
   }
 
   accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
@@ -172,11 +151,6 @@ export class Suspicion {
 
   /** A peer has renewed its record. Earlier accusations no longer count. */
   renewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
-    this.#hasSeenUndialable ||= isUndialable(record);
-    if (hasRestarted && this.#isOfCohort(record) && this.#io.timers.wasOverloadedSince(now - newcomerMs)) {
-      const joinedInMs = now - Math.max(record.epoch, this.#self.epoch);
-      this.#slowStartUntil = Math.max(this.#slowStartUntil, now + Math.min(newcomerMs, joinedInMs));
-    }
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
@@ -184,14 +158,9 @@ export class Suspicion {
     if (record.hasLeft || decisive(one).length === 0) return;
     const { id } = this.#self.contact;
     const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === id && evidence !== "refused");
-    if (wasWrong) this.#sources.health.wasWrong(now);
+    if (wasWrong) this.credibility.wasWrong(now);
     if (hasRestarted || one.agreedAt === undefined) return;
-    this.#credibility.refuted(now, record.id, this.#isGone(one.accusations));
-  }
-
-  /** This process was stopped or blocked. Suspects get more time, because they may have refuted meanwhile. */
-  wasAway(now: number): void {
-    for (const one of this.#cases.values()) one.decideAt = Math.max(one.decideAt, now + this.#config.silentGraceMs);
+    this.credibility.refuted(now, record.id, this.#isGone(one.accusations));
   }
 
   clear(): void {
@@ -203,8 +172,9 @@ export class Suspicion {
   timeout(now: number): void {
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
-      if (one.decideAt <= now) one.decideAt = Math.max(this.#decisionAt(now, one), this.#startEndsAt(one, record));
-      if (record === undefined || one.decideAt <= now) {
+      if (now - this.#sources.keepalive.lastHeardAt >= unheardMs) one.hearingSince = now;
+      const deadline = this.#deadlineOf(now, one);
+      if (record === undefined || deadline <= now) {
         this.#cases.delete(id);
         if (!this.#sources.members.isPresent(id)) continue;
         this.#io.emit(now, { type: "died", record: record!, accusations: one.accusations });
@@ -213,12 +183,11 @@ export class Suspicion {
           one.checkAt = this.#nextCheckAt(now);
           // The missing witness may have ended meanwhile.
           if (one.agreedAt === undefined && this.#isGone(one.accusations)) this.#schedule(now, one);
-          const mustDial = now - one.since >= (unheardFactor * suspicionMaxMs) / 2;
-          if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record, mustDial });
+          if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record });
           else if (this.#hasLostAccusers(one)) this.found(now, record);
           else this.#repeat(now, record, one);
         }
-        this.#timer.setBy(Math.min(one.checkAt, one.decideAt));
+        this.#timer.setBy(Math.min(one.checkAt, deadline));
       }
     }
   }
@@ -239,11 +208,18 @@ export class Suspicion {
     let one = this.#cases.get(subject);
     if (one === undefined || one.incarnation !== incarnation) {
       if (one === undefined && this.#cases.size >= casesMax) return undefined;
-      const maxPauseMs = this.maxPauseMsOf(now, this.#sources.members.get(subject)!);
-      const decideAt = now + Math.max(suspicionMaxMs, maxPauseMs);
+      const maxPauseMs = maxPauseMsOf(this.#sources.members.get(subject)!);
       const checkAt = this.#nextCheckAt(now);
-      const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never };
-      one = { incarnation, since: now, maxPauseMs, ...unagreed, checkAt, repeatAt: now + repeatAfterMs, decideAt };
+      const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never, goneAt: never };
+      one = {
+        incarnation,
+        since: now,
+        maxPauseMs,
+        ...unagreed,
+        checkAt,
+        repeatAt: now + repeatAfterMs,
+        hearingSince: now,
+      };
       this.#cases.set(subject, one);
     }
     const { accusations } = one;
@@ -261,64 +237,54 @@ export class Suspicion {
 
   /** Starts the time to refute if there are enough accusers. */
   #schedule(now: number, one: Case): void {
-    const graceMs = this.#graceMs(one.accusations);
-    if (graceMs !== undefined) {
-      const mayPause = one.maxPauseMs > 0 && this.#graceMs(decisive(one)) === undefined;
-      one.decideAt = Math.min(one.decideAt, Math.max(now + graceMs, mayPause ? one.since + one.maxPauseMs : 0));
+    if (this.#isAgreed(one.accusations)) {
       one.agreedAt = now;
       one.firstAgreedAt = Math.min(one.firstAgreedAt, now);
+      if (this.#isGone(one.accusations)) one.goneAt = Math.min(one.goneAt, now);
     }
-    this.#timer.setBy(Math.min(one.decideAt, one.checkAt));
+    this.#timer.setBy(Math.max(now, Math.min(this.#deadlineOf(now, one), one.checkAt)));
   }
 
-  /**
-   * The time at which a due case is decided: now or later.
-   *
-   * - Too few accusers: perhaps this peer is cut off. It must first have received messages for `suspicionMaxMs`.
-   * - Enough accusers: the accused gets more time if other accusations turned out to be wrong, or this peer is overloaded.
-   */
-  #decisionAt(now: number, { since, decideAt, agreedAt, firstAgreedAt, accusations }: Case): number {
-    if (agreedAt !== undefined) {
-      const isGone = this.#isGone(accusations);
-      const factor = this.#credibility.factor(now, isGone, this.#sources.members.observers);
-      // An overload may have shown only after the accusations that it has caused.
-      const isLate = !isGone && this.#io.timers.isOverloaded;
-      const lateAt = isLate ? firstAgreedAt + (this.#graceMs(accusations) ?? 0) : decideAt;
-      if (factor === 1) return Math.max(decideAt, lateAt);
-      return Math.max(decideAt, lateAt, agreedAt + Math.min(doubtMaxMs, this.#refutesInMs(isGone) * factor));
+  /** When a suspect is dead unless it refutes. */
+  #deadlineOf(now: number, one: Case): number {
+    const { since, agreedAt, firstAgreedAt, goneAt, maxPauseMs, accusations } = one;
+    const { delays, load } = this.#io;
+    const pauseEndsAt = this.#isAgreed(decisive(one)) ? since : since + maxPauseMs;
+    if (agreedAt === undefined) {
+      // Checks get their time after an overload, and after this peer was cut off.
+      const timeoutMs = load.scale(this.#unconfirmedMs(one), now - suspicionMaxMs / 2);
+      const latestAt = load.after(since, unheardFactor * suspicionMaxMs);
+      return Math.max(pauseEndsAt, Math.min(latestAt, load.after(one.hearingSince, timeoutMs)));
     }
-    const hearingSince = this.#sources.health.hearingSince(now);
-    // An overloaded peer puts off checks that need a dial. They get their time after the overload.
-    const isUnsure = hearingSince === never || this.#io.timers.wasOverloadedSince(now - suspicionMaxMs / 2);
-    const heardAt = isUnsure ? now + recheckMs : hearingSince + suspicionMaxMs;
-    return Math.max(decideAt, Math.min(heardAt, since + unheardFactor * suspicionMaxMs));
+    const { refusedGraceMs, silentGraceMs } = this.#config;
+    const isGone = goneAt !== never;
+    const graceMs = delays.pathTimeoutMs(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
+    const usualAt = isGone
+      ? load.after(goneAt, graceMs)
+      : Math.max(pauseEndsAt, delays.deadline(accusations[0]!.subject, firstAgreedAt, silentGraceMs, refutationTrips));
+    const factor = this.credibility.factor(now, isGone, this.#sources.members.observers);
+    return factor === 1 ? usualAt : Math.max(usualAt, load.after(agreedAt, Math.min(doubtMaxMs, graceMs * factor)));
+  }
+
+  /** Lifeguard's timeout: it falls from the maximum to the grace period with the logarithm of the accusers. */
+  #unconfirmedMs({ accusations }: Case): number {
+    const { silentGraceMs } = this.#config;
+    const share = Math.log(accusations.length) / Math.log(silentAccusersMin);
+    return Math.max(silentGraceMs, Math.round(suspicionMaxMs - (suspicionMaxMs - silentGraceMs) * share));
   }
 
   /**
    * A few accusers decide: if all observers dialed a slow peer, it would get slower. But while a liar says that peers
    * are gone, each observer checks for itself. The lie may never reach the accused, which then can't refute.
    */
-  #mustCheck(now: number, { accusations, agreedAt, since }: Case): boolean {
+  #mustCheck(now: number, one: Case): boolean {
+    const { accusations, agreedAt, since, hearingSince } = one;
     const { observers } = this.#sources.members;
     // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
-    const isStale = agreedAt === undefined && now - since >= suspicionMaxMs / 2;
-    if (isStale && this.#sources.health.hearingSince(now) !== never) return true;
-    if (this.#isGone(accusations) && this.#credibility.factor(now, true, observers) > 1) return true;
+    const isStale = agreedAt === undefined && now - since >= this.#unconfirmedMs(one) / 2;
+    if (isStale && hearingSince < now) return true;
+    if (this.#isGone(accusations) && this.credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
-  }
-
-  /**
-   * While an overloaded fleet is still joining, silence decides nothing: its first contacts have many times the work of
-   * the others, on the same share of a core. They get as long again as the last join has taken. A rollout's old
-   * processes get no such time.
-   */
-  #startEndsAt({ since, accusations }: Case, record: PeerRecord | undefined): number {
-    if (record === undefined || !this.#isOfCohort(record) || this.#isGone(accusations)) return -never;
-    return Math.min(this.#slowStartUntil, since + unheardFactor * suspicionMaxMs);
-  }
-
-  #isOfCohort({ epoch }: PeerRecord): boolean {
-    return Math.abs(epoch - this.#self.epoch) <= newcomerPauseMs;
   }
 
   /** While a fleet starts, peers drop accusations by and of those they do not know yet. No comparison finds that. */
@@ -341,33 +307,11 @@ export class Suspicion {
     return now + checkAfterMs + this.#io.random.below(spreadMs);
   }
 
-  /** The time to refute. Undefined if there are too few accusers. */
-  #graceMs(accusations: readonly Accusation[]): number | undefined {
-    const { silentGraceMs } = this.#config;
-    if (this.#isGone(accusations)) return this.#refutesInMs(true);
+  /** Whether these are enough accusers. */
+  #isAgreed(accusations: readonly Accusation[]): boolean {
     // A newcomer that knows only its slow first contact is not in a network of two.
     const observers = this.#sources.isDirectoryKnown() ? this.#sources.members.observers : silentAccusersMin;
-    if (accusations.length < accusersNeeded(silentAccusersMin, observers)) return undefined;
-    // If this peer is slow, a refutation may have arrived and wait unread.
-    const { patience } = this.#sources.health;
-    const factor = Math.max(patience, this.isSettling(accusations[0]!.subject) ? settlingFactor : 1);
-    // A refutation waits in the same queues as acks do.
-    const queuedMs = this.#io.timers.isOverloaded ? (this.#sources.queuedPace?.atMost(suspicionMaxMs / 2) ?? 0) : 0;
-    return Math.max(this.#refutesInMs(false), silentGraceMs * factor, queuedMs);
-  }
-
-  /**
-   * Whether a peer has just started in a large network where some can't be dialed. Until all know which ones, many
-   * dials fail. Records and refutations then cross a sparse overlay, through relays that are busy with handshakes.
-   */
-  isSettling(id: PeerId): boolean {
-    if (!this.#hasSeenUndialable || this.#sources.members.present <= smallNetworkMax) return false;
-    return Math.abs(this.#io.timers.ranAt - (this.#sources.members.get(id)?.epoch ?? -never)) < settlingMs;
-  }
-
-  #refutesInMs(isGone: boolean): number {
-    const { refusedGraceMs, silentGraceMs } = this.#config;
-    return this.#sources.pace.atLeast(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
+    return accusations.length >= accusersNeeded(silentAccusersMin, observers) || this.#isGone(accusations);
   }
 
   /** Whether enough accusers say that the process is gone. */
@@ -393,46 +337,6 @@ export class Suspicion {
       if (!sharesAddress && !this.#cases.get(id)?.accusations.some(isOwnFinding)) return true;
     }
     return false;
-  }
-}
-
-/** A refutation makes other accusations less credible for this time. */
-const memoryMs = 60_000;
-/** The time to refute grows by this factor for a peer whose process is said to be gone. */
-const goneFactor = 10;
-/** The time to refute grows by this factor for a peer that is said to be silent. That time is longer from the start. */
-const silentFactor = 4;
-/** Accusations of silence lose credibility after this many peers have refuted them. A single peer may just be slow. */
-const refutersMin = 3;
-/** In large networks, one in this many peers must have refuted. */
-const refutersShare = 20;
-const refutersMax = 64;
-
-/**
- * How credible accusations are at the moment.
- *
- * Without signatures, a liar can accuse in any peer's name. With signatures, it can still invent peers.
- * Refutations expose it. A process that is gone can't refute, and several silent peers seldom refute together. After
- * such refutations, a slow peer or a liar may sit between the accused and this peer. So the accused get more time for a
- * minute.
- */
-export class Credibility {
-  #goneRefutedAt = Number.NEGATIVE_INFINITY;
-  /** When each peer last refuted. */
-  readonly #refuters = new Map<PeerId, number>();
-
-  /** A peer has refuted although enough observers accused it. `isGone`: they said that its process was gone. */
-  refuted(now: number, id: PeerId, isGone: boolean): void {
-    if (isGone) this.#goneRefutedAt = now;
-    setRecent(this.#refuters, id, now, refutersMax);
-  }
-
-  /** The factor by which the time to refute grows. `others`: peers that can be accused. */
-  factor(now: number, isGone: boolean, others: number): number {
-    if (isGone) return now - this.#goneRefutedAt <= memoryMs ? goneFactor : 1;
-    let refuters = 0;
-    for (const at of this.#refuters.values()) if (now - at <= memoryMs) refuters++;
-    return refuters >= Math.min(refutersMax, Math.max(refutersMin, others / refutersShare)) ? silentFactor : 1;
   }
 }
 

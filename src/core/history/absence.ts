@@ -7,9 +7,8 @@ import type { LinkConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { historyCapability, type WatermarkList } from "../message.js";
 
-/** A working link confirms a probe every three intervals, or six under overload. Two later, one of its ends was away. */
+/** A working link confirms a probe every three intervals. Two later, one of its ends was away. */
 const intervalsMax = 5;
-const overloadedIntervalsMax = 8;
 
 /** A process that went out of reach, and when it last answered. */
 export interface LostTouch extends EpochId {
@@ -58,11 +57,10 @@ export class Absence {
   }
 
   /** `isSilent`: this peer gave the neighbor up. A peer that was frozen may find its links closed instead. */
-  neighborDown(now: number, neighbor: Neighbor, isSilent: boolean, isOverloaded = false): void {
+  neighborDown(now: number, neighbor: Neighbor, isSilent: boolean): void {
     const at = this.#watched.get(neighbor)!.confirmedAt;
     this.#watched.delete(neighbor);
-    const intervals = isOverloaded ? overloadedIntervalsMax : intervalsMax;
-    if (!isSilent && now - at <= intervals * this.#config.probeIntervalMs) return;
+    if (!isSilent && now - at <= intervalsMax * this.#config.probeIntervalMs) return;
     this.#lost = { origin: neighbor.contact.id, epoch: neighbor.epoch, at };
     this.#noticedAt = now;
     // Successors may have come before this peer noticed the loss.

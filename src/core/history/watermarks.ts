@@ -74,7 +74,7 @@ export class Watermarks {
 
   /** `isSilent`: the neighbor was given up because it did not answer. */
   neighborDown(now: number, neighbor: Neighbor, isSilent: boolean): void {
-    this.absence.neighborDown(now, neighbor, isSilent, this.#io.timers.isOverloaded);
+    this.absence.neighborDown(now, neighbor, isSilent);
     this.#untold.delete(neighbor);
   }
 

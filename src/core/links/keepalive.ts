@@ -6,9 +6,7 @@
  * is given up after a longer time. Links keep their order. So the ack of a probe also confirms everything sent before
  * the probe.
  *
- * A process that was stopped has received nothing, and must not blame others. After a late timer all neighbors get
- * their full time again, and longer timeouts until acks arrive in time again (`local-health.ts`). `failure/checker.ts`
- * checks peers by new connections.
+ * `failure/checker.ts` checks peers by new connections.
  */
 
 import type { LinkConfig } from "../config.js";
@@ -16,34 +14,22 @@ import type { Neighbor } from "../identity.js";
 import type { Ack, Probe } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { NeighborState } from "../peer-events.js";
-import type { LocalHealth } from "../timing/local-health.js";
 import { never, type Timer } from "../timing/timers.js";
 
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
 /**
- * An ack is in time if it takes at most this much longer than the fastest one, or at most twice as long. TCP needs
- * longer to retransmit.
- */
-const jitterMaxMs = 150;
-/** How far the fastest round trip moves towards each slower one: the path may have become longer for good. */
-const rising = 1 / 32;
-/**
  * A neighbor that sends something this long after an unanswered probe has not read the probe: a round trip or a
  * retransmission is faster. Messages that a stopped process had sent before its stop arrive sooner.
  */
 const unresponsiveSignMs = 1_000;
-/** So many neighbors with late acks show overload. One may be slow by itself, and two may share a bad path. */
-const lateNeighborsMin = 3;
-/** A neighbor whose acks were late gets twice their time for the next, but at most this many times `probeTimeoutMs`. */
-const slowFactor = 4;
+/** While all neighbors are silent, each probe gets this many times as long as the last: no new link would work either. */
+const backoffFactor = 3;
 /**
  * Behind bulk data, an ack may take this many times `unresponsiveMaxMs`: two minutes, in which 128 kbit/s carry 2 MB.
  * Without a limit, a neighbor that streams and never reads would stay.
  */
 const transferFactor = 20;
-/** If an ack takes longer than this, a message needs seconds to cross a tree. */
-const longQueueMs = 500;
 /** Probes are numbered from 1 to this, and then from 1 again. */
 const noncesMax = 0x3fff_ffff;
 
@@ -55,7 +41,6 @@ export type KeepaliveEvent =
   | {
       readonly type: "acked";
       readonly neighbor: Neighbor;
-      readonly rttMs: number;
       readonly isInTime: boolean;
       readonly askedAt: number;
     }
@@ -75,10 +60,6 @@ interface Watched {
   /** When the current probe was last sent. */
   sentAt: number;
   ackedAt: number;
-  /** When its last ack came, if that was late. */
-  lateAt: number;
-  /** How long its late acks have taken. It halves with each further ack. */
-  delayMs: number;
   /** When the oldest unanswered probe was sent. */
   unansweredSince: number;
   /** When the neighbor first sent something {@link unresponsiveSignMs} or more after `unansweredSince`. */
@@ -93,21 +74,20 @@ interface Watched {
   /** The mark that the ack after the next one confirms; 0 for none. */
   nextMark: number;
   rttMs: number;
-  bestRttMs: number;
 }
 
 /** Keepalive for all neighbors of one peer. */
 export class Keepalive {
+  /** When any neighbor last sent something. */
+  lastHeardAt = -never;
   readonly #all = new Map<Neighbor, Watched>();
   readonly #config: LinkConfig;
-  readonly #health: LocalHealth;
   readonly #io: PartIo<KeepaliveEvent>;
   readonly #timer: Timer;
   #lastNonce = 0;
 
-  constructor(config: LinkConfig, health: LocalHealth, io: PartIo<KeepaliveEvent>) {
+  constructor(config: LinkConfig, io: PartIo<KeepaliveEvent>) {
     this.#config = config;
-    this.#health = health;
     this.#io = io;
     this.#timer = io.timers.add("probe-neighbors", (now) => this.timeout(now));
   }
@@ -129,8 +109,6 @@ export class Keepalive {
       askedAt: now,
       sentAt: now,
       ackedAt: now,
-      lateAt: -never,
-      delayMs: 0,
       unansweredSince: never,
       spokeSince: never,
       congestedSince: never,
@@ -139,7 +117,6 @@ export class Keepalive {
       mark: 0,
       nextMark: 0,
       rttMs: never,
-      bestRttMs: never,
     };
     this.#all.set(neighbor, watched);
     this.#probe(now, watched);
@@ -147,6 +124,7 @@ export class Keepalive {
 
   neighborDown(now: number, neighbor: Neighbor): void {
     this.#all.delete(neighbor);
+    this.#io.delays.forget(neighbor.contact.id);
     this.#setTimer(now);
   }
 
@@ -156,7 +134,7 @@ export class Keepalive {
     if (watched === undefined || watched.heardAt === now) return;
     watched.heardAt = now;
     if (now - watched.unansweredSince >= unresponsiveSignMs) watched.spokeSince = Math.min(watched.spokeSince, now);
-    this.#health.heard(now);
+    this.lastHeardAt = now;
   }
 
   /** Bulk data moves on a neighbor's link. A probe or its ack may wait behind that. */
@@ -176,20 +154,16 @@ export class Keepalive {
     return this.#all.get(neighbor)?.heardAt ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** How long the slowest neighbor has taken lately to answer a probe, if that was late. Otherwise about 0. */
-  queueingDelayMs(now: number): number {
-    let slowestMs = 0;
-    for (const { delayMs, lateAt, nonce, askedAt } of this.#all.values()) {
-      // Busy links get few probes. A long queue takes long to drain, so its last measurement counts for longer.
-      const lastMs = now - lateAt < slowFactor * delayMs ? delayMs : 0;
-      slowestMs = Math.max(slowestMs, lastMs, nonce === 0 ? 0 : now - askedAt - jitterMaxMs);
+  /** Whether none of several neighbors answers. The fault is then most likely this peer's own. */
+  get isIsolated(): boolean {
+    for (const { silences, heardAt } of this.#all.values()) {
+      if (
+        silences > 0 &&
+        this.#holdsForAll((other) => other.nonce !== 0 && other.ackedAt <= heardAt + this.#config.probeIntervalMs)
+      )
+        return true;
     }
-    return slowestMs;
-  }
-
-  /** Whether the overload is so heavy that no handshake should begin unless a message waits for it. */
-  hasLongQueues(now: number): boolean {
-    return this.#io.timers.isOverloaded && this.queueingDelayMs(now) > longQueueMs;
+    return false;
   }
 
   /** Whether a neighbor has been sending messages for long without answering a probe. */
@@ -239,11 +213,8 @@ export class Keepalive {
 
   /** Probes silent neighbors, and gives up those that have been silent for too long. */
   timeout(now: number): void {
-    const latenessMs = now - this.#timer.dueAt;
-    if (this.#health.timerLate(now, latenessMs)) {
-      for (const watched of this.#all.values()) this.#forgive(now, watched);
-      this.#io.emit(now, { type: "was-away", forMs: latenessMs });
-    }
+    const forMs = this.#io.load.stalledMs(this.#timer.dueAt);
+    if (forMs > 0) this.#io.emit(now, { type: "was-away", forMs });
     for (const watched of this.#all.values()) {
       const why = this.#look(now, watched);
       if (why !== undefined) this.#io.emit(now, { type: why, neighbor: watched.neighbor });
@@ -253,31 +224,20 @@ export class Keepalive {
   }
 
   #answered(now: number, watched: Watched): void {
-    const { bestRttMs, mark, nextMark, askedAt, neighbor } = watched;
-    // If a probe was sent twice, its ack may answer the first one, and measures nothing (Karn and Partridge, 1987).
-    const isMeasured = watched.sentAt === askedAt;
-    const rttMs = isMeasured || watched.rttMs === never ? now - askedAt : watched.rttMs;
-    watched.rttMs = rttMs;
-    const isFirst = bestRttMs === never;
-    const inTimeMs = isFirst ? this.#config.probeTimeoutMs / 3 : Math.max(bestRttMs + jitterMaxMs, 2 * bestRttMs);
-    if (isMeasured) {
-      watched.bestRttMs = isFirst ? rttMs : Math.min(rttMs, bestRttMs + (rttMs - bestRttMs) * rising);
-      neighbor.rttMs = watched.bestRttMs;
-    }
-    const isInTime = watched.silences === 0 && now - watched.unansweredSince <= inTimeMs;
-    if (isInTime) this.#health.answered();
-    watched.delayMs = Math.max(isInTime ? 0 : now - watched.unansweredSince, Math.floor(watched.delayMs / 2));
-    watched.lateAt = isInTime || isFirst ? -never : now;
-    const lateSince = now - 3 * this.#config.probeIntervalMs;
-    const late = isInTime ? [] : [...this.#all.values()].filter(({ lateAt }) => lateAt >= lateSince);
-    if (late.length >= lateNeighborsMin) this.#io.timers.noteOverload(now);
+    const { mark, nextMark, askedAt, neighbor } = watched;
+    const { delays } = this.#io;
+    // TCP loses nothing, so this ack answers the first copy of the probe.
+    const rttMs = now - askedAt;
+    if (watched.sentAt === askedAt || watched.rttMs === never) watched.rttMs = rttMs;
+    const isInTime = delays.measured(now, neighbor.contact.id, rttMs) && watched.silences === 0;
+    neighbor.rttMs = delays.baseRttMs(neighbor.contact.id)!;
     watched.nonce = watched.silences = watched.mark = watched.nextMark = 0;
     watched.ackedAt = now;
     watched.unansweredSince = watched.spokeSince = never;
     this.#setTimer(now);
     if (nextMark !== 0) this.request(now, neighbor, nextMark);
     if (mark !== 0) this.#io.emit(now, { type: "taken", neighbor, mark });
-    this.#io.emit(now, { type: "acked", neighbor, rttMs, isInTime, askedAt });
+    this.#io.emit(now, { type: "acked", neighbor, isInTime, askedAt });
   }
 
   #probeEarly(now: number): void {
@@ -297,7 +257,6 @@ export class Keepalive {
     if (this.#dueAt(watched) > now) return undefined;
     if (watched.nonce !== 0 && watched.heardAt < watched.sentAt) {
       watched.silences++;
-      if (this.#holdsForAll(({ ackedAt }) => ackedAt <= watched.heardAt)) this.#health.hearsNobody(now);
       if (watched.silences === 1) this.#io.emit(now, { type: "doubted", neighbor: watched.neighbor });
       if (watched.silences >= this.#config.silencesMax) return "silent";
     }
@@ -316,36 +275,24 @@ export class Keepalive {
 
   /** When a neighbor is given up as slow or unresponsive, if nothing changes. */
   #givenUpAt(watched: Watched): number {
-    if (isCongested(watched)) return watched.congestedSince + this.#config.slowMaxMs;
-    return watched.unansweredSince + this.#config.unresponsiveMaxMs * this.#health.patience;
+    const { neighbor, congestedSince, unansweredSince } = watched;
+    if (isCongested(watched)) return this.#io.load.after(congestedSince, this.#config.slowMaxMs);
+    if (unansweredSince === never) return never;
+    return this.#io.delays.deadline(neighbor.contact.id, unansweredSince, this.#config.unresponsiveMaxMs);
   }
 
   /** When the next probe is due: after a silence, and from time to time even if the neighbor sends messages. */
-  #dueAt({ heardAt, ackedAt, unansweredSince, sentAt, delayMs }: Watched): number {
+  #dueAt({ neighbor, heardAt, ackedAt, unansweredSince, sentAt, silences }: Watched): number {
     const { probeIntervalMs, probeTimeoutMs } = this.#config;
-    const timeoutMs = Math.max(
-      probeTimeoutMs * this.#health.patience,
-      Math.min(2 * delayMs, slowFactor * probeTimeoutMs),
-    );
-    const ackDueAt = unansweredSince === never ? 0 : sentAt + timeoutMs;
-    // Probes are a third of all frames in a fleet, so they give way to the application.
-    const intervalMs = probeIntervalMs * (this.#io.timers.isOverloaded ? 2 : 1);
-    return Math.max(ackDueAt, Math.min(heardAt + intervalMs, ackedAt + 3 * intervalMs));
+    const probeAt = Math.min(heardAt + probeIntervalMs, ackedAt + 3 * probeIntervalMs);
+    if (unansweredSince === never) return probeAt;
+    const factor = silences > 0 && this.isIsolated ? backoffFactor ** Math.min(2, silences) : 1;
+    return Math.max(probeAt, this.#io.delays.deadline(neighbor.contact.id, sentAt, probeTimeoutMs * factor));
   }
 
   /** Whether all of several neighbors show a fault. This peer itself, or its own network, may then be the cause. */
   #holdsForAll(hasFault: (watched: Watched) => boolean): boolean {
     return this.#all.size > 1 && [...this.#all.values()].every(hasFault);
-  }
-
-  /** Gives a neighbor its full time again. */
-  #forgive(now: number, watched: Watched): void {
-    watched.heardAt = Math.max(watched.heardAt, now - this.#config.probeIntervalMs);
-    watched.silences = 0;
-    if (watched.nonce !== 0) watched.sentAt = now;
-    if (watched.unansweredSince !== never) watched.unansweredSince = now;
-    watched.spokeSince = never;
-    if (isCongested(watched)) watched.congestedSince = now;
   }
 
   #probe(now: number, watched: Watched): void {

@@ -102,28 +102,6 @@ export type TimerHandler = (now: number) => void;
  */
 export const lateMs = 500;
 
-/** One long stop is no overload, so a timer counts as this late at most. */
-const lagMaxMs = 180;
-/** A process is overloaded while its timers are this late on average. */
-const overloadedMs = 50;
-/** An overloaded process waits this many times as long. */
-export const overloadFactor = 4;
-/**
- * A scheduler favors a process that sleeps much, so a few timers in time do not show that an overload is over.
- * It counts as over after a calm as long as itself, within these limits.
- */
-const lingerMinMs = 2_000;
-const lingerMaxMs = 8_000;
-/** A process is busy while its timers are this late on average. On a calm machine they are 1 to 2 ms late. */
-const busyMs = 10;
-
-/**
- * The grid of {@link Timers.coalesced} doubles as an overload lasts, up to a quarter of its duration. So a short
- * overload delays little. The limit bounds the wait of a join at each hop.
- */
-const gridSteps = 4;
-const gridMaxMs = 1_024;
-
 /** The time of what is not due at all. */
 export const never = Number.POSITIVE_INFINITY;
 
@@ -185,50 +163,6 @@ export class Timers {
 
   /** When timers last ran. For a part that sets one, but is not told the time. */
   ranAt = 0;
-  /**
-   * Factor for waits that end in more work, such as a check or a repair: 1, or 4 while this process is overloaded.
-   * Others are then mostly overloaded too, and that work would keep them so. Only this class changes it.
-   */
-  slowdown = 1;
-  /** Whether {@link slowdown} is at its limit. */
-  isOverloaded = false;
-  /** How late the last few timers were on average. Only this class changes it. */
-  lagMs = 0;
-  #overloadedSince = 0;
-  #overloadedUntil = -never;
-
-  /** Whether this process has been overloaded at any time since then. */
-  wasOverloadedSince(at: number): boolean {
-    return this.isOverloaded || this.#overloadedUntil > at;
-  }
-
-  /** Other peers answer late, or many start at once. This one may get its turns in time, and still shares their machine or network. */
-  noteOverload(now: number): void {
-    this.load.penalize(now);
-    if (!this.isOverloaded) this.#overloadedSince = now;
-    const lingerMs = Math.min(lingerMaxMs, Math.max(lingerMinMs, now - this.#overloadedSince));
-    this.#overloadedUntil = now + lingerMs;
-    this.isOverloaded = true;
-    this.slowdown = overloadFactor;
-  }
-
-  /**
-   * The time for upkeep that is due then, and that no verdict waits for. Under overload it is rounded up to a grid
-   * (timer coalescing), so that all upkeep shares one wake-up, and one write on each link.
-   */
-  coalesced(at: number): number {
-    if (!this.isOverloaded) return at;
-    // Counted from the start of the overload, so that neighbors have different grids.
-    const since = this.#overloadedSince;
-    let gridMs = gridMaxMs;
-    while (gridMs > 1 && gridMs * gridSteps > this.ranAt - since) gridMs /= 2;
-    return since + Math.ceil((at - since) / gridMs) * gridMs;
-  }
-
-  /** Whether this process competes for a processor. Work that nothing waits for should wait then. */
-  get isBusy(): boolean {
-    return this.lagMs >= busyMs || this.isOverloaded;
-  }
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
   get next(): number {
@@ -263,10 +197,6 @@ export class Timers {
     this.ranAt = now;
     if (this.next <= now) this.load.timerFired(now, now - this.next);
     else this.load.advance(now);
-    if (this.next <= now) this.lagMs = Math.floor((3 * this.lagMs + Math.min(lagMaxMs, now - this.next)) / 4);
-    if (this.lagMs >= overloadedMs) this.noteOverload(now);
-    this.isOverloaded &&= now < this.#overloadedUntil;
-    if (!this.isOverloaded) this.slowdown = 1;
     const { times } = this.#schedule;
     for (let place = 0; place < times.length; place++) {
       if (times[place]! > now) continue;

@@ -4,12 +4,11 @@ import { peerDefaults } from "../../../src/core/config.js";
 import { DirectoryTable } from "../../../src/core/directory/table.js";
 import type { LinkId } from "../../../src/core/effects.js";
 import { Checker, type CheckerEvent, type CheckerSources } from "../../../src/core/failure/checker.js";
+import { Credibility } from "../../../src/core/failure/credibility.js";
 import type { Neighbor } from "../../../src/core/identity.js";
 import { parsePeerId } from "../../../src/core/identity.js";
 import type { Hello } from "../../../src/core/message.js";
 import type { Evidence, PeerRecord } from "../../../src/core/record.js";
-import { LocalHealth } from "../../../src/core/timing/local-health.js";
-import { Pace } from "../../../src/core/timing/pace.js";
 import { Stillness } from "../../../src/core/timing/stillness.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 import { relaysTag } from "../../../src/core/undialable.js";
@@ -38,23 +37,20 @@ function scene() {
   const table = new DirectoryTable(peerDefaults.directory, new Timers(), () => {});
   table.put(1_000, record);
   const neighbors = others.map((id, index) => ({ link: 100 + index, contact: { id } }) as unknown as Neighbor);
-  const links = { isStanding: false, hasRedials: true, wasHeard: false };
+  const links = { isStanding: false, wasHeard: false };
   const sources = {
     members: table,
     suspicion: {
-      maxPauseMsOf: () => 0,
+      credibility: new Credibility(),
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
       found: (_now: number, one: PeerRecord) => void found.push(one),
       hasEnoughAccusers: () => false,
-      isSettling: () => false,
     },
     keepalive: { isUnresponsive: () => false },
-    health: new LocalHealth(),
-    pace: new Pace(),
     stillness: new Stillness(),
     links: {
       isStandingTo: () => links.isStanding,
-      takeRedial: () => links.hasRedials,
+      now: 1_000,
       wasHeardSince: () => links.wasHeard,
       isConnecting: () => false,
       isTransferringWith: () => false,
@@ -69,9 +65,6 @@ function scene() {
   const run = (until: number) => part.run(until, 1_000);
   return {
     checker,
-    health: sources.health,
-    suspicion: sources.suspicion,
-    pace: sources.pace,
     table,
     links,
     accused,
@@ -122,7 +115,7 @@ describe("a check", () => {
     io.timers.get("check-next-peer").set(1_000);
     run(1_000);
     io.timers.get("check-next-peer").clear();
-    if (isAsked) checker.secondOpinion(1_000, record.id, false);
+    if (isAsked) checker.probe(1_000, record.id, { indirect: false });
     run(1_000 + factor * peerDefaults.directory.checkTimeoutMs - 1);
     expect([accused, dialed.length]).toEqual([[], 3]);
     run(1_000 + factor * peerDefaults.directory.checkTimeoutMs);
@@ -141,32 +134,36 @@ describe("a check", () => {
   });
 
   test("dials once if the budget for further dials is used up", () => {
-    const { checker, links, dialed, accused, run } = scene();
-    links.hasRedials = false;
+    const { checker, io, dialed, accused, run } = scene();
+    vi.spyOn(io.admission, "takeHedge").mockReturnValue(false);
     checker.check(1_000, record.id);
     run(10_000);
     expect([dialed.length, accused]).toEqual([1, ["silent"]]);
   });
 
   test.each([
-    [false, 0],
-    [true, 1],
-  ])("for another peer needs a standing link under overload (%s: %i checks)", (isStanding, checks) => {
-    const { checker, links, io } = scene();
-    links.isStanding = isStanding;
-    io.timers.noteOverload(1_000);
-    checker.secondOpinion(1_000, record.id, true);
-    checker.dialFailed(1_000, record, "timeout");
-    expect(checker.checkCount).toBe(checks);
+    ["a neighbor", (checker) => checker.check(1_000, record.id), 4_800],
+    ["another peer's suspect", (checker) => checker.probe(1_000, record.id, { indirect: true }), 28_800],
+  ])("of %s dials once under overload, and waits for the handshake", (_name, begin, forMs) => {
+    const { checker, io, dialed, accused, run } = scene();
+    io.load.penalize(1_000);
+    begin(checker);
+    for (let now = 1_000; now < 1_000 + forMs; now += 100) {
+      io.load.penalize(now);
+      run(now);
+    }
+    expect([dialed.length, accused]).toEqual([1, []]);
+    run(1_000 + forMs);
+    expect(accused).toEqual(["silent"]);
   });
 
   test.each([
     [{}, 1_500],
     [{ [relaysTag]: "10.0.0.9:5000" }, 4_500],
   ])("waits for the round trips that its dial needs (tags %j)", (tags, forMs) => {
-    const { checker, table, pace, accused, run } = scene();
+    const { checker, table, io, accused, run } = scene();
     table.put(1_000, { ...record, incarnation: 2, tags });
-    pace.measured(250);
+    for (let sample = 0; sample < 200; sample++) io.delays.measured(0, others[0], 250);
     checker.check(1_000, record.id);
     run(1_000 + forMs - 1);
     expect(accused).toEqual([]);
@@ -183,8 +180,9 @@ describe("a check", () => {
   });
 
   test("takes a refused dial of a settling peer for evidence only after a link to it has ended", () => {
-    const { checker, suspicion, accused } = scene();
-    suspicion.isSettling = () => true;
+    const { checker, io, accused } = scene();
+    io.delays.joined(1_000, record.id, 20, 60_000);
+    checker.appeared(1_000, record);
     checker.dialFailed(5_000, record, "refused");
     expect(accused).toEqual([]);
     checker.check(5_000, record.id);
@@ -198,9 +196,9 @@ describe("a check", () => {
   ])("under overload accuses only a peer that sends nothing (heard: %s)", (wasHeard, expected) => {
     const { checker, links, io, accused, run } = scene();
     links.wasHeard = wasHeard;
-    io.timers.noteOverload(1_000);
+    io.timers.load.penalize(1_000);
     checker.check(1_000, record.id);
-    run(1_000 + peerDefaults.directory.checkTimeoutMs);
+    run(1_000 + peerDefaults.directory.checkTimeoutMs * 4);
     expect(accused).toEqual(expected);
   });
 
@@ -222,17 +220,10 @@ describe("a check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
-  test("dials under overload if the suspect would die unchecked", () => {
-    const { checker, io, dialed } = scene();
-    io.timers.noteOverload(1_000);
-    checker.secondOpinion(1_000, record.id, true, true);
-    expect(dialed).toEqual([record.address]);
-  });
-
   test("for other peers has a budget", () => {
     const { checker } = scene();
     for (let asked = 0; asked < 100; asked++) {
-      checker.secondOpinion(1_000, record.id, false);
+      checker.probe(1_000, record.id, { indirect: false });
       checker.linkUp(1_000, asked);
       checker.receive(1_000, asked, helloOf(subject));
     }
@@ -251,7 +242,7 @@ describe("a check", () => {
 
   test("that fails for a missed peer is repeated by neighbors, and one that a neighbor asks for is not", () => {
     const { checker, neighbors, accused, sent, run } = scene();
-    checker.secondOpinion(1_000, subject!, false);
+    checker.probe(1_000, subject!, { indirect: false });
     run(10_000);
     expect([accused, sent]).toEqual([["silent"], []]);
     checker.check(10_000, subject!);

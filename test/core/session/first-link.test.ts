@@ -18,11 +18,11 @@ function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConn
   const { self, links } = sessions.context;
   neighbors.push({ contact: reader, epoch: 1, link: 100, capabilities: straightCapability });
   const publisher = new Publisher(peerDefaults.publish, { own: new OwnEpoch(self), straight, links }, io);
-  if (isOverloaded) io.timers.noteOverload(0);
+  if (isOverloaded) io.timers.load.penalize(0);
   publisher.publish(0, { token: 1, contents: [{ topic: "t", payload: new Uint8Array(1) }], retain: false });
   for (let second = 1; second <= 100; second++) {
     const now = second * 1_000;
-    if (isOverloaded) io.timers.noteOverload(now);
+    if (isOverloaded) io.timers.load.penalize(now);
     links.now = now;
     if (now === linkedAt) {
       const session = sessions.table.open(reader);

@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { partIo } from "../part-io.js";
+
+function scene() {
+  const { io, run } = partIo();
+  const { dials } = io.admission;
+  const started = [];
+  const request = (key, priority, isNeeded = true) =>
+    dials.request(0, key, priority, () => isNeeded && started.push(key) > 0);
+  return { dials, run, started, request };
+}
+
+test.each([
+  ["check", 16],
+  ["call", 64],
+  ["broadcast", 32],
+  ["maintenance", 32],
+])("%s dials beyond %i wait, and all start in order", (priority, runningMax) => {
+  const { dials, run, started, request } = scene();
+  const keys = Array.from({ length: 100 }, (_, key) => key);
+  for (const key of [...keys, 99]) request(key, priority);
+  run(100_000);
+  expect(started).toHaveLength(runningMax);
+  for (const key of keys) {
+    dials.release(100_000 + 2_000 * key, key);
+    run(102_000 + 2_000 * key);
+  }
+  expect(started).toEqual(keys);
+});
+
+test("maintenance waits for other dials, unless a call needs the same link", () => {
+  const { dials, run, started, request } = scene();
+  request("call", "call");
+  for (const key of ["spare", "needed"]) request(key, "maintenance");
+  request("needed", "call");
+  run(100);
+  expect(started).toEqual(["call", "needed"]);
+  for (const key of started) dials.release(100, key);
+  run(10_000);
+  expect(started).toEqual(["call", "needed", "spare"]);
+});
+
+test("a dial that is no longer needed takes no permit", () => {
+  const { started, request } = scene();
+  request("obsolete", "maintenance", false);
+  request("next", "maintenance");
+  expect(started).toEqual(["next"]);
+});

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { createTiming } from "../../../src/core/timing/timing.js";
+import { idOf } from "../../support/numbered.js";
+
+const [slow, quick, third, stranger] = [1, 2, 3, 4].map(idOf);
+
+function scene() {
+  const timing = createTiming();
+  for (const id of [slow, quick, third]) timing.delays.measured(0, id, 0);
+  return { ...timing, timeoutOf: (id, since = 1_000) => timing.delays.timeoutMs(id, since, 600) };
+}
+
+test.each([
+  [100, 600],
+  [800, 900],
+  [60_000, 2_400],
+])("a reply after %i ms gives that peer a timeout of %i ms, and no other", (rttMs, timeoutMs) => {
+  const { delays, timeoutOf } = scene();
+  delays.measured(1_000, slow, rttMs);
+  expect([slow, quick, stranger].map((id) => timeoutOf(id))).toEqual([timeoutMs, 600, 600]);
+});
+
+test("one stall of a peer is forgotten within seconds", () => {
+  const { delays, timeoutOf } = scene();
+  delays.measured(2_000, slow, 2_000);
+  for (const now of [5_000, 8_000]) delays.measured(now, slow, 1);
+  expect(timeoutOf(slow, 8_000)).toBe(600);
+});
+
+test("three late peers are an overload, and two are not", () => {
+  const { delays, load } = scene();
+  const factors = [slow, quick, third].map((id) => {
+    delays.measured(1_000, id, 300);
+    return load.scale(1);
+  });
+  expect(factors).toEqual([1, 1, 4]);
+  expect(delays.pathTimeoutMs(400, 4)).toBe(400);
+});
+
+test.each([
+  ["a large, running network", 20, 60_000, [2_400, 2_400, 600]],
+  ["a fleet that has just started", 20, 2_000, [2_400, 600, 600]],
+  ["a small network", 5, 60_000, [600, 600, 600]],
+])("a newcomer to %s has its own timeouts", (_name, peerCount, uptimeMs, expected) => {
+  const { delays, timeoutOf } = scene();
+  delays.joined(0, slow, peerCount, uptimeMs);
+  expect([1_000, 29_000, 30_000].map((since) => timeoutOf(slow, since))).toEqual(expected);
+  expect(timeoutOf(quick)).toBe(600);
+});
