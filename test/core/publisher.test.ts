@@ -104,12 +104,10 @@ describe("a publisher", () => {
     const world = scene();
     world.publish(1);
     world.publish(2);
-    world.publisher.wasAway(9_000, 8_000);
-    world.run(9_000);
+    world.timers.run(4_500);
+    world.timers.run(9_000);
     world.publisher.taken(9_001, all[0]!, 1);
     expect(world.log.at(-1)).toBe("published 1 #1 to 2");
-    // A process that is late all the time does not wait for ever.
-    world.publisher.wasAway(9_500, 200);
     world.run(9_500);
     expect(world.log.at(-1)).toBe("failed 2 timeout");
   });

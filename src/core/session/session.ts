@@ -98,7 +98,7 @@ export class Session extends RemoteProcess {
   /** A frame of the reliable lane has come on a link. If processors are short, that link was slow and is not stuck. */
   heardOn(now: number, link: StandingLink): void {
     this.reliableUsedAt = now;
-    if (link !== this.link || link.link > this.stuckUpTo || this.#context.io.admission.permits("redundant")) return;
+    if (link !== this.link || link.link > this.stuckUpTo || this.#context.io.admission.permits("optional")) return;
     this.stuckUpTo = -never;
     this.routeChanged(now);
   }

@@ -36,7 +36,6 @@ export class LocalLoad {
   #score = 0;
   #now = Number.NEGATIVE_INFINITY;
   #firedAt = Number.NEGATIVE_INFINITY;
-  #penalizedAt = 0;
   #overloadedSince = 0;
   #overloadedUntil = Number.NEGATIVE_INFINITY;
   /** Oldest first. */
@@ -77,10 +76,9 @@ export class LocalLoad {
   /** Records a sign of overload. While such signs keep coming, the score rises as fast as it would otherwise fall. */
   penalize(now: number): void {
     this.advance(now);
-    if (!this.isOverloaded) this.#overloadedSince = this.#penalizedAt = now;
-    const risen = this.#score + (2 * (now - this.#penalizedAt)) / 1_000;
+    if (!this.isOverloaded) this.#overloadedSince = now;
+    const risen = overloadedScore + (now - this.#overloadedSince) / 1_000;
     this.#score = Math.min(scoreMax, Math.max(penaltyScore, risen));
-    this.#penalizedAt = now;
     this.#overloadedUntil = now + Math.round((this.#score - overloadedScore) * 1_000);
   }
 

@@ -37,7 +37,7 @@ test.each<[string, number, (news: NewsSpreader) => void]>([
 ])("after 10 s of overload, %s is sent at %i ms", (_name, at, tell) => {
   const { io, neighbors } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
-  for (const now of [0, 10_000]) io.load.penalize(now);
+  for (let now = 0; now <= 10_000; now += 1_000) io.load.penalize(now);
   io.timers.run(10_000);
   tell(new NewsSpreader(50, { present: 64 } as DirectoryTable, io));
   expect(io.timers.next).toBe(at);

@@ -14,6 +14,7 @@ function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConn
   const topics = { isFresh: true, refreshOnce() {}, isLegacy: () => false, of };
   const numbers = Array.from({ length: others }, (_, index) => 2 + index);
   const { io, run, events, neighbors, sessions, straight } = sessionsWith(numbers, topics);
+  io.delays.joined(0, reader.id, others, 60_000);
   io.isConnecting = () => isConnecting;
   const { self, links } = sessions.context;
   neighbors.push({ contact: reader, epoch: 1, link: 100, capabilities: straightCapability });
@@ -34,16 +35,16 @@ function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConn
   }
 }
 
-test("under overload, the wait for an ack begins with the link, and ends if the dial fails", () => {
-  expect([failureAt(true, 2_000), failureAt(true, 18_000), failureAt(true, Infinity)]).toEqual([23, 39, 31]);
+test("under overload, a message that needs a first handshake gets the time of that handshake", () => {
+  expect([failureAt(true, 2_000), failureAt(true, 18_000), failureAt(true, Infinity)]).toEqual([31, 31, 31]);
 });
 
 test("without overload, it begins with the call", () => {
   expect(failureAt(false, 2_000)).toBe(5);
 });
 
-test("a newcomer to a large network that is slow to accept gets the same time from a calm publisher", () => {
-  expect(failureAt(false, 8_000, { others: 20 })).toBe(29);
-  expect(failureAt(false, 8_000, { others: 20, isConnecting: true })).toBe(5);
+test("a newcomer to a large network that is slow to accept gets four times as long from a calm publisher", () => {
+  expect(failureAt(false, 8_000, { others: 20 })).toBe(20);
+  expect(failureAt(false, Infinity, { others: 20, isConnecting: true })).toBe(5);
   expect(failureAt(false, 8_000, { others: 5 })).toBe(5);
 });
