@@ -3,6 +3,7 @@ import { builtinModules } from "node:module";
 import { dirname, resolve } from "node:path";
 import type { BuildOptions } from "rolldown";
 import { esmExternalRequirePlugin } from "rolldown/plugins";
+import { asciiOnly } from "./build/ascii-only.js";
 import { declarations } from "./build/declarations.js";
 import { embedDashboard } from "./build/embed-dashboard.js";
 import { minifyPackages } from "./build/minify-packages.js";
@@ -73,6 +74,7 @@ export default [
       embedDashboard(),
       withoutUnusedParts(),
       minifyPackages(),
+      asciiOnly(library),
       licenses(),
     ],
     output: {
@@ -117,7 +119,7 @@ export default [
   {
     ...common,
     input: entries,
-    plugins: [embedDashboard(), withoutUnusedParts(), minifyPackages(), declarations("dist")],
+    plugins: [embedDashboard(), withoutUnusedParts(), minifyPackages(), asciiOnly(library), declarations("dist")],
     output: {
       ...commonJs,
       // Without a group, the bundler's helpers land in the chunk of the admin endpoint, and every entry loads it.
