@@ -589,7 +589,8 @@ export class Driver<C extends Core<AnyMessage>, Event>
     if (this.#isClosed) return;
     const core = this.#core;
     const { link } = from;
-    const at = this.#inputTime();
+    // What an overdue timer sends shares its writes with the replies to these messages.
+    const at = this.#inputTime(this.#runTimers);
     for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
     const last = messages[messages.length - 1];
     if (last?.type === "direct" && last.kind === "question" && core.nextWake < this.#timerAt) this.#setTimerLater();
@@ -727,16 +728,21 @@ export class Driver<C extends Core<AnyMessage>, Event>
    * The time for an input to the core. If the core's timer is due, it runs first, and may close links. After a pause,
    * Node.js reads sockets before it runs timers. But the core must know of the pause before it judges old messages.
    */
-  #inputTime(): number {
+  #inputTime(wake: () => void = this.#wake): number {
     this.inputAt = now();
     if (this.inputAt > this.#timerAt) {
-      this.#wake();
+      wake();
       this.inputAt = now();
     }
     return this.inputAt;
   }
 
   readonly #wake = (): void => {
+    this.#runTimers();
+    this.#settle();
+  };
+
+  readonly #runTimers = (): void => {
     const at = now();
     this.inputAt = at;
     const byMs = Math.max(0, at - Math.max(this.#timerAt, this.#timerSetAt));
@@ -745,7 +751,6 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#timerAt = Number.POSITIVE_INFINITY;
     if (this.#core.nextWake <= at) this.#core.wake(at);
     if (this.#deadlineAt <= at) this.#expire(at);
-    this.#settle();
   };
 
   #expire(at: number): void {

@@ -46,14 +46,15 @@ export async function authorityOf(secret: string): Promise<Authority> {
   const publicKey = createPublicKey(privateKey);
   const mark = markOf(publicKey);
   const name = authorityName(mark);
-  const certificate = issueCertificate({
-    subject: name,
+  return {
+    mark,
     publicKey,
-    issuer: name,
-    issuerKey: privateKey,
-    isAuthority: true,
-  });
-  return { mark, certificate, publicKey, privateKey };
+    privateKey,
+    // Handshakes don't need it, so a start does not pay for the signature.
+    get certificate() {
+      return issueCertificate({ subject: name, publicKey, issuer: name, issuerKey: privateKey, isAuthority: true });
+    },
+  };
 }
 
 /** The name of an authority in logs and records: 16 hex digits of its key's hash. */
