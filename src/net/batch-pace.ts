@@ -4,6 +4,7 @@
  */
 import type { PeerRunner } from "../api/runner.js";
 import { TokenBucket } from "../core/timing/rate-limits.js";
+import type { PublishLoop } from "./publish-loop.js";
 
 /** Batches that close at once. Signing this many takes a tenth of a slow core. */
 const perSecondMax = 1_000;
@@ -16,10 +17,11 @@ const stepMs = 0.5;
 const pauseMaxMs = 50;
 
 /** See {@link PeerRunner.soon}. */
-export function batchPace(): PeerRunner["soon"] {
+export function batchPace(loop: PublishLoop): PeerRunner["soon"] {
   const budget = new TokenBucket(perSecondMax, burstMax);
   let closedAt = Number.NEGATIVE_INFINITY;
   return (callback, unconfirmed = 0) => {
+    loop.batchOpened();
     const close = (): void => {
       callback();
       closedAt = performance.now();

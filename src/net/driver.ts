@@ -30,9 +30,10 @@ import { listen } from "./listen.js";
 import { lookupOthers } from "./lookup-others.js";
 import { Meetings } from "./meetings.js";
 import { NativeConnection, type NativeLimits, type NativeOwner } from "./native-connection.js";
-import { inNextTurn } from "./next-turn.js";
+import { afterMicrotasks, inNextTurn } from "./next-turn.js";
 import { OwnIp } from "./own-ip.js";
 import { type DetectionOwner, ProtocolDetection } from "./protocol-detection.js";
+import { PublishLoop } from "./publish-loop.js";
 import { systemRandom } from "./random.js";
 import { ReadSlices } from "./read-slices.js";
 import type { Turned } from "./refusals.js";
@@ -64,6 +65,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   inputAt = 0;
   readonly reads = new ReadSlices();
   readonly writes = new WriteCoalescing(() => this.#settle());
+  readonly publishLoop = new PublishLoop();
   readonly faults: FaultInjection;
   readonly #options: DialectOptions;
   readonly #limits: NativeLimits;
@@ -179,6 +181,10 @@ export class Driver<C extends Core<AnyMessage>, Event>
   get port(): number {
     const bound = this.#server.address();
     return typeof bound === "object" && bound !== null ? bound.port : 0;
+  }
+
+  get isInPublishLoop(): boolean {
+    return this.publishLoop.isRunning;
   }
 
   get connections(): number {
@@ -594,6 +600,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
     const last = messages[messages.length - 1];
     if (last?.type === "direct" && last.kind === "question" && core.nextWake < this.#timerAt) this.#setTimerLater();
+    if (last?.type === "straight-receipt") this.publishLoop.acked();
     // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
     if (this.writes.hasNew && last?.type === "straight") this.#settleSoon();
     else this.#settle();
@@ -707,7 +714,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
       this.#isTimerDeferred = false;
       this.#setTimer();
     };
-    void Promise.resolve().then(() => process.nextTick(set));
+    afterMicrotasks(set);
   }
 
   /** Call it after a deadline of a connection has started. */

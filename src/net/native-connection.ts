@@ -46,6 +46,8 @@ export interface NativeOwner extends ConnectionOwner {
   readonly reads: ReadSlices;
   /** Gets the connections that have something to write. The owner has them flushed after the input. */
   readonly writes: { add(connection: NativeConnection): void };
+  /** Whether the application awaits each `publish` in a loop. */
+  readonly isInPublishLoop: boolean;
   /** Another {@link progressBytes} have arrived. */
   receiving(connection: NativeConnection): void;
   /** The link has become congested, or is no longer. May be called during a flush. */
@@ -82,7 +84,7 @@ export class NativeConnection extends Connection {
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
   isAwaited = false;
-  /** Whether the last write had more than a batch for each millisecond. Only a loop that awaits `publish` makes so many. */
+  /** Whether the last write had batches of a publish loop, or more than one per millisecond, as only a loop makes. */
   isInLoop = false;
   /** Time of the last write, by `performance.now()`. */
   writtenAt = Number.NEGATIVE_INFINITY;
@@ -214,7 +216,7 @@ export class NativeConnection extends Connection {
       // A single new batch goes before the publisher's own work. So does any whose receipt the publisher waits for.
       const isSingle = message.ageMs === 0 && this.#owner.inputAt - this.#batchAt >= streamPauseMaxMs;
       if (message.ageMs === 0) this.#batchAt = this.#owner.inputAt;
-      if (isSingle || message.wantsReceipt) {
+      if (message.wantsReceipt || (isSingle && !this.#owner.isInPublishLoop)) {
         this.#write();
         return;
       }
@@ -255,7 +257,7 @@ export class NativeConnection extends Connection {
   flush(at: number): void {
     this.#isFlushDue = false;
     this.isAwaited = false;
-    this.isInLoop = this.#collectedBatches > Math.max(1, at - this.writtenAt);
+    this.isInLoop = this.#collectedBatches > (this.#owner.isInPublishLoop ? 0 : Math.max(1, at - this.writtenAt));
     this.#collectedBatches = 0;
     this.#streamWrites = this.isInLoop || at - this.writtenAt < streamPauseMaxMs ? this.#streamWrites + 1 : 0;
     this.writtenAt = at;

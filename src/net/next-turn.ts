@@ -15,3 +15,8 @@ export const nextTurn: () => Promise<void> = isDeno ? () => immediate().then(() 
 export function inNextTurn(callback: () => void): void {
   setImmediate(isDeno ? () => setTimeout(callback, 1) : callback);
 }
+
+/** Calls back when the pending microtasks and those that they cause have run, without a turn of the event loop. */
+export function afterMicrotasks(callback: () => void): void {
+  void Promise.resolve().then(() => process.nextTick(callback));
+}

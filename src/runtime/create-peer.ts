@@ -184,7 +184,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       return driver.core.self.contact.address;
     },
     call: (input) => driver.call((core, at) => input(core, at, Date.now())),
-    soon: batchPace(),
+    soon: batchPace(driver.publishLoop),
     warn: (message) => inbox.warn(message),
     async settle(isSettled, limitMs) {
       const start = performance.now();

@@ -3,11 +3,13 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { NativeConnection } from "../../src/net/native-connection.js";
+import { nextTurn } from "../../src/net/next-turn.js";
+import { PublishLoop } from "../../src/net/publish-loop.js";
 import { WriteCoalescing } from "../../src/net/write-coalescing.js";
 import { addressOf, batch } from "../support/numbered.js";
 
 /** Sends so many batches in each millisecond, to a reader whose ack nobody awaits. @returns how long each has waited */
-function stream(rates: readonly number[]): { waitsMs: number[]; writes: number } {
+function stream(rates: readonly number[], isInPublishLoop = false): { waitsMs: number[]; writes: number } {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   onTestFinished(() => void vi.useRealTimers());
   const result = { waitsMs: [] as number[], writes: 0 };
@@ -20,7 +22,7 @@ function stream(rates: readonly number[]): { waitsMs: number[]; writes: number }
       done();
     },
   });
-  const owner = { inputAt: 0, writes: new WriteCoalescing(() => {}) };
+  const owner = { inputAt: 0, isInPublishLoop, writes: new WriteCoalescing(() => {}) };
   const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1_048_576, queueHardMaxBytes: 16_777_216 };
   const link = new NativeConnection(owner as never, limits, socket as Socket, 1 as never, addressOf(1), false);
   const frame = { type: "straight", heard: 0, ageMs: 0, audience: 0, isRetained: true, wantsReceipt: false } as const;
@@ -47,4 +49,27 @@ test("the batches of a loop that awaits publish share a write for up to 3 ms", (
 test("batches that come once a millisecond wait no longer than that, also after such a loop", () => {
   const { waitsMs } = stream([...Array(30).fill(3), ...Array(110).fill(1)]);
   expect(Math.max(...waitsMs.slice(-100))).toBeLessThanOrEqual(1);
+});
+
+test("a loop that its own writes have slowed to one batch per millisecond shares writes too", () => {
+  const { waitsMs, writes } = stream(Array(300).fill(1), true);
+  expect(writes).toBeLessThan(120);
+  expect(Math.max(...waitsMs)).toBe(3);
+});
+
+test("a loop is batches that follow their acks within the same task", async () => {
+  const loop = new PublishLoop();
+  const isLoopAfter = async (rounds, wait) => {
+    for (let round = 0; round < rounds; round++) {
+      await nextTurn();
+      loop.acked();
+      await wait();
+      loop.batchOpened();
+    }
+    return loop.isRunning;
+  };
+  expect(await isLoopAfter(20, nextTurn)).toBe(false);
+  expect(await isLoopAfter(20, async () => await Promise.resolve())).toBe(true);
+  expect(await isLoopAfter(1, nextTurn)).toBe(true);
+  expect(await isLoopAfter(1, nextTurn)).toBe(false);
 });
