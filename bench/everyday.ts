@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { missingProgram } from "./broadcast/systems.js";
 import { type LoadName, rolesOf, type Variation } from "./everyday/loads.js";
 import { type EverydayRow, rowsOf } from "./everyday/rows.js";
-import { type EverydaySystem, prepare, type Setup } from "./everyday/systems.js";
+import { baselineSetup, type EverydaySystem, prepare, type Setup } from "./everyday/systems.js";
 import { type Measured, runTurn, type Turn } from "./everyday/turn.js";
 
 /** Options of the benchmark. */
@@ -14,6 +14,8 @@ export interface EverydayOptions extends Variation, Omit<Turn, "setup" | "roles"
   readonly systems: readonly EverydaySystem[];
   readonly peers: readonly number[];
   readonly rounds: number;
+  /** The folder of a build that runs as `release`, whether or not `systems` has that. */
+  readonly baseline?: string | undefined;
 }
 
 /** Leaves out a broker whose server is not installed, and says so. */
@@ -27,10 +29,12 @@ export async function benchEveryday(options: EverydayOptions): Promise<EverydayR
   try {
     const setups: [EverydaySystem, Setup][] = [];
     for (const name of options.systems) {
+      if (name === "release" && options.baseline !== undefined) continue;
       const missing = name === "nats" || name === "redis" ? missingProgram(name) : undefined;
       if (missing === undefined) setups.push([name, await prepare(name, folder, options.progress)]);
       else options.progress(`${name} is left out: ${missing} is not in PATH (Debian: apt install ${missing})`);
     }
+    if (options.baseline !== undefined) setups.push(["release", baselineSetup(options.baseline)]);
     const rows: EverydayRow[] = [];
     for (const peers of options.peers) {
       for (const load of options.loads) rows.push(...(await compare(load, peers, setups, options, stop.signal)));

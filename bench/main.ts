@@ -212,6 +212,7 @@ program
     ["hearsay", "nats", "redis", "mesh"],
   )
   .option("--peers <list>", "numbers of processes", integers(3, 256), [8])
+  .option("--baseline <dir>", "a built checkout or package, which runs as release", buildFolder)
   .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 5)
   .option("--warm-up-seconds <n>", "seconds of load before each measurement", integer(0, 3_600), 15)
   .option("--seconds <n>", "seconds of each measurement", integer(1, 3_600), 5)

@@ -1,8 +1,9 @@
 /** The systems that are compared, and what must be there before they run. */
 import { execFileSync } from "node:child_process";
-import { randomBytes } from "node:crypto";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import { buildRelease, lastRelease } from "../../build/release.js";
+import { createSecret } from "../../src/net/security/secret.js";
 import { installRivals } from "../broadcast/systems.js";
 
 /** The ways to run Hearsay, as changes to the options of `createPeer` and `publish`. `release` is the last release. */
@@ -38,11 +39,17 @@ export interface Setup {
   readonly server?: (port: number) => string[];
 }
 
+/** The system `release` from the folder of a built checkout or an installed package. */
+export function baselineSetup(build: string): Setup {
+  const library = pathToFileURL(resolve(build, "lib/index.js")).href;
+  return { client: "./hearsay.mjs", options: { library, peer: { secret: createSecret() } } };
+}
+
 /** Builds or installs what a system needs. Its files go into the folder. */
 export async function prepare(name: EverydaySystem, folder: string, progress: (line: string) => void): Promise<Setup> {
   if (name !== "nats" && name !== "redis" && name !== "mesh") {
     const library = name === "release" ? await buildRelease(lastRelease, join(folder, name)) : "../../lib/index.js";
-    const peer = { secret: randomBytes(32).toString("base64url"), ...variants[name]!.peer };
+    const peer = { secret: createSecret(), ...variants[name]!.peer };
     return { client: "./hearsay.mjs", options: { library, peer, publish: variants[name]!.publish } };
   }
   const [cert, key] = [join(folder, `${name}-cert.pem`), join(folder, `${name}-key.pem`)];

@@ -50,7 +50,8 @@ export async function runTurn(turn: Turn): Promise<Measured> {
   const servers = program === undefined ? [] : [spawn(program, words, { stdio: "ignore" })];
   const workers = roles.map((_role, place) => {
     const profile = ["--cpu-prof", `--cpu-prof-dir=${profileDir}`, `--cpu-prof-name=${place}.cpuprofile`];
-    const env = { ...process.env, HEARSAY_SECRET: undefined };
+    // Extra certificates slow each start by 0.1 s.
+    const env = { ...process.env, HEARSAY_SECRET: undefined, NODE_EXTRA_CA_CERTS: undefined };
     return fork(new URL("./worker.mjs", import.meta.url), { env, execArgv: profileDir === undefined ? [] : profile });
   });
   const failure = new AbortController();

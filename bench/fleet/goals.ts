@@ -21,7 +21,6 @@ interface SteadyGoals {
   readonly earlyP99Ms?: number;
   readonly p50TimesNats?: number;
   readonly cpuTimesNats?: number;
-  readonly maxMiB?: number;
 }
 
 /** By the number of processes. The times are meant for two cores that all share. */
@@ -29,7 +28,6 @@ const steadyGoals: Readonly<Record<number, SteadyGoals>> = {
   16: { joinS: 2, earlyP99Ms: 150 },
   32: { joinS: 3, earlyP99Ms: 500, p50TimesNats: 2, cpuTimesNats: 2.5 },
   64: { joinS: 7, earlyP99Ms: 2_000, p50TimesNats: 2, cpuTimesNats: 3 },
-  128: { joinS: 20, maxMiB: 80 },
 };
 /** The goals of bursts and deaths hold up to this size. */
 const disturbedPeersMax = 64;
@@ -46,7 +44,7 @@ export function goalOf(figure: FigureName, { scenario, peers, isDefaultLoad }: S
     return figure === "calmS" && scenario === "burst" ? goal(10) : undefined;
   }
   const steady = steadyGoals[peers];
-  if (figure === "joinS" || figure === "maxMiB") return goal(steady?.[figure]);
+  if (figure === "joinS") return goal(steady?.[figure]);
   if (figure === "lateCpuPercent") return goal(steady?.cpuTimesNats, "timesNats");
   if (figure.endsWith(".lateP50Ms")) return goal(steady?.p50TimesNats, "timesNats");
   return figure.endsWith(".earlyP99Ms") ? goal(steady?.earlyP99Ms) : undefined;

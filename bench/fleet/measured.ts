@@ -13,6 +13,7 @@ export const workNames = ["dials", "checks", "repairs", "suspicions"] as const;
 export const titles = {
   gaveUp: "rounds given up",
   joinS: "joined, s",
+  startCpuMs: "start and import: processor for each, ms",
   joinCpuMs: "join: processor for each, ms",
   "join.dials": "join: dials",
   "join.checks": "join: checks",
@@ -125,6 +126,7 @@ function joinFigures(peers: number, histories: readonly History[], notes: TurnNo
   if (joinFrom === undefined || joinTo === undefined) return {};
   return {
     joinS: loadFrom === undefined ? Infinity : seconds(joinTo.at - joinFrom.at),
+    startCpuMs: joinFrom.cpuMs / peers,
     joinCpuMs: (joinTo.cpuMs - joinFrom.cpuMs) / peers,
     ...workFigures("join", histories, { from: joinFrom.at, to: joinTo.at }),
   };
