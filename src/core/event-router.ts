@@ -159,6 +159,9 @@ export class EventRouter {
         parts.flapDamping.silent(now, event.neighbor);
         parts.checker.check(now, event.neighbor.contact.id);
         break;
+      case "confirmed-silent":
+        parts.checker.confirm(now, event.neighbor.contact.id);
+        break;
       case "silent":
       case "slow":
       case "misbehaved":
@@ -269,6 +272,7 @@ export class EventRouter {
         break;
       case "accused":
         parts.directory.accused(now, event);
+        if (event.from !== undefined) parts.keepalive.accused(now, event.record.id);
         break;
       case "unclear":
         parts.checker.probe(now, event.record.id, { indirect: true });
@@ -453,13 +457,14 @@ export class EventRouter {
     const parts = this.#parts;
     parts.neighbors.splice(parts.neighbors.indexOf(neighbor), 1);
     const state = parts.keepalive.stateOf(neighbor);
+    const isSilent = reason === "silent" || parts.keepalive.hasLostTouch(now, neighbor);
     const hasSpoken = how === "closed" || parts.keepalive.isUnresponsive(now, neighbor);
     parts.firstCopy?.neighborDown(neighbor);
     parts.keepalive.neighborDown(now, neighbor);
     parts.broadcast.neighborDown(now, neighbor);
     parts.straight.moved(now);
     parts.serve.neighborDown(neighbor);
-    parts.watermarks.neighborDown(now, neighbor, reason === "silent");
+    parts.watermarks.neighborDown(now, neighbor, isSilent);
     parts.comparison.neighborDown(neighbor);
     parts.catchUp.neighborDown(neighbor);
     parts.topics.neighborDown(now, neighbor);

@@ -184,7 +184,8 @@ export class PeerParts {
       isConnecting: (link) => links.isConnecting(link),
       emit,
     };
-    this.keepalive = new Keepalive(config.links, io);
+    const isLarge = () => this.holdsAll && this.directory.table.present > smallNetworkMax;
+    this.keepalive = new Keepalive(config.links, io, isLarge);
     const { history, sequencer, keepalive, own } = this;
     const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
     const fetch = new Fetch(history, io, isComing, ({ link }) => links.isTransferringOn(link));
@@ -241,7 +242,6 @@ export class PeerParts {
     this.straight = new StraightWay(config, { ...shared, sessions: this.sessions, chooseTree }, io);
     const { broadcast, straight } = this;
     const isAlone = () => this.overlay.isAlone;
-    const isLarge = () => this.holdsAll && members.present > smallNetworkMax;
     const publishing = { ...shared, own, broadcast, straight, isAlone };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);

@@ -104,11 +104,11 @@ describe("a publisher", () => {
     const world = scene();
     world.publish(1);
     world.publish(2);
-    world.timers.run(4_500);
+    world.run(1_000);
     world.timers.run(9_000);
     world.publisher.taken(9_001, all[0]!, 1);
     expect(world.log.at(-1)).toBe("published 1 #1 to 2");
-    world.run(9_500);
+    world.run(13_000);
     expect(world.log.at(-1)).toBe("failed 2 timeout");
   });
 

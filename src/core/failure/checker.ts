@@ -176,6 +176,12 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     check.hasSpoken ||= hasSpoken;
   }
 
+  /** A neighbor has missed a probe, and another peer's check. The running check may still find it, or better evidence. */
+  confirm(now: number, id: PeerId): void {
+    const check = this.all.find(({ record }) => record.id === id);
+    if (check !== undefined) this.#missed(now, { ...check, isUrgent: false }, "silent");
+  }
+
   /** Another part of this peer could not dial a peer that should be present. */
   dialFailed(now: number, { id, address }: Contact, reason: DownReason): void {
     const { members } = this.#sources;

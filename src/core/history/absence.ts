@@ -7,9 +7,6 @@ import type { LinkConfig } from "../config.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { historyCapability, type WatermarkList } from "../message.js";
 
-/** A working link confirms a probe every three intervals. Two later, one of its ends was away. */
-const intervalsMax = 5;
-
 /** A process that went out of reach, and when it last answered. */
 export interface LostTouch extends EpochId {
   readonly at: number;
@@ -56,11 +53,11 @@ export class Absence {
     if (knowledge !== undefined) this.#isCutOff = false;
   }
 
-  /** `isSilent`: this peer gave the neighbor up. A peer that was frozen may find its links closed instead. */
+  /** `isSilent`: the link had stopped working before it ended. */
   neighborDown(now: number, neighbor: Neighbor, isSilent: boolean): void {
     const at = this.#watched.get(neighbor)!.confirmedAt;
     this.#watched.delete(neighbor);
-    if (!isSilent && now - at <= intervalsMax * this.#config.probeIntervalMs) return;
+    if (!isSilent) return;
     this.#lost = { origin: neighbor.contact.id, epoch: neighbor.epoch, at };
     this.#noticedAt = now;
     // Successors may have come before this peer noticed the loss.

@@ -6,11 +6,15 @@
  * is given up after a longer time. Links keep their order. So the ack of a probe also confirms everything sent before
  * the probe.
  *
+ * In a large network a peer probes its neighbors in turn, and marks those probes. Each neighbor then knows when the next
+ * one is due, and probes back only if it is late. So in every interval some neighbor would miss a frozen peer, at the
+ * cost of one probe instead of one per link.
+ *
  * `failure/checker.ts` checks peers by new connections.
  */
 
 import type { LinkConfig } from "../config.js";
-import type { Neighbor } from "../identity.js";
+import type { Neighbor, PeerId } from "../identity.js";
 import type { Ack, Probe } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { NeighborState } from "../peer-events.js";
@@ -30,8 +34,15 @@ const backoffFactor = 3;
  * Without a limit, a neighbor that streams and never reads would stay.
  */
 const transferFactor = 20;
-/** Probes are numbered from 1 to this, and then from 1 again. */
-const noncesMax = 0x3fff_ffff;
+/** Probes are numbered from 1 to this, and then from 1 again. A probe in turn adds this to its number. */
+const noncesMax = 0x1fff_ffff;
+/** A link that carries messages is still probed after this many intervals, to see whether the neighbor reads. */
+const busyIntervals = 3;
+/** One round of turns lasts this many intervals. With fewer neighbors, the gaps between turns would be too long. */
+const roundIntervals = 5;
+const turnsMin = 4;
+/** A probe in turn may be late by this share of `probeIntervalMs`. */
+const slackShare = 0.1;
 
 /** Events of the keepalive. */
 export type KeepaliveEvent =
@@ -46,6 +57,8 @@ export type KeepaliveEvent =
     }
   /** A probe was not answered in time: the first sign of a failure. */
   | { readonly type: "doubted"; readonly neighbor: Neighbor }
+  /** A probe was not answered in time, and another peer's check has failed too. */
+  | { readonly type: "confirmed-silent"; readonly neighbor: Neighbor }
   /** The neighbor must be given up: it is silent, reads too slowly, or answers no probe. */
   | { readonly type: "silent" | "slow" | "unresponsive"; readonly neighbor: Neighbor }
   /** This process was stopped or blocked for this long. */
@@ -60,6 +73,8 @@ interface Watched {
   /** When the current probe was last sent. */
   sentAt: number;
   ackedAt: number;
+  /** When the last answered probe was sent. */
+  confirmedAt: number;
   /** When the oldest unanswered probe was sent. */
   unansweredSince: number;
   /** When the neighbor first sent something {@link unresponsiveSignMs} or more after `unansweredSince`. */
@@ -74,6 +89,13 @@ interface Watched {
   /** The mark that the ack after the next one confirms; 0 for none. */
   nextMark: number;
   rttMs: number;
+  /** When it is this neighbor's turn to be probed. */
+  turnAt: number;
+  /** Whether the neighbor probes in turn, and when its next such probe is overdue. Until then, silence is normal. */
+  takesTurns: boolean;
+  expectedAt: number;
+  /** Whether another peer has accused it since its last ack. */
+  isAccused: boolean;
 }
 
 /** Keepalive for all neighbors of one peer. */
@@ -84,9 +106,13 @@ export class Keepalive {
   readonly #config: LinkConfig;
   readonly #io: PartIo<KeepaliveEvent>;
   readonly #timer: Timer;
+  readonly #isLarge: () => boolean;
   #lastNonce = 0;
+  #takesTurns = false;
 
-  constructor(config: LinkConfig, io: PartIo<KeepaliveEvent>) {
+  /** @param isLarge - whether the network is large. In a small one, every link counts, and all are probed often */
+  constructor(config: LinkConfig, io: PartIo<KeepaliveEvent>, isLarge: () => boolean = () => false) {
+    this.#isLarge = isLarge;
     this.#config = config;
     this.#io = io;
     this.#timer = io.timers.add("probe-neighbors", (now) => this.timeout(now));
@@ -109,6 +135,7 @@ export class Keepalive {
       askedAt: now,
       sentAt: now,
       ackedAt: now,
+      confirmedAt: now,
       unansweredSince: never,
       spokeSince: never,
       congestedSince: never,
@@ -117,14 +144,20 @@ export class Keepalive {
       mark: 0,
       nextMark: 0,
       rttMs: never,
+      turnAt: never,
+      takesTurns: false,
+      expectedAt: -never,
+      isAccused: false,
     };
     this.#all.set(neighbor, watched);
+    this.#planTurns(now);
     this.#probe(now, watched);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
     this.#all.delete(neighbor);
     this.#io.delays.forget(neighbor.contact.id);
+    this.#planTurns(now);
     this.#setTimer(now);
   }
 
@@ -156,14 +189,29 @@ export class Keepalive {
 
   /** Whether none of several neighbors answers. The fault is then most likely this peer's own. */
   get isIsolated(): boolean {
-    for (const { silences, heardAt } of this.#all.values()) {
-      if (
-        silences > 0 &&
-        this.#holdsForAll((other) => other.nonce !== 0 && other.ackedAt <= heardAt + this.#config.probeIntervalMs)
-      )
-        return true;
-    }
-    return false;
+    const since = this.#io.timers.ranAt - this.#config.probeIntervalMs - this.#config.probeTimeoutMs / 2;
+    return this.#holdsForAll(({ nonce, heardAt, silences }) => nonce !== 0 && (silences > 0 || heardAt < since));
+  }
+
+  /** Whether a neighbor has confirmed nothing for longer than on any working link, so that one end was away. */
+  hasLostTouch(now: number, neighbor: Neighbor): boolean {
+    const watched = this.#all.get(neighbor);
+    if (watched === undefined) return false;
+    const intervals = watched.turnAt === never && !watched.takesTurns ? busyIntervals : roundIntervals;
+    return now - watched.confirmedAt > (intervals + 2) * this.#config.probeIntervalMs;
+  }
+
+  /**
+   * Another peer accuses a neighbor. Neighbors that take turns notice a silence one after the other, so the later ones
+   * confirm the first one's check with a missed probe alone.
+   */
+  accused(now: number, id: PeerId): void {
+    const watched = [...this.#all.values()].find(({ neighbor }) => neighbor.contact.id === id);
+    if (watched === undefined || !watched.takesTurns || watched.isAccused) return;
+    watched.isAccused = true;
+    watched.expectedAt = -never;
+    if (watched.silences > 0) this.#io.emit(now, { type: "confirmed-silent", neighbor: watched.neighbor });
+    this.#setTimer(now);
   }
 
   /** Whether a neighbor has been sending messages for long without answering a probe. */
@@ -203,11 +251,16 @@ export class Keepalive {
   }
 
   receive(now: number, neighbor: Neighbor, message: Probe | Ack): void {
-    if (message.type === "probe") this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
-    else {
-      const watched = this.#all.get(neighbor);
-      if (watched !== undefined && message.nonce === watched.nonce) this.#answered(now, watched);
-    }
+    const watched = this.#all.get(neighbor);
+    if (message.type === "probe") {
+      this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
+      if (watched !== undefined && message.nonce > noncesMax && message.nonce <= 2 * noncesMax) {
+        const { probeIntervalMs } = this.#config;
+        watched.takesTurns = true;
+        watched.expectedAt = now + this.#roundMs + this.#io.load.scale(Math.ceil(slackShare * probeIntervalMs));
+        this.#setTimer(now);
+      }
+    } else if (watched !== undefined && message.nonce === watched.nonce) this.#answered(now, watched);
     this.#probeEarly(now);
   }
 
@@ -215,7 +268,9 @@ export class Keepalive {
   timeout(now: number): void {
     const forMs = this.#io.load.stalledMs(this.#timer.dueAt);
     if (forMs > 0) this.#io.emit(now, { type: "was-away", forMs });
+    if (this.#takesTurns !== this.#mayTakeTurns) this.#planTurns(now);
     for (const watched of this.#all.values()) {
+      if (watched.turnAt <= now) this.#takeTurn(now, watched);
       const why = this.#look(now, watched);
       if (why !== undefined) this.#io.emit(now, { type: why, neighbor: watched.neighbor });
     }
@@ -233,6 +288,8 @@ export class Keepalive {
     neighbor.rttMs = delays.baseRttMs(neighbor.contact.id)!;
     watched.nonce = watched.silences = watched.mark = watched.nextMark = 0;
     watched.ackedAt = now;
+    watched.confirmedAt = askedAt;
+    watched.isAccused = false;
     watched.unansweredSince = watched.spokeSince = never;
     this.#setTimer(now);
     if (nextMark !== 0) this.request(now, neighbor, nextMark);
@@ -240,10 +297,41 @@ export class Keepalive {
     this.#io.emit(now, { type: "acked", neighbor, isInTime, askedAt });
   }
 
+  get #roundMs(): number {
+    return roundIntervals * this.#config.probeIntervalMs;
+  }
+
+  get #mayTakeTurns(): boolean {
+    return this.#all.size >= turnsMin && this.#isLarge();
+  }
+
+  /** Spreads the turns evenly over a round. They keep their order, so that few come later than expected. */
+  #planTurns(now: number): void {
+    this.#takesTurns = this.#mayTakeTurns;
+    const all = [...this.#all.values()].sort((one, other) => one.turnAt - other.turnAt || 0);
+    const firstAt = Math.max(now, Math.min(all[0]?.turnAt ?? never, now + this.#config.probeIntervalMs));
+    for (const [index, watched] of all.entries()) {
+      watched.turnAt = this.#takesTurns ? firstAt + Math.floor((index * this.#roundMs) / all.length) : never;
+    }
+  }
+
+  #takeTurn(now: number, watched: Watched): void {
+    // Whole rounds, or a stall would bring all turns together.
+    watched.turnAt += this.#roundMs * (1 + Math.floor((now - watched.turnAt) / this.#roundMs));
+    if (watched.nonce === 0) this.#probe(now, watched, noncesMax);
+  }
+
+  /** A probe has gone unanswered. More links may be broken, so none is expected to be silent. */
+  #missed(now: number, { neighbor, isAccused }: Watched): void {
+    for (const other of this.#all.values()) other.expectedAt = -never;
+    this.#io.emit(now, { type: "doubted", neighbor });
+    if (isAccused) this.#io.emit(now, { type: "confirmed-silent", neighbor });
+  }
+
   #probeEarly(now: number): void {
     const soon = now + this.#config.probeIntervalMs * earlyShare;
     for (const watched of this.#all.values()) {
-      if (watched.nonce === 0 && this.#dueAt(watched) <= soon) this.#probe(now, watched);
+      if (watched.nonce === 0 && watched.expectedAt <= now && this.#dueAt(watched) <= soon) this.#probe(now, watched);
     }
   }
 
@@ -257,7 +345,7 @@ export class Keepalive {
     if (this.#dueAt(watched) > now) return undefined;
     if (watched.nonce !== 0 && watched.heardAt < watched.sentAt) {
       watched.silences++;
-      if (watched.silences === 1) this.#io.emit(now, { type: "doubted", neighbor: watched.neighbor });
+      if (watched.silences === 1) this.#missed(now, watched);
       if (watched.silences >= this.#config.silencesMax) return "silent";
     }
     this.#probe(now, watched);
@@ -268,9 +356,10 @@ export class Keepalive {
     let next = never;
     for (const watched of this.#all.values()) {
       const givenUpAt = this.#givenUpAt(watched);
-      next = Math.min(next, this.#dueAt(watched), givenUpAt > now ? givenUpAt : never);
+      next = Math.min(next, this.#dueAt(watched), watched.turnAt, givenUpAt > now ? givenUpAt : never);
     }
-    this.#timer.set(next);
+    // A deadline can move into the past when a delay ends. A timer set to that time would look like a stall.
+    this.#timer.set(Math.max(next, Math.min(now, this.#timer.at)));
   }
 
   /** When a neighbor is given up as slow or unresponsive, if nothing changes. */
@@ -282,12 +371,16 @@ export class Keepalive {
   }
 
   /** When the next probe is due: after a silence, and from time to time even if the neighbor sends messages. */
-  #dueAt({ neighbor, heardAt, ackedAt, unansweredSince, sentAt, silences }: Watched): number {
+  #dueAt({ neighbor, heardAt, ackedAt, unansweredSince, sentAt, silences, expectedAt }: Watched): number {
     const { probeIntervalMs, probeTimeoutMs } = this.#config;
-    const probeAt = Math.min(heardAt + probeIntervalMs, ackedAt + 3 * probeIntervalMs);
-    if (unansweredSince === never) return probeAt;
+    const silentAt = heardAt + probeIntervalMs;
+    const unreadAt = ackedAt + busyIntervals * probeIntervalMs;
+    if (unansweredSince === never) return Math.min(Math.max(silentAt, expectedAt), this.#takesTurns ? never : unreadAt);
     const factor = silences > 0 && this.isIsolated ? backoffFactor ** Math.min(2, silences) : 1;
-    return Math.max(probeAt, this.#io.delays.deadline(neighbor.contact.id, sentAt, probeTimeoutMs * factor));
+    return Math.max(
+      Math.min(silentAt, unreadAt),
+      this.#io.delays.deadline(neighbor.contact.id, sentAt, probeTimeoutMs * factor),
+    );
   }
 
   /** Whether all of several neighbors show a fault. This peer itself, or its own network, may then be the cause. */
@@ -295,11 +388,11 @@ export class Keepalive {
     return this.#all.size > 1 && [...this.#all.values()].every(hasFault);
   }
 
-  #probe(now: number, watched: Watched): void {
+  #probe(now: number, watched: Watched, nonceOffset = 0): void {
     // An unanswered probe keeps its nonce, so that a late ack still counts.
     if (watched.nonce === 0) {
       this.#lastNonce = (this.#lastNonce % noncesMax) + 1;
-      watched.nonce = this.#lastNonce;
+      watched.nonce = this.#lastNonce + nonceOffset;
       watched.askedAt = now;
     }
     watched.sentAt = now;
