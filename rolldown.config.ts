@@ -32,6 +32,7 @@ const entries = {
   index: "src/index.ts",
   "sim/index": "src/sim/index.ts",
   "admin/index": "src/admin/index.ts",
+  "queue/index": "src/queue/index.ts",
   "redis/index": "src/redis/index.ts",
 };
 /** Each adapter is an entry; what it is for, its users have already. */

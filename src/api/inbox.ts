@@ -86,6 +86,8 @@ export class PeerInbox {
   readonly events = new Emitter<PeerEventMap>(this.schedule.queue);
   readonly interceptors = new Interceptors();
   readonly drainHooks = new DrainHooks(this.schedule);
+  /** See `ExtensionHooks.onClose`. They never reject. */
+  readonly closeHooks = new Set<() => Promise<void>>();
   readonly counts = new TopicCounts();
   readonly publications = new Publications(this.counts, this.schedule);
   /** Direct messages of this peer: questions, answers, and promises of `send`. */

@@ -64,13 +64,14 @@ export class LastWork {
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */
   async close(refuseCalls: () => void): Promise<void> {
-    const { publications, server, maps, schedule } = this.#inbox;
+    const { publications, server, maps, schedule, closeHooks } = this.#inbox;
     try {
       server.withdraw("closing");
       if (server.running > 0) await this.#settle(() => server.running === 0, patienceMs);
       this.#admitMessages(() => false);
       if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
+      if (closeHooks.size > 0) await Promise.all([...closeHooks].map((hook) => hook()));
       // A process that was killed can't say goodbye.
       if (!this.#inbox.schedule.isEnded) {
         publications.flush();

@@ -36,6 +36,7 @@ import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } 
 import type { DrainHook } from "./drain-hooks.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
+import { ExtensionHooks, extensionKey } from "./extension.js";
 import { Followers } from "./followers.js";
 import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
 import type { Interceptor, OutgoingCall } from "./interceptors.js";
@@ -124,6 +125,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#runner = runner;
     this.#inbox = inbox;
     Object.defineProperty(this, "address", Peer.#addressProperty);
+    Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(inbox, traits.maxPayloadBytes) });
     this.#followers = new Followers({
       schedule: inbox.schedule,
       isClosed: () => this.#isClosed,

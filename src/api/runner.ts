@@ -35,6 +35,9 @@ export interface Snapshot {
   stop(): void;
 }
 
+/** The append-only files of a virtual network, by path. */
+export type VirtualLogs = Map<string, { chunks: Uint8Array[]; isOpen: boolean }>;
+
 /** A running core. */
 export interface PeerRunner {
   /** Reports a mistake in the use of the API. Default: a process warning. */
@@ -66,6 +69,8 @@ export interface PeerRunner {
   readonly processorMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;
+  /** Only in a virtual network, where they replace real files. */
+  readonly virtualLogs?: VirtualLogs;
   /** Lets the process end while the core runs. */
   unref(): void;
   /** Ends the process of the core, after the core has left. Data that was already sent still goes out. */

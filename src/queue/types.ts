@@ -3,6 +3,7 @@
 import type { MessageHeaders, NoteOptions } from "../api/message-note.js";
 import type { WithPayload } from "../api/payload.js";
 import type { ReceivedMessage } from "../api/received-message.js";
+import type { BackoffOptions } from "../api/retry-backoff.js";
 import type { PayloadOf } from "../api/topic-types.js";
 
 /** Options of `openQueue`. All but `store` apply only to replicas, and the leader's values are in force. */
@@ -37,8 +38,8 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly dedupeKey?: string | undefined;
   /** How often the job may start before it is listed as failed. Default: 20. */
   readonly attempts?: number | undefined;
-  /** Exponential backoff between attempts, with ±25% jitter. Default: from 1,000 up to 60,000 ms. */
-  readonly backoff?: { readonly initialMs?: number | undefined; readonly maxMs?: number | undefined } | undefined;
+  /** Exponential backoff between attempts, with jitter. Default: from 1,000 up to 60,000 ms. */
+  readonly backoff?: BackoffOptions | undefined;
   /** Timeout of each attempt, in milliseconds. Default: none. */
   readonly timeoutMs?: number | undefined;
 }
@@ -124,6 +125,13 @@ export interface QueueStatus {
   readonly missingCopies: number;
   readonly replicas: readonly ReplicaStatus[];
   /** Number of processes that can be given jobs. */
+  readonly workers: number;
+}
+
+/** A queue that has a replica or a worker, with the number of each. */
+export interface QueueListing {
+  readonly name: string;
+  readonly replicas: number;
   readonly workers: number;
 }
 

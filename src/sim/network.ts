@@ -11,6 +11,7 @@
  * network.run(60_000);
  * ```
  */
+import type { VirtualLogs } from "../api/runner.js";
 import type { Address } from "../core/address.js";
 import type { Core } from "../core/effects.js";
 import { type Random, seededRandom } from "../core/random.js";
@@ -85,6 +86,8 @@ export class VirtualNetwork<Message> {
   #started = 0;
   /** Files of the peers, by path. All peers share one disk, which is never full. */
   readonly files: VirtualFiles = new Map();
+  /** The files of queues. */
+  readonly logs: VirtualLogs = new Map();
   #events = 0;
 
   /** Throws a RangeError if an option is out of its range. */

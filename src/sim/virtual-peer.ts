@@ -142,6 +142,7 @@ function runnerOf(
     },
     nextTurn: async () => onActivity(),
     snapshot: (path, map) => virtualFile(network.files, path, map),
+    virtualLogs: network.logs,
     unref() {
       // A virtual peer never keeps the program running.
     },

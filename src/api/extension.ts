@@ -1,0 +1,61 @@
+/** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
+import type { PeerId } from "../core/identity.js";
+import type { PeerState } from "../core/record.js";
+import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";
+import type { QuestionHandler } from "./calls/question.js";
+import type { PeerInbox, StorageEvent } from "./inbox.js";
+import type { Interceptors } from "./interceptors.js";
+import type { Bytes } from "./payload.js";
+import type { Schedule } from "./schedule.js";
+
+/** The property of a peer that has its hooks. In the global registry, because a module may be in another bundle. */
+export const extensionKey: unique symbol = Symbol.for("hearsay.extension");
+
+/** The hooks of one peer. They are not public. */
+export class ExtensionHooks {
+  readonly maxPayloadBytes: number;
+  /** Timers and time slices, which also work in virtual time. */
+  readonly schedule: Schedule;
+  readonly interceptors: Interceptors;
+  readonly #inbox: PeerInbox;
+
+  constructor(inbox: PeerInbox, maxPayloadBytes: number) {
+    this.maxPayloadBytes = maxPayloadBytes;
+    this.schedule = inbox.schedule;
+    this.interceptors = inbox.interceptors;
+    this.#inbox = inbox;
+  }
+
+  /** One entry of the directory. */
+  peer(id: string): PeerState | undefined {
+    return this.schedule.runner.call((core) => core.peer(id as PeerId));
+  }
+
+  /** Like `Peer.answer`, but hidden from interceptors and from the topic table. */
+  answer(topic: string, responder: QuestionHandler): () => void {
+    return this.#inbox.server.answer(topic, responder, "internal");
+  }
+
+  /** Asks one peer, hidden from interceptors. The payload is not copied. @returns undefined if there is no answer */
+  ask(to: string, topic: string, payload: Uint8Array, timeoutMs: number): Promise<Bytes | undefined> {
+    return new Promise((resolve) => {
+      if (this.schedule.isEnded) return resolve(undefined);
+      const asked = { group: ExtensionHooks, answered: resolve, missing: () => resolve(undefined) };
+      this.#inbox.requests.question(to as PeerId, "none", { topic, payload, note: undefined }, timeoutMs, asked);
+    });
+  }
+
+  /** Emits an event of the peer. Without a listener, `storage` becomes a warning. */
+  emit(event: StorageEvent | HandlerErrorEvent | NoWorkerEvent): void {
+    if (event.type === "storage") this.#inbox.tellLoss(event);
+    else this.#inbox.events.emit(event.type, event, undefined);
+  }
+
+  /** Makes `close` await the hook first. Its error fails a `drain`. @returns a function that removes the hook */
+  onClose(hook: () => Promise<void>): () => void {
+    const { closeHooks, drainHooks } = this.#inbox;
+    const guarded = (): Promise<void> => hook().catch((error) => void drainHooks.errors.push(error));
+    closeHooks.add(guarded);
+    return () => void closeHooks.delete(guarded);
+  }
+}

@@ -1,0 +1,164 @@
+/** Calls the leader, and repeats each call until a leader confirms it. Jobs go out in batches, in the order of `add`. */
+import { HearsayError } from "../api/errors.js";
+import { abortable, type Wait } from "../api/waiting.js";
+import type { Group } from "./group.js";
+import type { LeaderRequest, Reply } from "./messages.js";
+import { waitMsOf } from "./options.js";
+import { idOf, type JobRecord, recordBytes } from "./records.js";
+import type { QueueCallOptions } from "./types.js";
+
+/** Limits for the jobs of one process that wait for the leader. */
+const pendingMax = 100_000;
+const pendingMaxBytes = 268_435_456;
+
+interface PendingJob {
+  /** It gets its number when it is first sent, and keeps it, so that a resend adds nothing. */
+  job: JobRecord;
+  readonly bytes: number;
+  readonly wait: Wait<string>;
+  /** Whether a leader may have stored it. */
+  isInDoubt: boolean;
+}
+
+/** The error of calls to a closed queue. */
+export function queueClosedError(name: string): HearsayError {
+  return new HearsayError("closed", `the queue ${JSON.stringify(name)} or its peer has been closed`);
+}
+
+/** The calls of one process to one queue. */
+export class Client {
+  readonly #group: Group;
+  /** The functions that reject open calls, with the handles that have made them. */
+  readonly #calls = new Map<(error: unknown) => void, object>();
+  readonly #pending = new Set<PendingJob>();
+  /** Numbers that no replica has stored. They are used again, or each would leave a hole in the completion records. */
+  readonly #unused: number[] = [];
+  readonly #notifySoon: () => void;
+  #pendingBytes = 0;
+  #lastSeq = 0;
+  #isSending = false;
+  /** Why the leader has refused the last call. */
+  #reason: string | undefined;
+
+  constructor(group: Group) {
+    this.#group = group;
+    this.#notifySoon = group.schedule.once(() => group.changes.notify());
+  }
+
+  /** Whether a handle has open calls. Default: any handle. */
+  isBusy(owner?: object): boolean {
+    for (const one of this.#calls.values()) if (owner === undefined || one === owner) return true;
+    return false;
+  }
+
+  /** Rejects the open calls of a handle. Default: of all handles. */
+  abort(owner?: object): void {
+    const error = queueClosedError(this.#group.queue);
+    for (const [reject, one] of this.#calls) if (owner === undefined || one === owner) reject(error);
+  }
+
+  add(owner: object, job: JobRecord, options: QueueCallOptions): Promise<string> {
+    const bytes = recordBytes(job);
+    if (this.#pending.size >= pendingMax || this.#pendingBytes + bytes > pendingMaxBytes) {
+      throw new HearsayError("busy", `${this.#pending.size} jobs are already waiting to be added: await some first`);
+    }
+    return this.#begin(owner, "add", options, (wait) => {
+      const pending = { job, bytes, wait, isInDoubt: false };
+      this.#pending.add(pending);
+      this.#pendingBytes += bytes;
+      if (!this.#isSending) void this.#sendAll();
+      return () => {
+        this.#pending.delete(pending);
+        this.#pendingBytes -= bytes;
+      };
+    });
+  }
+
+  call(owner: object, request: LeaderRequest, options: QueueCallOptions): Promise<Reply> {
+    return this.#begin(owner, request.op, options, ({ resolve, reject }) => {
+      let isOpen = true;
+      const repeat = async (): Promise<void> => {
+        let isApplied = false;
+        for (let failures = 0; isOpen; failures++) {
+          const { leader } = this.#group;
+          const reply = await this.#group.call(leader, request);
+          this.#reason = reply?.reason;
+          // The next leader may find that its predecessor has already made the change.
+          isApplied ||= reply?.isApplied === true;
+          if (reply?.ok) resolve({ ...reply, isApplied });
+          else await this.#group.backOff(leader, failures);
+        }
+      };
+      repeat().catch(reject);
+      return () => {
+        isOpen = false;
+      };
+    });
+  }
+
+  #begin<Value>(
+    owner: object,
+    op: string,
+    options: QueueCallOptions,
+    start: (wait: Wait<Value>) => () => void,
+  ): Promise<Value> {
+    const group = this.#group;
+    const waitMs = waitMsOf(options);
+    return abortable(options.signal, (wait) => {
+      const cancelTimeout = group.schedule.after(waitMs, () => {
+        const what = `${op} on the queue ${JSON.stringify(group.queue)} timed out after ${waitMs} ms`;
+        wait.reject(new HearsayError("timeout", `${what}: ${group.explain(this.#reason)}`));
+      });
+      this.#calls.set(wait.reject, owner);
+      const stop = start(wait);
+      return () => {
+        cancelTimeout();
+        stop();
+        this.#calls.delete(wait.reject);
+        this.#notifySoon();
+      };
+    });
+  }
+
+  async #sendAll(): Promise<void> {
+    const group = this.#group;
+    this.#isSending = true;
+    // The caller's loop may add more.
+    await undefined;
+    for (let failures = 0; this.#pending.size > 0; ) {
+      const { leader } = group;
+      const batch = leader === undefined ? [] : this.#nextBatch();
+      const resent = batch.filter(({ isInDoubt }) => isInDoubt).map(({ job }) => job.seq);
+      const reply = await group.call(leader, { op: "add", resent, records: batch.map(({ job }) => job) });
+      this.#reason = reply?.ok ? undefined : reply?.reason;
+      for (const pending of batch) this.#settle(pending, reply);
+      if (reply?.ok) failures = 0;
+      // In that turn, the callers that have just been resumed fill the next batch.
+      await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++));
+    }
+    this.#isSending = false;
+  }
+
+  #nextBatch(): PendingJob[] {
+    const batch: PendingJob[] = [];
+    let bytes = 0;
+    for (const pending of this.#pending) {
+      bytes += pending.bytes;
+      if (bytes > this.#group.pageBytes && batch.length > 0) break;
+      if (!pending.isInDoubt) pending.job = { ...pending.job, seq: this.#unused.pop() ?? ++this.#lastSeq };
+      batch.push(pending);
+    }
+    return batch;
+  }
+
+  #settle(pending: PendingJob, reply: Reply | undefined): void {
+    const { job, wait } = pending;
+    const refused = reply?.refused?.[job.seq];
+    pending.isInDoubt ||= reply === undefined || (reply.isApplied === true && refused === undefined);
+    if (!pending.isInDoubt) this.#unused.push(job.seq);
+    if (!reply?.ok) return;
+    if (refused !== "") wait.resolve(refused ?? idOf(job));
+    else
+      wait.reject(new HearsayError("busy", `the queue ${JSON.stringify(this.#group.queue)} is full: ${reply.reason}`));
+  }
+}

@@ -1,0 +1,167 @@
+/** All that one peer does with one queue. Its handles share the client, the replica and the worker. */
+import { HearsayError } from "../api/errors.js";
+import type { ExtensionHooks } from "../api/extension.js";
+import type { Peer } from "../api/peer.js";
+import { Client } from "./client.js";
+import { Group, type GroupListener } from "./group.js";
+import type { Totals } from "./leader/term.js";
+import { registryOf } from "./local-queues.js";
+import { type Reply, type Request, refusal } from "./messages.js";
+import type { ReplicaSettings } from "./options.js";
+import { Replica } from "./replica.js";
+import type { JobHandler, LocalQueue } from "./types.js";
+import { Worker } from "./worker.js";
+
+/** It ends with its last handle, or with the peer. */
+export class Endpoint implements GroupListener {
+  readonly group: Group;
+  readonly client: Client;
+  readonly worker: Worker;
+  readonly #peer: Peer;
+  readonly #isObserver: boolean;
+  readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0 };
+  readonly #cleanUps: (() => void)[];
+  #replica: Replica | undefined;
+  #handles = 0;
+
+  /** The endpoint for one more handle, which must call {@link release}. */
+  static acquire(peer: Peer, hooks: ExtensionHooks, queue: string): Endpoint {
+    const { byName } = registryOf<Endpoint>(peer);
+    if (!byName.has(queue)) byName.set(queue, new Endpoint(peer, hooks, queue));
+    return byName.get(queue)!.retain();
+  }
+
+  private constructor(peer: Peer, hooks: ExtensionHooks, queue: string) {
+    const registry = registryOf(peer);
+    const { epoch, isObserver } = hooks.peer(peer.id)!;
+    const self = `${peer.id}-${epoch.toString(36)}-${(++registry.opened).toString(36)}`;
+    this.#peer = peer;
+    this.#isObserver = isObserver === true;
+    this.group = new Group(peer, hooks, { queue, self }, this);
+    this.client = new Client(this.group);
+    this.worker = new Worker(this.group);
+    this.#cleanUps = [
+      () => registry.byName.delete(queue),
+      peer.onDrain(() => this.#drain()),
+      hooks.onClose(() => this.#end()),
+      hooks.schedule.whenEnded(() => void this.#end()),
+    ];
+  }
+
+  retain(): this {
+    this.#handles++;
+    return this;
+  }
+
+  async release(): Promise<void> {
+    if (--this.#handles === 0) await this.#end();
+  }
+
+  /** Makes this process a replica. */
+  async startReplica(settings: ReplicaSettings): Promise<Replica> {
+    if (this.#replica !== undefined) {
+      throw new HearsayError(
+        "bad-option",
+        `this peer already stores the queue ${JSON.stringify(this.group.queue)}: open further handles without store`,
+      );
+    }
+    const replica = new Replica(this.group, settings, this.#totals);
+    this.#replica = replica;
+    try {
+      await replica.open();
+    } catch (error) {
+      this.#replica = undefined;
+      throw error;
+    }
+    if (this.#peer.isDraining) this.#peer.onDrain(() => replica.handOver());
+    return replica;
+  }
+
+  /** @throws HearsayError `storage` if jobs end with the replica */
+  async endReplica(): Promise<void> {
+    const ending = this.#replica?.end();
+    this.#replica = undefined;
+    this.group.announce({ replica: undefined });
+    await ending;
+  }
+
+  /** @returns a function that stops the worker */
+  startWorker(handler: JobHandler, slots: number): () => void {
+    if (this.#isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
+    return this.#peer.isDraining ? () => {} : this.worker.start(handler, slots);
+  }
+
+  /** Makes a drain that has already begun wait for a call. */
+  track<Value>(call: Promise<Value>): Promise<Value> {
+    if (this.#peer.isDraining) this.#peer.onDrain(() => Promise.allSettled([call]));
+    return call;
+  }
+
+  respond(request: Request, from: string): Reply | Promise<Reply> {
+    const isFromLeader = from === this.group.leader?.id;
+    switch (request.op) {
+      case "open":
+      case "list":
+      case "fetch":
+      case "append":
+        return (isFromLeader && this.#replica?.respond(request)) || refusal;
+      case "attach":
+      case "run":
+      case "dismiss":
+        return isFromLeader ? this.worker.respond(request) : refusal;
+      default:
+        return this.#replica?.leader?.respond(request, from) ?? refusal;
+    }
+  }
+
+  membersChanged(hasNewLeader: boolean): void {
+    if (hasNewLeader) this.worker.leaderChanged();
+    this.#replica?.membersChanged(hasNewLeader);
+  }
+
+  snapshot(): LocalQueue {
+    const replica = this.#replica;
+    return {
+      name: this.group.queue,
+      role: replica?.role ?? "client",
+      leader: this.group.leader?.id,
+      storedJobs: replica?.copy.store.size ?? 0,
+      runningJobs: this.worker.running,
+      totals: { ...this.#totals },
+      fileError: replica?.copy.journal?.error?.message,
+      status: replica?.leader?.status(),
+    };
+  }
+
+  /** Waits for the work of a handle or of the whole peer, and hands the replica over. */
+  async finish({
+    owner,
+    replica,
+    works,
+  }: {
+    owner?: object;
+    replica: Replica | undefined;
+    works: boolean;
+  }): Promise<void> {
+    // The handover begins at once, because a slow job may use up all the time.
+    await Promise.all([replica?.handOver(), works && this.worker.finished()]);
+    await this.group.changes.until(() => !this.client.isBusy(owner));
+    // The replicas that took over may have gone meanwhile.
+    await replica?.handOver();
+  }
+
+  #drain(): Promise<void> {
+    this.worker.stop();
+    return this.finish({ replica: this.#replica, works: true });
+  }
+
+  async #end(): Promise<void> {
+    if (this.group.changes.isEnded) return;
+    for (const cleanUp of this.#cleanUps) cleanUp();
+    const ending = this.#replica?.end();
+    this.group.end();
+    this.client.abort();
+    this.worker.abort();
+    await ending;
+  }
+}

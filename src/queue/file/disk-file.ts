@@ -1,0 +1,85 @@
+/** A queue file on a real disk. */
+import { constants, existsSync, fstatSync, statSync } from "node:fs";
+import { copyFile, type FileHandle, link, mkdir, open, readFile, rename } from "node:fs/promises";
+import { dirname } from "node:path";
+import { whenUnlocked } from "../../net/file-locks.js";
+import { removeDrafts, targetOf, writeWhole } from "../../storage/whole-file.js";
+import type { QueueStorage } from "../types.js";
+import { FileLock } from "./lock.js";
+
+/** See {@link QueueStorage}. */
+export class DiskFile implements QueueStorage {
+  readonly path: string;
+  readonly #target: string;
+  #lock: FileLock | undefined;
+  #file: FileHandle | undefined;
+
+  constructor(path: string) {
+    this.path = path;
+    this.#target = targetOf(path);
+  }
+
+  async open(): Promise<Uint8Array> {
+    const target = this.#target;
+    // A device or a pipe must be neither read nor replaced.
+    if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new Error("it is not a regular file");
+    await mkdir(dirname(target), { recursive: true });
+    this.#lock = new FileLock(target);
+    try {
+      await removeDrafts(target);
+      return await whenUnlocked(() => readFile(target));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
+      await this.close();
+      throw error;
+    }
+  }
+
+  async append(bytes: Uint8Array): Promise<void> {
+    const file = this.#file!;
+    await writeAll(file, bytes);
+    await file.datasync();
+    // After the write: a process that takes the lock later will read these bytes.
+    this.#lock!.check();
+    if (fstatSync(file.fd).nlink === 0) throw new Error("it was deleted or replaced");
+  }
+
+  async replace(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    this.#lock!.check();
+    const fill = async (draft: FileHandle): Promise<void> => {
+      for await (const chunk of chunks) await writeAll(draft, chunk);
+    };
+    await writeWhole(this.#target, fill, async (draft) => {
+      // Windows can't replace an open file.
+      await this.#closeFile();
+      this.#lock!.check();
+      await rename(draft, this.#target);
+    });
+    this.#file = await open(this.#target, constants.O_WRONLY | constants.O_APPEND);
+  }
+
+  /** The file keeps its name too, so a crash before `replace` loses none of the recovered jobs. */
+  async setAside(): Promise<string> {
+    let aside = `${this.#target}.damaged`;
+    for (let number = 2; existsSync(aside); number++) aside = `${this.#target}.damaged.${number}`;
+    await link(this.#target, aside).catch(() => copyFile(this.#target, aside));
+    return aside;
+  }
+
+  async close(): Promise<void> {
+    this.#lock?.release();
+    this.#lock = undefined;
+    await this.#closeFile();
+  }
+
+  async #closeFile(): Promise<void> {
+    const file = this.#file;
+    this.#file = undefined;
+    await file?.close();
+  }
+}
+
+/** A nearly full disk takes only a part of a write, without an error. */
+async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done, bytes.length - done)).bytesWritten;
+}

@@ -1,0 +1,208 @@
+/** Keeps a replica's state in an append-only log, with group commit and compaction. */
+import { HearsayError } from "../../api/errors.js";
+import type { Schedule } from "../../api/schedule.js";
+import { Queue } from "../../core/collections/queue.js";
+import { backoffMs } from "../../core/timing/backoff.js";
+import { fileTrouble } from "../../storage/file-trouble.js";
+import { asBuffer } from "../codec.js";
+import { pageMaxBytes, sourceOf, takePage } from "../pages.js";
+import type { QueueRecord } from "../records.js";
+import type { Store } from "../store.js";
+import type { QueueStorage } from "../types.js";
+import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "./format.js";
+
+/** The file is compacted when it exceeds twice the state by this much. */
+const slackBytes = 4_194_304;
+/** Pages in one write, which are encoded in one turn of the event loop. */
+const writePagesMax = 8;
+const retryFirstMs = 1_000;
+const retryMaxMs = 10_000;
+
+/** What a journal needs of its replica. */
+export interface JournalOwner {
+  readonly name: string;
+  readonly store: Store;
+  readonly schedule: Schedule;
+  /** `position` or `error` has changed. */
+  progressed(): void;
+  report(message: string): void;
+}
+
+/** The log of one replica. Its fields are read-only outside. */
+export class Journal {
+  /** Number of appended records that are on disk, or that {@link error} has kept from it. */
+  position = 0;
+  appended = 0;
+  /** Set from a failed write until the whole state is on disk again. */
+  error: HearsayError | undefined;
+  /** The last `clock` record. */
+  skewMs = 0;
+  readonly #storage: QueueStorage;
+  readonly #owner: JournalOwner;
+  readonly #marker = newMarker();
+  readonly #pending = new Queue<QueueRecord>();
+  #fileBytes = 0;
+  /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. */
+  #state: "current" | "stale" | "waiting" | "closed" = "stale";
+  #writing: Promise<void> | undefined;
+  #failures = 0;
+  #cancelRetry: (() => void) | undefined;
+
+  constructor(storage: QueueStorage, owner: JournalOwner) {
+    this.#storage = storage;
+    this.#owner = owner;
+  }
+
+  /** Restores the state and rewrites the file. @throws HearsayError `storage` */
+  async open(): Promise<void> {
+    const content = await this.#storage.open().catch((error) => Promise.reject(this.#failure("open", error)));
+    try {
+      await this.#restore(asBuffer(content));
+      await this.#rewrite().catch((error) => {
+        // Working off the backlog may be what frees the disk.
+        if (error?.code !== "ENOSPC") throw error;
+        this.#fail(error);
+      });
+    } catch (error) {
+      await this.close();
+      throw this.#failure("open", error as Error);
+    }
+  }
+
+  /** Queues a record that the store has applied. */
+  append(record: QueueRecord): void {
+    this.appended++;
+    if (record.type === "clock") this.skewMs = record.skewMs;
+    if (this.#state !== "waiting") this.#pending.push(record);
+    if (this.error !== undefined) this.position = this.appended;
+  }
+
+  /** Starts to write the queued records. Those that come during a write share the next one. */
+  flush(): void {
+    if (this.#hasWork) this.#writing ??= this.#writeAll();
+  }
+
+  /** Writes what is left, with a last try after a failure, unless the process counts as killed. */
+  async close(): Promise<void> {
+    if (this.#state === "closed") return;
+    if (this.#state === "waiting") this.#retry();
+    else if (this.#state === "current") this.flush();
+    if (this.#writing !== undefined) await this.#writing;
+    this.#state = "closed";
+    this.#cancelRetry?.();
+    await this.#storage.close().catch((error) => this.#owner.report(this.#failure("close", error).message));
+  }
+
+  get #hasWork(): boolean {
+    if (this.#owner.schedule.isEnded) return false;
+    return this.#state === "stale" || (this.#state === "current" && (this.#pending.size > 0 || this.#isBloated));
+  }
+
+  get #isBloated(): boolean {
+    return this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
+  }
+
+  async #restore(file: Buffer): Promise<void> {
+    const { name, store, schedule, report } = this.#owner;
+    const { path } = this.#storage;
+    const why = whyForeign(file, name);
+    if (why !== undefined) throw new Error(why);
+    const blocks = readBlocks(file);
+    let block = blocks.next();
+    for (; !block.done; block = blocks.next()) {
+      for (const record of block.value) {
+        if (record.type === "clock") this.skewMs = record.skewMs;
+        else store.apply(record);
+      }
+      await schedule.slices.turnIfOver();
+    }
+    if (block.value === "torn") report(`${path} ends with an incomplete write, which was discarded`);
+    if (block.value !== "damaged") return;
+    store.markIncomplete();
+    const aside = await this.#storage.setAside();
+    report(
+      `${path} is damaged, and was set aside as ${aside}. ${store.size} jobs were recovered from it; any others must come from other replicas`,
+    );
+  }
+
+  async #writeAll(): Promise<void> {
+    do {
+      const write = this.#state === "stale" || this.#isBloated ? this.#rewrite() : this.#commit();
+      await write.catch((error) => this.#fail(error));
+      if (this.error !== undefined && this.#state === "current") this.#recover();
+    } while (this.#hasWork);
+    this.#writing = undefined;
+  }
+
+  /** @returns the bytes that it has appended */
+  async #commit(): Promise<Uint8Array> {
+    const blocks: Uint8Array[] = [];
+    while (this.#pending.size > 0 && blocks.length < writePagesMax)
+      blocks.push(blockOf(takePage(this.#pending, pageMaxBytes), this.#marker));
+    const bytes = blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks);
+    const position = this.appended - this.#pending.size;
+    await this.#storage.append(bytes);
+    this.#fileBytes += bytes.length;
+    this.position = position;
+    this.#owner.progressed();
+    return bytes;
+  }
+
+  async #rewrite(): Promise<void> {
+    let bytes = 0;
+    async function* counted(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+      for await (const chunk of chunks) {
+        bytes += chunk.length;
+        yield chunk;
+      }
+    }
+    await this.#storage.replace(counted(this.#compacted()));
+    this.#fileBytes = bytes;
+    this.#state = "current";
+  }
+
+  /** Commits continue in the old file between two pages, so a large compaction does not hold up `add`. */
+  async *#compacted(): AsyncIterable<Uint8Array> {
+    const { name, store } = this.#owner;
+    const snapshot = sourceOf(store.snapshot());
+    const committed: Uint8Array[] = [];
+    yield Buffer.concat([headOf(name, this.#marker), blockOf([{ type: "clock", skewMs: this.skewMs }], this.#marker)]);
+    while (snapshot.first !== undefined) {
+      yield blockOf(takePage(snapshot, pageMaxBytes), this.#marker);
+      if (this.#state === "current" && this.#pending.size > 0) committed.push(await this.#commit());
+    }
+    yield Buffer.concat([blockOf([], this.#marker), ...committed]);
+  }
+
+  /** After a failed sync, the file's tail is unknown. So nothing is appended to it again. */
+  #fail(cause: Error): void {
+    this.error = this.#failure("write", cause);
+    this.#state = "waiting";
+    this.#pending.takeAll();
+    this.position = this.appended;
+    if (this.#owner.schedule.isEnded) return;
+    if (this.#failures === 0) this.#owner.report(this.error.message);
+    this.#cancelRetry = this.#owner.schedule.after(backoffMs(this.#failures++, retryFirstMs, retryMaxMs), () =>
+      this.#retry(),
+    );
+    this.#owner.progressed();
+  }
+
+  #retry(): void {
+    this.#cancelRetry?.();
+    this.#state = "stale";
+    this.flush();
+  }
+
+  #recover(): void {
+    this.error = undefined;
+    this.#failures = 0;
+    this.position = this.appended - this.#pending.size;
+    this.#owner.report(`${this.#storage.path} can be written again`);
+    this.#owner.progressed();
+  }
+
+  #failure(action: string, cause: Error): HearsayError {
+    return new HearsayError("storage", `cannot ${action} ${this.#storage.path}: ${fileTrouble(cause)}`, { cause });
+  }
+}

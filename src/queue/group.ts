@@ -1,0 +1,153 @@
+/** One process's view of a queue's members, and its calls to them. */
+import type { ExtensionHooks } from "../api/extension.js";
+import { json } from "../api/payload.js";
+import type { Peer } from "../api/peer.js";
+import type { Schedule } from "../api/schedule.js";
+import type { Presence } from "../api/shared-maps.js";
+import { Condition, repeatDelayMs } from "./condition.js";
+import { type Announcement, type Member, memberOf, queuePrefix, type ReplicaMember, replicasOf } from "./members.js";
+import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "./messages.js";
+import { pageMaxBytes } from "./pages.js";
+
+/** A call ends earlier if its receiver dies. */
+const callTimeoutMs = 30_000;
+/** Room in a message for its head and for a job's last error. */
+const reservedBytes = 8_192;
+const presenceKey = "member";
+
+/** The roles of this process. */
+export interface GroupListener {
+  respond(request: Request, from: string): Reply | Promise<Reply>;
+  membersChanged(hasNewLeader: boolean): void;
+}
+
+/** Its fields are read-only outside. */
+export class Group {
+  readonly queue: string;
+  /** The name of this process as a member and producer. */
+  readonly self: string;
+  readonly hooks: ExtensionHooks;
+  readonly schedule: Schedule;
+  /** Notified when the members change. It ends when the queue is closed. */
+  readonly changes: Condition;
+  readonly jobMaxBytes: number;
+  readonly pageBytes: number;
+  /** Whether the members from before this peer's start are known. */
+  isReady = false;
+  members: readonly Member[] = [];
+  replicas: readonly ReplicaMember[] = [];
+  readonly #topic: string;
+  readonly #presence: Presence;
+  readonly #listener: GroupListener;
+  readonly #stop: () => void;
+  #announcement: Announcement | undefined;
+  #greetings = 0;
+  #sessions = 0;
+
+  constructor(peer: Peer, hooks: ExtensionHooks, names: { queue: string; self: string }, listener: GroupListener) {
+    this.queue = names.queue;
+    this.self = names.self;
+    this.hooks = hooks;
+    this.schedule = hooks.schedule;
+    this.changes = new Condition(hooks.schedule);
+    this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
+    this.pageBytes = Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
+    this.#topic = queuePrefix + names.queue;
+    this.#presence = peer.presence(this.#topic);
+    this.#listener = listener;
+    const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
+      const request = decodeMessage<Request>(payload);
+      const reply = request === undefined ? refusal : listener.respond(request, origin);
+      return reply instanceof Promise ? reply.then(encodeMessage) : encodeMessage(reply);
+    });
+    const updates = this.#presence.changes();
+    this.#stop = () => {
+      stopAnswering();
+      void updates.return?.();
+    };
+    // `ready` rejects only if the peer closes, which ends the queue too.
+    this.#presence.ready().then(
+      () => this.#watch(updates),
+      () => {},
+    );
+  }
+
+  get leader(): ReplicaMember | undefined {
+    return this.replicas[0];
+  }
+
+  /** A name for a session that no other one has. */
+  newSession(): string {
+    return `${this.self}/${++this.#sessions}`;
+  }
+
+  /** Changes this process's presence entry. */
+  announce(change: Omit<Announcement, "name">): void {
+    if (this.changes.isEnded) return;
+    this.#announcement = { ...this.#announcement, ...change, name: this.self };
+    this.#presence.track(presenceKey, json(this.#announcement));
+    this.#refresh();
+  }
+
+  /** @returns undefined if there is no reply, so that the outcome is unknown */
+  async call(to: Member | undefined, request: Request): Promise<Reply | undefined> {
+    if (to === undefined || this.changes.isEnded) return refusal;
+    if (to.name === this.self) {
+      // A loop of local calls must not starve the event loop.
+      await this.schedule.slices.turnIfOver();
+      return this.changes.isEnded ? refusal : this.#listener.respond(request, to.id);
+    }
+    const answer = await this.hooks.ask(to.id, this.#topic, encodeMessage(request), callTimeoutMs);
+    return answer === undefined ? undefined : decodeMessage<Reply>(answer);
+  }
+
+  /** Waits before the next try after a call to this leader has failed, or until there is another leader. */
+  backOff(tried: Member | undefined, earlierFailures: number): Promise<boolean> {
+    return this.changes.until(() => this.leader?.name !== tried?.name, repeatDelayMs(earlierFailures));
+  }
+
+  /** Makes the leader call this member. An idle leader would not notice that its session has ended. */
+  async greet(): Promise<void> {
+    const greeting = ++this.#greetings;
+    for (let failures = 0; this.#announcement !== undefined && greeting === this.#greetings; failures++) {
+      const { leader } = this;
+      if ((await this.call(leader, { op: "hello", member: this.self })) !== undefined) return;
+      await this.backOff(leader, failures);
+    }
+  }
+
+  /** For people: why a call has not succeeded. `reason`: what the leader has said last. */
+  explain(reason: string | undefined): string {
+    const advice = "with store: true, or use copies: 1 for development";
+    if (this.leader === undefined)
+      return `it has no replica, so all copies are missing. Open it in two processes ${advice}`;
+    const { copies } = this.leader.replica;
+    const missing = copies - this.replicas.length;
+    if (missing <= 0) return reason ?? "its replicas have not answered";
+    return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. Open it in more processes ${advice}`;
+  }
+
+  end(): void {
+    this.changes.end();
+    this.#stop();
+    if (this.#announcement !== undefined && !this.schedule.isEnded) this.#presence.untrack(presenceKey);
+  }
+
+  async #watch(updates: AsyncIterable<unknown>): Promise<void> {
+    this.isReady = true;
+    this.#refresh();
+    for await (const _ of updates) this.#refresh();
+  }
+
+  #refresh(): void {
+    if (!this.isReady || this.changes.isEnded) return;
+    const before = this.leader?.name;
+    this.members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
+    this.replicas = replicasOf(this.members);
+    const hasNewLeader = this.leader?.name !== before;
+    // The loops that start here must not inherit the async context of whoever has called the queue.
+    this.schedule.runner.isolated(() => this.#listener.membersChanged(hasNewLeader));
+    if (hasNewLeader) void this.greet();
+    this.changes.notify();
+  }
+}

@@ -1,0 +1,46 @@
+/** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
+import type { Peer } from "../api/peer.js";
+import { DiskFile } from "./file/disk-file.js";
+import { openQueue as open } from "./open-queue.js";
+import type { Queue, QueueOptions } from "./types.js";
+
+export { localQueues } from "./local-queues.js";
+export { listQueues } from "./open-queue.js";
+export type {
+  AddOptions,
+  FailedJob,
+  Job,
+  JobHandler,
+  LocalQueue,
+  Queue,
+  QueueCallOptions,
+  QueueCounts,
+  QueueListing,
+  QueueOptions,
+  QueueStatus,
+  QueueStorage,
+  QueueTotals,
+  ReplicaRole,
+  ReplicaStatus,
+} from "./types.js";
+
+/**
+ * Opens a queue whose jobs outlive the process that adds them. It reads the file, but waits for no other process.
+ *
+ * ```ts
+ * const mail = await openQueue(peer, "mail", { store: true });
+ * mail.work((job) => send(job.text()), { concurrency: 4 });
+ * await mail.add("hello");
+ * ```
+ *
+ * @typeParam Value - the type of the payloads. Default: any
+ * @param name - 1 to 200 bytes of UTF-8, without `*` at the end
+ * @throws HearsayError as a rejection: `storage` if the file can't be used; `bad-topic`, `bad-option`, `closed`
+ */
+export function openQueue<Value = unknown>(
+  peer: Peer,
+  name: string,
+  options: QueueOptions = {},
+): Promise<Queue<Value>> {
+  return open(peer, name, options, (path) => new DiskFile(path));
+}

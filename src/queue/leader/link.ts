@@ -1,0 +1,99 @@
+/** The leader's calls to one member, one at a time. After any failure, a new session reconciles from the start. */
+import { repeatDelayMs } from "../condition.js";
+import type { Member } from "../members.js";
+import type { ReplicaRequest, Reply, WorkerRequest } from "../messages.js";
+import type { QueueRecord } from "../records.js";
+import type { Term } from "./term.js";
+
+/** How long the queue waits for a member that is alive, but makes no progress in reconciling. */
+const reconcileTimeoutMs = 10_000;
+
+/** Unwinds a session. */
+export class SessionEnded extends Error {}
+
+/** Its fields are read-only outside, except for `member`. */
+export abstract class Link<Remote extends Member = Member> {
+  member: Remote;
+  session = "";
+  /** Whether the leader knows all that the member knows. */
+  isReconciled = false;
+  /** Whether the queue waits for that, because the member may know that a job has run. */
+  isAwaited = true;
+  protected readonly term: Term;
+  /** Whether the member has asked to be called. */
+  protected isGreeted = false;
+  #isClosed = false;
+  #cancelTimeout: (() => void) | undefined;
+
+  constructor(term: Term, member: Remote) {
+    this.term = term;
+    this.member = member;
+    term.group.schedule.soon(() => void this.#run());
+  }
+
+  greeted(): void {
+    this.isGreeted = true;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelTimeout?.();
+  }
+
+  /** Runs one session. @throws SessionEnded */
+  protected abstract serve(): Promise<never>;
+
+  /** Forgets what was true only for the last session. */
+  protected abstract reset(): void;
+
+  /** Calls the member, and passes the reply on while the session is sure to be valid. @throws SessionEnded */
+  protected async call(
+    op: (ReplicaRequest | WorkerRequest)["op"],
+    records?: readonly QueueRecord[],
+    take?: (reply: Reply) => void,
+  ): Promise<Reply> {
+    const { group, copy } = this.term;
+    if (this.#isClosed) throw new SessionEnded();
+    this.isGreeted = false;
+    if (this.isAwaited) this.#cancelTimeout ??= group.schedule.after(reconcileTimeoutMs, () => this.#stopAwaiting());
+    const reply = await group.call(this.member, { op, session: this.session, now: copy.now, records });
+    if (!reply?.ok || this.#isClosed) throw new SessionEnded();
+    this.#cancelTimeout?.();
+    this.#cancelTimeout = undefined;
+    this.isAwaited = !this.isReconciled;
+    take?.(reply);
+    this.term.changed();
+    return reply;
+  }
+
+  /** @throws SessionEnded */
+  protected async until(isMet: () => boolean): Promise<void> {
+    await this.term.changes.until(() => this.#isClosed || isMet());
+    if (this.#isClosed) throw new SessionEnded();
+  }
+
+  protected markReconciled(): void {
+    this.isReconciled = true;
+    this.#stopAwaiting();
+  }
+
+  #stopAwaiting(): void {
+    this.isAwaited = false;
+    this.term.merged();
+  }
+
+  async #run(): Promise<void> {
+    for (let failures = 0; !this.#isClosed; failures++) {
+      this.session = this.term.group.newSession();
+      await this.serve().catch((error) => {
+        if (!(error instanceof SessionEnded)) throw error;
+      });
+      if (this.isReconciled) failures = 0;
+      this.isAwaited ||= this.isReconciled;
+      this.isReconciled = false;
+      this.reset();
+      this.term.changed();
+      await this.term.changes.until(() => this.#isClosed || this.isGreeted, repeatDelayMs(failures));
+    }
+  }
+}

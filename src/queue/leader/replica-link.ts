@@ -1,0 +1,190 @@
+/** Merges another replica's state into the leader's, sends it what it lacks, and then streams changes to it. */
+import { Queue } from "../../core/collections/queue.js";
+import type { StoredJob } from "../job-index.js";
+import type { ReplicaMember } from "../members.js";
+import { sourceOf, takePage } from "../pages.js";
+import { type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
+import { recordsOf } from "../store.js";
+import { Link, SessionEnded } from "./link.js";
+import type { Term } from "./term.js";
+import { failed, versionOf } from "./transitions.js";
+
+/** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
+const backlogSlackBytes = 524_288 * recordOverheadBytes;
+const staleError = "restored from an outdated replica, and may already have run: retry or remove it";
+
+/** What the leader learns while it merges. */
+interface Merge {
+  /** The jobs that the replica has. */
+  readonly held: Set<StoredJob>;
+  readonly wanted: Queue<QueueRecord>;
+  horizon: number;
+  staleJobs: number;
+}
+
+/** Positions count the records that the leader has written in its term. */
+export class ReplicaLink extends Link<ReplicaMember> {
+  /** `hold`: it should have a copy. `keep`: only if it has one already. `drop`: enough others have one. */
+  duty: "hold" | "keep" | "drop" = "keep";
+  /** The position that it has confirmed. -1 until it has the whole snapshot. Read-only outside. */
+  position = -1;
+  /** The leader's position when the snapshot had arrived. Until then, other followers stood in. Read-only outside. */
+  catchUpTo = 0;
+  /** Why it can't write its file. Read-only outside. */
+  fileError: string | undefined;
+  /** The changes since its snapshot. Undefined for a standby. */
+  #backlog: Queue<QueueRecord> | undefined;
+  #backlogBytes = 0;
+  #flushTo = 0;
+  readonly #log: { readonly position: number };
+
+  constructor(term: Term, member: ReplicaMember, log: { readonly position: number }) {
+    super(term, member);
+    this.#log = log;
+  }
+
+  get isSynced(): boolean {
+    return this.position >= 0;
+  }
+
+  /** Whether it counts as a copy for `add`. */
+  get isHealthy(): boolean {
+    return this.isSynced && this.fileError === undefined;
+  }
+
+  /** Queues a change until the next {@link flush}. */
+  push(record: QueueRecord): void {
+    if (this.#backlog === undefined) return;
+    this.#backlog.push(record);
+    this.#backlogBytes += recordBytes(record);
+    if (this.#backlogBytes > this.term.copy.store.snapshotBytes + backlogSlackBytes) this.reset();
+  }
+
+  flush(): void {
+    this.#flushTo = this.#log.position;
+  }
+
+  protected reset(): void {
+    this.position = -1;
+    this.#backlog = undefined;
+    this.#backlogBytes = 0;
+  }
+
+  protected async serve(): Promise<never> {
+    const held = new Set<StoredJob>();
+    for (let hasCopy = await this.#pull(held); ; hasCopy = false) {
+      while (!hasCopy && this.duty !== "hold") {
+        await this.until(() => this.duty === "hold" || this.isGreeted);
+        if (this.isGreeted) await this.call("list");
+      }
+      await this.#stream(held);
+      this.reset();
+      await this.#append([{ type: "clear" }]);
+    }
+  }
+
+  /** @returns whether the replica has a copy */
+  async #pull(held: Set<StoredJob>): Promise<boolean> {
+    const { copy, group } = this.term;
+    const merge: Merge = { held, wanted: new Queue(), horizon: -1, staleJobs: 0 };
+    const hasCopy = await this.#read("open", [], (page) => {
+      for (const record of page) this.#compare(record, merge);
+    });
+    while (merge.wanted.size > 0) {
+      // Another replica may have supplied some of them meanwhile.
+      const keys = takePage(merge.wanted, group.pageBytes).flatMap((summary): QueueRecord[] => {
+        if (!("seq" in summary)) return [];
+        if (!copy.store.knows(summary)) return [{ type: "key", producer: summary.producer, seq: summary.seq }];
+        this.#compare(summary, merge);
+        return [];
+      });
+      await this.#read("fetch", keys, (page) => this.#restore(page, merge));
+    }
+    await this.until(() => true);
+    for (const job of copy.store.jobs())
+      if (job.record.addedAt <= merge.horizon && !held.has(job)) this.#quarantine(job, merge);
+    this.term.write({ type: "horizon", at: merge.horizon });
+    if (merge.staleJobs > 0) {
+      const message = `${merge.staleJobs} jobs of the queue ${JSON.stringify(group.queue)} came from an outdated replica and may already have run, so they are listed as failed`;
+      group.hooks.emit({ type: "storage", path: "", message });
+    }
+    this.markReconciled();
+    return hasCopy;
+  }
+
+  /** Reads all pages of a reply. @returns whether the replica has a copy */
+  async #read(
+    op: "open" | "fetch",
+    keys: QueueRecord[],
+    take: (page: readonly QueueRecord[]) => void,
+  ): Promise<boolean> {
+    const { copy } = this.term;
+    for (let isFirst = true; ; isFirst = false) {
+      const reply = await this.call(isFirst ? op : "list", isFirst ? keys : [], ({ now, records = [] }) => {
+        if (now !== undefined && copy.store.isBlank) copy.setClock(now);
+        take(records);
+      });
+      if (!reply.hasMore) return reply.now !== undefined;
+    }
+  }
+
+  #compare(record: QueueRecord, merge: Merge): void {
+    const { store } = this.term.copy;
+    if (record.type === "horizon") merge.horizon = record.at;
+    else if (record.type !== "key" && record.type !== "state") this.term.write(record);
+    else if (!store.knows(record)) merge.wanted.push(record);
+    else {
+      const job = store.get(record);
+      if (job === undefined) return;
+      merge.held.add(job);
+      if (record.type === "state" && record.version > versionOf(job)) this.term.write(record);
+    }
+  }
+
+  #restore(page: readonly QueueRecord[], merge: Merge): void {
+    const { store } = this.term.copy;
+    const stale: StoredJob[] = [];
+    for (const record of page) {
+      if (record.type === "state") this.#compare(record, merge);
+      if (record.type !== "job") continue;
+      if (this.term.write(record) && record.addedAt <= store.horizon) stale.push(store.get(record)!);
+      const job = store.get(record);
+      if (job !== undefined) merge.held.add(job);
+    }
+    for (const job of stale) this.#quarantine(job, merge);
+  }
+
+  /** Its completion record may have expired. Running it and dropping it would both be guesses. */
+  #quarantine(job: StoredJob, merge: Merge): void {
+    if (job.state?.phase === "failed") return;
+    this.term.write(failed(job, staleError, this.term.copy.now));
+    merge.staleJobs++;
+  }
+
+  /** Keeps the replica up to date until its copy is no longer needed. */
+  async #stream(held: Set<StoredJob>): Promise<void> {
+    const { copy, group } = this.term;
+    const backlog = new Queue<QueueRecord>();
+    this.#backlog = backlog;
+    let { position } = this.#log;
+    const snapshot = sourceOf(copy.store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0)));
+    while (snapshot.first !== undefined) await this.#append(takePage(snapshot, group.pageBytes));
+    held.clear();
+    this.catchUpTo = this.#log.position;
+    while (this.#backlog === backlog) {
+      this.position = position;
+      this.term.changed();
+      await this.until(() => this.#flushTo > position || this.isGreeted || this.duty === "drop");
+      if (this.duty === "drop") return;
+      const page = takePage(backlog, group.pageBytes);
+      for (const record of page) this.#backlogBytes -= recordBytes(record);
+      await this.#append(page);
+      position += page.length;
+    }
+    throw new SessionEnded();
+  }
+
+  async #append(records: readonly QueueRecord[]): Promise<void> {
+    this.fileError = (await this.call("append", records)).reason;
+  }
+}

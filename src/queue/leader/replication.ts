@@ -1,0 +1,156 @@
+/** Decides which replicas hold copies, and when a change has enough of them. */
+import { byPreference } from "../members.js";
+import type { QueueRecord } from "../records.js";
+import { ReplicaLink } from "./replica-link.js";
+import type { Term } from "./term.js";
+
+/** What nobody waits for is batched for this long: completions, and everything for the spare copy. */
+const lazyFlushMs = 50;
+
+const isStaying = ({ member }: ReplicaLink): boolean => !member.replica.isDraining;
+
+/** The followers and standbys of a leader. Its fields are read-only outside. */
+export class Replication {
+  /** Number of records written in this term. */
+  position = 0;
+  /** In order of preference. */
+  links: readonly ReplicaLink[] = [];
+  readonly #term: Term;
+  /** The position after the last merge. A copy may be dropped only when others have all that came from it. */
+  #mergedAt = 0;
+  #cancelFlush: (() => void) | undefined;
+
+  constructor(term: Term) {
+    this.#term = term;
+  }
+
+  /** Whether the leader has merged the state of all replicas. */
+  get isReconciled(): boolean {
+    return !this.links.some((link) => link.isAwaited);
+  }
+
+  /** The copies that `add` lacks. */
+  get missingCopies(): number {
+    return Math.max(0, this.#neededFollowers - this.#count((link) => link.isHealthy));
+  }
+
+  /** Whether enough replicas have the jobs in memory. A full disk must not stop the workers, which free it. */
+  get isReplicated(): boolean {
+    return 1 + this.#count((link) => link.isSynced) >= this.#term.settings.copies;
+  }
+
+  get fileError(): string | undefined {
+    return this.#term.copy.journal?.error?.message ?? this.links.find((link) => link.fileError)?.fileError;
+  }
+
+  linkTo(name: string): ReplicaLink | undefined {
+    return this.links.find(({ member }) => member.name === name);
+  }
+
+  membersChanged(): void {
+    const [self, ...others] = this.#term.group.replicas;
+    const links = byPreference(self!, others).map((member) => {
+      const link = this.linkTo(member.name) ?? new ReplicaLink(this.#term, member, this);
+      link.member = member;
+      return link;
+    });
+    for (const link of this.links) if (!links.includes(link)) link.close();
+    this.links = links;
+    this.assignDuties();
+  }
+
+  merged(): void {
+    this.#mergedAt = this.position;
+    this.assignDuties();
+  }
+
+  /** `copies` followers hold the jobs, which makes one spare. So does the next leader, for a quick failover. */
+  assignDuties(): void {
+    const { settings, group } = this.#term;
+    let holders = 0;
+    let complete = 0;
+    for (const link of this.links) {
+      if (holders < settings.copies || link.member === group.replicas[1]) {
+        link.duty = "hold";
+        if (link.fileError === undefined) holders++;
+        if (link.isHealthy && link.position >= Math.max(this.#mergedAt, link.catchUpTo)) complete++;
+      } else link.duty = complete >= settings.copies && isStaying(link) ? "drop" : "keep";
+    }
+  }
+
+  /** See {@link Term.write}. */
+  write(record: QueueRecord): boolean {
+    const { copy, group, changes } = this.#term;
+    if (changes.isEnded || !copy.apply(record)) return false;
+    this.position++;
+    for (const link of this.links) link.push(record);
+    this.#cancelFlush ??= group.schedule.after(lazyFlushMs, () => {
+      this.#cancelFlush = undefined;
+      this.flush(this.links);
+    });
+    return true;
+  }
+
+  /** A predicate: whether the changes so far would survive this process, as far as disks and replicas allow. */
+  watermark(): () => boolean {
+    const { position } = this;
+    const { journal } = this.#term.copy;
+    const appended = journal?.appended ?? 0;
+    const followers = this.#term.settings.copies - 1;
+    return () => (journal?.position ?? 0) >= appended && this.#count((link) => link.position >= position) >= followers;
+  }
+
+  /** Sends and writes the changes now. @returns a predicate: whether the file and these followers have them */
+  flush(links: readonly ReplicaLink[] = this.#voters.slice(0, this.#neededFollowers)): () => boolean {
+    const { position } = this;
+    for (const link of links) link.flush();
+    const isWritten = this.#term.copy.flush();
+    this.#term.changed();
+    return () =>
+      isWritten() && links.every((link) => !link.isSynced || link.position >= position || !this.links.includes(link));
+  }
+
+  /** Waits until `copies` replicas have the changes so far. @returns false if copies are missing, or the term ends */
+  async commit(): Promise<boolean> {
+    const { position } = this;
+    const isWritten = this.#term.copy.flush();
+    const isCommitted = (): boolean =>
+      isWritten() && this.#voters.filter((link) => link.position >= position).length >= this.#neededFollowers;
+    this.flush();
+    return (await this.#term.changes.until(() => isCommitted() || this.missingCopies > 0)) && isCommitted();
+  }
+
+  /** A predicate: whether the replicas that stay have the changes so far, up to `copies` of them. */
+  handover(): () => boolean {
+    const { position } = this;
+    const isFlushed = this.flush(this.links);
+    return () => {
+      const needed = Math.min(this.#term.settings.copies - 1, this.#count(isStaying));
+      return isFlushed() && this.#count((link) => isStaying(link) && link.position >= position) >= needed;
+    };
+  }
+
+  end(): void {
+    this.#cancelFlush?.();
+    this.#term.copy.flush();
+    for (const link of this.links) link.close();
+  }
+
+  get #neededFollowers(): number {
+    return this.#term.settings.copies - (this.#term.copy.journal?.error === undefined ? 1 : 0);
+  }
+
+  /** The followers whose confirmation counts. A draining one counts only where too few others can. */
+  get #voters(): ReplicaLink[] {
+    const needed = this.#neededFollowers;
+    return this.links
+      .filter((link) => link.isHealthy)
+      .filter((link, index) => index < needed || (isStaying(link) && link.duty === "hold"));
+  }
+
+  #count(counts: (link: ReplicaLink) => boolean): number {
+    let count = 0;
+    for (const link of this.links) if (counts(link)) count++;
+    return count;
+  }
+}

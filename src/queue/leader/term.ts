@@ -1,0 +1,26 @@
+/** What the parts of a leader share, from its election until it resigns. */
+import type { Condition } from "../condition.js";
+import type { Group } from "../group.js";
+import type { LocalCopy } from "../local-copy.js";
+import type { ReplicaSettings } from "../options.js";
+import type { QueueRecord } from "../records.js";
+import type { QueueTotals } from "../types.js";
+
+/** The counters of a process, which outlive its terms. */
+export type Totals = { -readonly [Name in keyof QueueTotals]: number };
+
+/** One period of leadership. */
+export interface Term {
+  readonly group: Group;
+  readonly copy: LocalCopy;
+  readonly settings: ReplicaSettings;
+  readonly totals: Totals;
+  /** It ends with the term. */
+  readonly changes: Condition;
+  /** Applies a record, and queues it for the file and the followers. @returns false if it is outdated */
+  write(record: QueueRecord): boolean;
+  /** Soon starts the jobs that can start, and notifies {@link changes}. */
+  changed(): void;
+  /** Like {@link changed}, after a member has told what it did under other leaders. */
+  merged(): void;
+}

@@ -1,0 +1,95 @@
+/** The records with which a leader moves a job from one state to the next. */
+import { retryDelayMs } from "../../api/retry-backoff.js";
+import type { Random } from "../../core/random.js";
+import { dueAtOf, type StoredJob } from "../job-index.js";
+import {
+  type DoneRecord,
+  defaultAttempts,
+  defaultBackoff,
+  durationMaxMs,
+  type JobKey,
+  type StateRecord,
+  settingsOf,
+} from "../records.js";
+
+/** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
+const retryVersions = 2 ** 24;
+
+function next(job: StoredJob, phase: StateRecord["phase"], change: Partial<StateRecord>): StateRecord {
+  const { record, state } = job;
+  return {
+    type: "state",
+    producer: record.producer,
+    seq: record.seq,
+    version: change.version ?? versionOf(job) + 1,
+    phase,
+    attempts: change.attempts ?? state?.attempts ?? 0,
+    crashes: change.crashes ?? state?.crashes ?? 0,
+    at: change.at ?? dueAtOf(job),
+    detail: change.detail ?? "",
+  };
+}
+
+/** 0 before the first attempt. */
+export function versionOf({ state }: StoredJob): number {
+  return state?.version ?? 0;
+}
+
+/** The name of the worker that runs the job, if it is running. */
+export function workerOf({ state }: StoredJob): string | undefined {
+  return state?.phase === "running" ? state.detail : undefined;
+}
+
+/** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
+export function started(job: StoredJob, worker: string): StateRecord {
+  return next(job, "running", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker });
+}
+
+/** A worker has reported an attempt that this leader did not know of, or had given up. */
+export function adopted(
+  job: StoredJob,
+  worker: string,
+  attempt: Pick<StateRecord, "version" | "attempts">,
+): StateRecord {
+  const version = Math.max(versionOf(job) + 1, attempt.version);
+  return next(job, "running", {
+    version,
+    attempts: Math.max(job.state?.attempts ?? 0, attempt.attempts),
+    detail: worker,
+  });
+}
+
+/** The attempt has never reached a handler, so it does not count. */
+export function returned(job: StoredJob): StateRecord {
+  return next(job, "waiting", { attempts: job.state!.attempts - 1 });
+}
+
+/** How an attempt has failed. */
+export interface Failure {
+  readonly kind: "error" | "fatal" | "crash";
+  readonly error: string;
+}
+
+/** The running attempt has failed. */
+export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: number, random: Random): StateRecord {
+  const { attempts = defaultAttempts, backoff = defaultBackoff } = settingsOf(job.record);
+  const made = job.state!.attempts;
+  if (kind === "fatal" || made >= attempts) return failed(job, error, now);
+  const pauseMs = Math.ceil(Math.min(retryDelayMs(backoff, made, random), durationMaxMs));
+  return next(job, "waiting", { at: now + pauseMs, crashes: job.state!.crashes + Number(kind === "crash") });
+}
+
+/** The job is listed as failed. */
+export function failed(job: StoredJob, error: string, now: number): StateRecord {
+  return next(job, "failed", { at: now, detail: error });
+}
+
+/** A failed job gets all its attempts again. */
+export function retried(job: StoredJob, now: number): StateRecord {
+  return next(job, "waiting", { version: versionOf(job) + retryVersions, attempts: 0, crashes: 0, at: now });
+}
+
+/** The job is completed or removed. */
+export function done({ producer, seq }: JobKey, now: number): DoneRecord {
+  return { type: "done", producer, seq, last: seq, at: now };
+}

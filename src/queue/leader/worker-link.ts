@@ -1,0 +1,134 @@
+/** Sends jobs to one worker, and takes its results. */
+import { Queue } from "../../core/collections/queue.js";
+import { isSuspect, type StoredJob } from "../job-index.js";
+import type { Member } from "../members.js";
+import type { Reply } from "../messages.js";
+import { takePage } from "../pages.js";
+import { idOf, type JobKey, type QueueRecord, type ResultRecord, type StateRecord } from "../records.js";
+import { Link } from "./link.js";
+import type { Replication } from "./replication.js";
+import type { Term } from "./term.js";
+
+/** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
+export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;
+
+/** Its fields are read-only outside. */
+export class WorkerLink extends Link {
+  slots = 0;
+  /** The attempts that occupy its slots, by job id. */
+  readonly attempts = new Map<string, StateRecord | ResultRecord>();
+  readonly #replication: Replication;
+  readonly #onResult: ResultListener;
+  readonly #outbox = new Queue<QueueRecord>();
+  /** Results that the worker must keep for the next leader until they are replicated. */
+  readonly #unsettled = new Queue<{ readonly isReplicated: () => boolean; readonly results: ResultRecord[] }>();
+  #suspect: string | undefined;
+  #isDismissed = false;
+
+  constructor(term: Term, member: Member, replication: Replication, onResult: ResultListener) {
+    super(term, member);
+    this.#replication = replication;
+    this.#onResult = onResult;
+  }
+
+  get isLocal(): boolean {
+    return this.member.name === this.term.group.self;
+  }
+
+  /** Whether it runs a job that may crash it. */
+  get hasSuspect(): boolean {
+    return this.#suspect !== undefined && this.attempts.has(this.#suspect);
+  }
+
+  /** Sends a job whose state says that it runs at this worker. */
+  assign(job: StoredJob, id: string): void {
+    this.attempts.set(id, job.state!);
+    if (isSuspect(job)) this.#suspect = id;
+    this.#outbox.push(job.record);
+    this.#outbox.push(job.state!);
+  }
+
+  /** Fires the signal of a job, if the worker has it. */
+  cancel({ producer, seq }: JobKey): void {
+    if (this.attempts.has(idOf({ producer, seq }))) this.#outbox.push({ type: "cancel", producer, seq });
+  }
+
+  takeResults(records: readonly QueueRecord[] = []): void {
+    const results: ResultRecord[] = [];
+    for (const result of records) {
+      if (result.type !== "result") continue;
+      const id = idOf(result);
+      if (result.outcome === "running") this.attempts.set(id, result);
+      else {
+        this.#onResult(
+          result,
+          this.member.name,
+          this.attempts.get(id)?.version === result.version && this.attempts.delete(id),
+        );
+        results.push(result);
+      }
+    }
+    if (results.length === 0) return;
+    this.#unsettled.push({ isReplicated: this.#replication.watermark(), results });
+    this.term.changed();
+    // The leader's own worker can't repeat its results after a crash. The next jobs' starts share this write.
+    if (this.isLocal) this.term.group.schedule.soon(() => this.#replication.flush());
+  }
+
+  protected reset(): void {
+    this.attempts.clear();
+    this.#outbox.takeAll();
+    this.#unsettled.takeAll();
+    this.#isDismissed = false;
+  }
+
+  protected async serve(): Promise<never> {
+    const replication = this.#replication;
+    // A failure can be recorded only for a job that the leader has.
+    await this.until(() => replication.isReconciled);
+    let reply = await this.call("attach", [], this.#take);
+    while (reply.hasMore) reply = await this.call("run", [], this.#take);
+    this.markReconciled();
+    const isFinished = (): boolean => this.slots === 0 && this.attempts.size === 0 && !this.#isDismissed;
+    for (;;) {
+      await this.until(() => this.#outbox.size > 0 || this.isGreeted || isFinished());
+      if (this.#outbox.size > 0 || this.isGreeted) await this.#sendPage();
+      else {
+        await this.until(replication.flush(replication.links));
+        await this.call("dismiss", [], this.#take);
+        this.#isDismissed = true;
+      }
+    }
+  }
+
+  readonly #take = ({ slots = 0, records }: Reply): void => {
+    this.slots = slots;
+    this.takeResults(records);
+  };
+
+  async #sendPage(): Promise<void> {
+    this.#isDismissed = false;
+    while (this.#unsettled.first?.isReplicated()) {
+      for (const { producer, seq, version } of this.#unsettled.shift()!.results)
+        this.#outbox.push({ type: "settled", producer, seq, version });
+    }
+    const page = takePage(this.#outbox, this.term.group.pageBytes);
+    if (this.isLocal && page.some(({ type }) => type === "job")) {
+      // If a job crashes this process, its attempt must still count.
+      const isReplicated = this.#replication.watermark();
+      this.#replication.flush();
+      await this.until(() => isReplicated() || this.member.worker !== "active");
+    }
+    await this.call("run", this.#withoutDeleted(page), this.#take);
+  }
+
+  /** Jobs may have been removed, or completed elsewhere, since they were assigned. */
+  #withoutDeleted(page: readonly QueueRecord[]): QueueRecord[] {
+    return page.filter((record) => {
+      if ((record.type !== "job" && record.type !== "state") || this.term.copy.store.get(record) !== undefined)
+        return true;
+      this.attempts.delete(idOf(record));
+      return false;
+    });
+  }
+}

@@ -1,0 +1,69 @@
+/** The replicas and workers of a queue, which announce themselves through presence. */
+import type { Present } from "../api/shared-maps.js";
+import { type Address, splitAddress } from "../core/address.js";
+
+/** Begins the name of a queue's presence list and topic. */
+export const queuePrefix = "\u0001hearsay/queue/";
+
+/** What a replica announces. */
+export interface ReplicaTraits {
+  /** Higher than that of all replicas that it saw at its start, whatever its clock says. The lowest leads. */
+  readonly rank: number;
+  readonly copies: number;
+  readonly hasFile: boolean;
+  readonly isDraining: boolean;
+}
+
+/** The value of a presence entry. */
+export interface Announcement {
+  /** Unique for each time that a process opens the queue. */
+  readonly name: string;
+  readonly replica?: ReplicaTraits | undefined;
+  /** A stopped worker may still have jobs and results. */
+  readonly worker?: "active" | "stopped" | undefined;
+}
+
+/** A replica or worker, with the id and address of its peer. */
+export interface Member extends Announcement {
+  readonly id: string;
+  readonly address: Address;
+}
+
+/** A member that stores jobs. */
+export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
+
+/** @returns undefined if the entry is no announcement */
+export function memberOf(entry: Present): Member | undefined {
+  try {
+    const { name, replica, worker } = entry.json<Announcement>();
+    if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
+    return { name, replica, worker, id: entry.peer.id!, address: entry.peer.address };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The replicas in order of succession. The first one leads. */
+export function replicasOf(members: readonly Member[]): ReplicaMember[] {
+  return members
+    .filter((member): member is ReplicaMember => member.replica !== undefined)
+    .sort(
+      (one, other) =>
+        Number(one.replica.isDraining) - Number(other.replica.isDraining) ||
+        one.replica.rank - other.replica.rank ||
+        (one.name < other.name ? -1 : 1),
+    );
+}
+
+/** Orders followers by preference: those that stay, then those with a file, then the first of each further host. */
+export function byPreference(leader: Member, followers: readonly ReplicaMember[]): ReplicaMember[] {
+  const hostOf = ({ address }: Member): string => splitAddress(address).ip;
+  const hosts = new Set([hostOf(leader)]);
+  const scored = followers.map((member) => {
+    const { isDraining, hasFile } = member.replica;
+    const score = 4 * Number(isDraining) + 2 * Number(!hasFile) + Number(hosts.has(hostOf(member)));
+    hosts.add(hostOf(member));
+    return { member, score };
+  });
+  return scored.sort((one, other) => one.score - other.score).map(({ member }) => member);
+}

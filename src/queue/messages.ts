@@ -1,0 +1,95 @@
+/** The requests between the processes of a queue, and their replies. Each is a JSON head and a page of records. */
+import { decodePage, encodePage } from "./codec.js";
+import type { JobKey, QueueRecord } from "./records.js";
+import type { QueueStatus } from "./types.js";
+
+const protocolVersion = 1;
+/** The version, and the length of the JSON. */
+const prefixBytes = 5;
+
+/** Where the list of failed jobs continues. */
+export interface FailedCursor extends JobKey {
+  readonly at: number;
+  /** The last failure when the listing began. Later ones are left out, so a loop that retries each job ends. */
+  readonly until: number;
+}
+
+/** From any process to the leader. */
+export type LeaderRequest =
+  /** `resent`: the numbers of the jobs that an earlier leader may have stored. */
+  | { readonly op: "add"; readonly resent: readonly number[] }
+  | { readonly op: "retry" | "remove"; readonly key: JobKey }
+  | { readonly op: "pause" | "resume" | "status" }
+  | { readonly op: "failed"; readonly cursor: FailedCursor | undefined }
+  | { readonly op: "hello" | "release"; readonly member: string }
+  | { readonly op: "report"; readonly member: string; readonly session: string };
+
+/** From the leader to a replica. `open` begins a session, and ends the one before. */
+export interface ReplicaRequest {
+  readonly op: "open" | "list" | "fetch" | "append";
+  readonly session: string;
+  readonly now: number;
+}
+
+/** From the leader to a worker. `attach` begins a session, and ends the one before. */
+export interface WorkerRequest {
+  readonly op: "attach" | "run" | "dismiss";
+  readonly session: string;
+  readonly now: number;
+}
+
+/** Any message may have records. */
+export interface WithRecords {
+  readonly records?: readonly QueueRecord[] | undefined;
+}
+
+/** Any request. */
+export type Request = (LeaderRequest | ReplicaRequest | WorkerRequest) & WithRecords;
+
+/** Any reply. */
+export interface Reply extends WithRecords {
+  /** If false, the sender tries again, with a new session or another leader. */
+  readonly ok: boolean;
+  /** Whether the leader has changed its state. Without `ok`, that change has too few copies so far. */
+  readonly isApplied?: boolean;
+  /** For people: why the request or some of its jobs were refused, or why a replica's file can't be written. */
+  readonly reason?: string | undefined;
+  /** Of `add`: the jobs that were not added, by number, with the id of their duplicate, or empty if the queue is full. */
+  readonly refused?: Readonly<Record<number, string>>;
+  /** Whether another page follows. */
+  readonly hasMore?: boolean;
+  /** The queue's clock. A replica that knows of no job leaves it out. */
+  readonly now?: number | undefined;
+  /** Of `failed`: see {@link FailedCursor}. */
+  readonly until?: number | undefined;
+  /** Of a worker: its concurrency, or 0 if it has stopped. */
+  readonly slots?: number;
+  readonly status?: QueueStatus;
+}
+
+/** The reply to a request that has had no effect. */
+export const refusal: Reply = { ok: false };
+
+/** The payload of a request or reply. */
+export function encodeMessage({ records = [], ...head }: Request | Reply): Uint8Array {
+  const json = JSON.stringify(head);
+  const length = Buffer.byteLength(json);
+  const bytes = encodePage(records, prefixBytes + length);
+  bytes[0] = protocolVersion;
+  bytes.writeUInt32BE(length, 1);
+  bytes.write(json, prefixBytes, length);
+  return bytes;
+}
+
+/** @returns undefined if it is malformed, or of another protocol version */
+export function decodeMessage<Message extends Request | Reply>(bytes: Buffer): Message | undefined {
+  if (bytes[0] !== protocolVersion) return undefined;
+  try {
+    const end = prefixBytes + bytes.readUInt32BE(1);
+    const message = JSON.parse(bytes.toString("utf8", prefixBytes, end));
+    message.records = decodePage(bytes.subarray(end));
+    return message;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,36 @@
+/** Splits records into pages, each of which is one message or one block of a file. */
+import { type QueueRecord, recordBytes } from "./records.js";
+
+/** At most 2,048 records, which take a few milliseconds to apply. */
+export const pageMaxBytes = 262_144;
+
+/** Records that are consumed from the front, as in a `Queue`. */
+export interface RecordSource<Item extends QueueRecord = QueueRecord> {
+  readonly first: Item | undefined;
+  shift(): unknown;
+}
+
+/** Reads an iterable on demand. */
+export function sourceOf(records: Iterable<QueueRecord>): RecordSource {
+  const iterator: Iterator<QueueRecord, undefined> = records[Symbol.iterator]();
+  const source = {
+    first: iterator.next().value,
+    shift(): void {
+      source.first = iterator.next().value;
+    },
+  };
+  return source;
+}
+
+/** Takes at least one record, if there is one. A job is never separated from the state that follows it. */
+export function takePage<Item extends QueueRecord>(source: RecordSource<Item>, maxBytes: number): Item[] {
+  const page: Item[] = [];
+  let bytes = 0;
+  for (let next = source.first; next !== undefined; next = source.first) {
+    bytes += recordBytes(next);
+    if (bytes > maxBytes && page.length > 0 && !(next.type === "state" && page.at(-1)!.type === "job")) break;
+    page.push(next);
+    source.shift();
+  }
+  return page;
+}

@@ -1,0 +1,172 @@
+/** A process that stores a queue. It follows the leader or leads, and hands its jobs over before it leaves. */
+import { HearsayError } from "../api/errors.js";
+import type { Group } from "./group.js";
+import type { StoredJob } from "./job-index.js";
+import { Leader } from "./leader/leader.js";
+import type { Totals } from "./leader/term.js";
+import { LocalCopy } from "./local-copy.js";
+import type { ReplicaTraits } from "./members.js";
+import { type ReplicaRequest, type Reply, refusal, type WithRecords } from "./messages.js";
+import type { ReplicaSettings } from "./options.js";
+import { type RecordSource, sourceOf, takePage } from "./pages.js";
+import { idOf, type QueueRecord } from "./records.js";
+import { recordsOf } from "./store.js";
+import type { ReplicaRole } from "./types.js";
+
+interface Session {
+  readonly name: string;
+  /** What is left of the reply to `open` or `fetch`. */
+  listing: RecordSource;
+  isFollowing: boolean;
+}
+
+function summaryOf({ record: { producer, seq }, state }: StoredJob): QueueRecord[] {
+  return [state ?? { type: "key", producer, seq }];
+}
+
+/** The replica of one queue in one process. */
+export class Replica {
+  readonly copy: LocalCopy;
+  /** Set while this replica leads. Read-only outside. */
+  leader: Leader | undefined;
+  readonly #group: Group;
+  readonly #settings: ReplicaSettings;
+  readonly #totals: Totals;
+  #traits: ReplicaTraits | undefined;
+  #session: Session | undefined;
+  #opening: Promise<void> | undefined;
+  #wasOnDisk = true;
+  #isDraining = false;
+  #isEnded = false;
+  /** Set when a leader has confirmed the handover: the jobs that this process had accepted as a leader until then. */
+  #release: { readonly added: number; readonly isOnDisk: boolean } | undefined;
+
+  constructor(group: Group, settings: ReplicaSettings, totals: Totals) {
+    this.#group = group;
+    this.#settings = settings;
+    this.#totals = totals;
+    this.copy = new LocalCopy(group, settings.storage, () => this.#fileProgressed());
+  }
+
+  get role(): ReplicaRole {
+    if (this.leader !== undefined) return "leader";
+    return this.#session?.isFollowing || this.copy.store.size > 0 ? "follower" : "standby";
+  }
+
+  /** Reads the file, and joins as soon as the other members are known. @throws HearsayError `storage` */
+  async open(): Promise<void> {
+    const group = this.#group;
+    this.#opening = this.copy.open();
+    await this.#opening;
+    void group.changes.until(() => group.isReady).then(() => this.#announce());
+  }
+
+  membersChanged(hasNewLeader: boolean): void {
+    const group = this.#group;
+    if (hasNewLeader) this.#session = undefined;
+    if (group.leader?.name !== group.self || this.#isEnded) this.#resign();
+    else {
+      this.leader ??= new Leader(group, this.copy, this.#settings, this.#totals);
+      this.leader.membersChanged();
+    }
+  }
+
+  /** Answers the leader. */
+  respond({ op, session: name, now, records = [] }: ReplicaRequest & WithRecords): Reply | Promise<Reply> {
+    const { store } = this.copy;
+    if (this.#traits === undefined || this.#isEnded) return refusal;
+    if (op === "open") this.#session = { name, listing: sourceOf(store.snapshot(summaryOf)), isFollowing: false };
+    const session = this.#session;
+    if (session?.name !== name) return refusal;
+    if (op === "append") return this.#append(session, records, now);
+    if (op === "fetch") {
+      const jobs = records.flatMap((key) => (key.type === "key" && store.get(key)) || []);
+      session.listing = sourceOf(jobs.flatMap(recordsOf));
+    }
+    const page = takePage(session.listing, this.#group.pageBytes);
+    return {
+      ok: true,
+      records: page,
+      hasMore: session.listing.first !== undefined,
+      now: store.isBlank ? undefined : this.copy.now,
+    };
+  }
+
+  /** Gives up the lead, and resolves when the jobs no longer depend on this process. It keeps serving until its end. */
+  async handOver(): Promise<void> {
+    const group = this.#group;
+    if (!this.#isDraining) {
+      this.#isDraining = true;
+      if (this.#traits !== undefined) this.#announce();
+    }
+    for (let failures = 0; !this.#isEnded && this.#traits !== undefined; failures++) {
+      const { leader } = group;
+      const { added } = this.#totals;
+      if ((await group.call(leader, { op: "release", member: group.self }))?.ok) {
+        this.#release = {
+          added,
+          isOnDisk: group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self),
+        };
+        return;
+      }
+      await group.backOff(leader, failures);
+    }
+  }
+
+  /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs end with this replica */
+  async end(): Promise<void> {
+    if (this.#isEnded) return;
+    const { store, journal } = this.copy;
+    const { queue, hooks, schedule } = this.#group;
+    const isHeldElsewhere = this.#isHeldElsewhere;
+    this.#isEnded = true;
+    this.#resign();
+    // The caller of `open` gets its error.
+    if (this.#traits === undefined) await this.#opening?.catch(() => {});
+    await journal?.close();
+    if (store.size === 0 || this.copy.isOnDisk || isHeldElsewhere || schedule.isEnded) return;
+    const why = journal?.error?.message ?? "this replica has no file";
+    const message = `${store.size} ${store.size === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)} could not be saved: no other replica has taken over, and ${why}`;
+    const lost = { map: queue, keys: store.jobs().map(({ record }) => idOf(record)) };
+    hooks.emit({ type: "storage", path: this.#settings.storage?.path ?? "", message, lost });
+    throw new HearsayError("storage", message);
+  }
+
+  get #isHeldElsewhere(): boolean {
+    const { replicas, self } = this.#group;
+    const hasOthers = replicas.some(({ name }) => name !== self);
+    if (!this.#isDraining) return hasOthers;
+    return this.#release?.added === this.#totals.added && (hasOthers || this.#release.isOnDisk);
+  }
+
+  #append(session: Session, records: readonly QueueRecord[], now: number): Reply | Promise<Reply> {
+    const { copy } = this;
+    // A request is never early, so the highest reading is the most accurate one.
+    if (!session.isFollowing || now > copy.now) copy.setClock(now);
+    session.isFollowing = records[0]?.type !== "clear";
+    for (const record of records) copy.apply(record);
+    if (copy.journal === undefined) return { ok: true };
+    return this.#group.changes.until(copy.flush()).then((ok) => ({ ok, reason: copy.journal!.error?.message }));
+  }
+
+  #announce(): void {
+    if (this.#isEnded) return;
+    const { replicas, schedule } = this.#group;
+    const rank = this.#traits?.rank ?? Math.max(schedule.clockMs(), ...replicas.map(({ replica }) => replica.rank + 1));
+    const { copies, storage } = this.#settings;
+    this.#traits = { rank, copies, hasFile: storage !== undefined, isDraining: this.#isDraining };
+    this.#group.announce({ replica: this.#traits });
+  }
+
+  #resign(): void {
+    this.leader?.end();
+    this.leader = undefined;
+  }
+
+  #fileProgressed(): void {
+    if (this.copy.isOnDisk !== this.#wasOnDisk) void this.#group.greet();
+    this.#wasOnDisk = this.copy.isOnDisk;
+    this.#group.changes.notify();
+    this.leader?.changed();
+  }
+}

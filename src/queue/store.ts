@@ -1,0 +1,210 @@
+/** The replicated state of a queue. Records are its only way to change, and applying one twice does no harm. */
+import { JobIndex, type StoredJob } from "./job-index.js";
+import { RangeSet } from "./range-set.js";
+import {
+  contentBytes,
+  type DoneRecord,
+  type JobKey,
+  type JobRecord,
+  type PauseRecord,
+  type QueueRecord,
+  recordOverheadBytes,
+  type StateRecord,
+} from "./records.js";
+
+/** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
+const completionsMaxAgeMs = 86_400_000;
+const idleProducersMax = 10_000;
+/** Upper bound for an encoded completion record. */
+const rangeBytes = 25;
+const neverForgotten = -1;
+
+interface ProducerJobs {
+  readonly name: string;
+  readonly jobs: Map<number, StoredJob>;
+  readonly done: RangeSet;
+  doneAt: number;
+}
+
+/** The records that restore a job. */
+export function recordsOf({ record, state }: StoredJob): QueueRecord[] {
+  return state === undefined ? [record] : [record, state];
+}
+
+function bytesOf({ record, state }: StoredJob): number {
+  return contentBytes(record) + (state?.phase === "failed" ? contentBytes(state) : 0);
+}
+
+/** The state of one replica. Its fields are read-only outside. */
+export class Store {
+  index = new JobIndex();
+  size = 0;
+  /** What counts toward `maxBytes`. */
+  bytes = 0;
+  pause: PauseRecord = { type: "pause", version: 0, isPaused: false };
+  /** An unknown job that was added up to this time may have been completed and forgotten. */
+  horizon: number = neverForgotten;
+  readonly #producers = new Map<string, ProducerJobs>();
+  /** Producers without stored jobs, least recently active first. */
+  readonly #idle = new Set<ProducerJobs>();
+  #ranges = 0;
+  #arrivals = 0;
+
+  /** Whether it knows of no job, not even a completed one. */
+  get isBlank(): boolean {
+    return this.#producers.size === 0;
+  }
+
+  /** Roughly the encoded size of a snapshot, and never less than half of it. */
+  get snapshotBytes(): number {
+    return this.bytes + recordOverheadBytes * (this.size + this.#producers.size / 2) + rangeBytes * this.#ranges;
+  }
+
+  get({ producer, seq }: JobKey): StoredJob | undefined {
+    return this.#producers.get(producer)?.jobs.get(seq);
+  }
+
+  /** Whether the job is stored or done. */
+  knows({ producer, seq }: JobKey): boolean {
+    const known = this.#producers.get(producer);
+    return known !== undefined && (known.jobs.has(seq) || known.done.has(seq));
+  }
+
+  /** The jobs that are stored now. */
+  jobs(): StoredJob[] {
+    const all: StoredJob[] = [];
+    for (const { jobs } of this.#producers.values()) for (const job of jobs.values()) all.push(job);
+    return all;
+  }
+
+  /** @returns false if the record is outdated */
+  apply(record: QueueRecord): boolean {
+    switch (record.type) {
+      case "job":
+        return this.#add(record);
+      case "state":
+        return this.#update(record);
+      case "done":
+        return this.#finish(record);
+      case "forget":
+        return this.#forget(record.producer);
+      case "pause":
+        if ((record.version - this.pause.version || Number(record.isPaused) - Number(this.pause.isPaused)) <= 0)
+          return false;
+        this.pause = record;
+        return true;
+      case "horizon":
+        if (record.at <= this.horizon) return false;
+        this.horizon = record.at;
+        return true;
+      case "clear":
+        this.#clear();
+        return true;
+      default:
+        return false;
+    }
+  }
+
+  /** Jobs may be missing, so an unknown job is no longer a sign of a forgotten one. */
+  markIncomplete(): void {
+    this.horizon = neverForgotten;
+  }
+
+  /** The whole state, read lazily. Records that are applied after this call must follow it. */
+  snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf): Iterable<QueueRecord> {
+    const { pause, horizon } = this;
+    const jobs = this.jobs();
+    const producers = new Set([...this.#idle, ...this.#producers.values()]);
+    function* records(): Iterable<QueueRecord> {
+      yield pause;
+      for (const { name, done, doneAt } of producers) {
+        const bounds = done.bounds.slice();
+        for (let i = 0; i < bounds.length; i += 2)
+          yield { type: "done", producer: name, seq: bounds[i]!, last: bounds[i + 1]!, at: doneAt };
+      }
+      for (const job of jobs) if (job.list !== undefined) yield* describe(job);
+      // Last, because it is true only for a replica that has all jobs.
+      yield { type: "horizon", at: horizon };
+    }
+    return records();
+  }
+
+  /** The records that drop expired completion records. Apply each before reading the next. */
+  *expirations(now: number): Iterable<QueueRecord> {
+    for (const { name, doneAt } of this.#idle) {
+      if (this.#idle.size <= idleProducersMax && now - doneAt < completionsMaxAgeMs) return;
+      yield { type: "horizon", at: doneAt };
+      yield { type: "forget", producer: name };
+    }
+  }
+
+  #add(record: JobRecord): boolean {
+    if (this.knows(record)) return false;
+    const producer = this.#producerOf(record.producer);
+    const job: StoredJob = { record, state: undefined, order: this.#arrivals++, list: undefined, place: 0 };
+    if (producer.jobs.size === 0) this.#idle.delete(producer);
+    producer.jobs.set(record.seq, job);
+    this.#enter(job);
+    return true;
+  }
+
+  /** An equal version is applied, so that the leader's state wins a tie at its followers. */
+  #update(state: StateRecord): boolean {
+    const job = this.get(state);
+    if (job === undefined || state.version < (job.state?.version ?? 0)) return false;
+    this.#withdraw(job);
+    job.state = state;
+    this.#enter(job);
+    return true;
+  }
+
+  #finish({ producer: name, seq: first, last, at }: DoneRecord): boolean {
+    const producer = this.#producerOf(name);
+    const { jobs, done } = producer;
+    if (done.has(first, last)) return false;
+    this.#ranges += done.add(first, last);
+    producer.doneAt = Math.max(producer.doneAt, at);
+    if (last - first < jobs.size) for (let seq = first; seq <= last; seq++) this.#delete(producer, seq);
+    else for (const seq of jobs.keys()) if (first <= seq && seq <= last) this.#delete(producer, seq);
+    if (jobs.size === 0) this.#idle.add(producer);
+    return true;
+  }
+
+  #delete({ jobs }: ProducerJobs, seq: number): void {
+    const job = jobs.get(seq);
+    if (jobs.delete(seq)) this.#withdraw(job!);
+  }
+
+  #forget(name: string): boolean {
+    const producer = this.#producers.get(name);
+    if (producer === undefined || !this.#idle.delete(producer)) return false;
+    this.#ranges -= producer.done.bounds.length / 2;
+    return this.#producers.delete(name);
+  }
+
+  #clear(): void {
+    this.#producers.clear();
+    this.#idle.clear();
+    this.index = new JobIndex();
+    this.size = this.bytes = this.#ranges = 0;
+    this.markIncomplete();
+  }
+
+  #enter(job: StoredJob): void {
+    this.size++;
+    this.bytes += bytesOf(job);
+    this.index.add(job);
+  }
+
+  #withdraw(job: StoredJob): void {
+    this.size--;
+    this.bytes -= bytesOf(job);
+    this.index.remove(job);
+  }
+
+  #producerOf(name: string): ProducerJobs {
+    if (!this.#producers.has(name))
+      this.#producers.set(name, { name, jobs: new Map(), done: new RangeSet(), doneAt: 0 });
+    return this.#producers.get(name)!;
+  }
+}

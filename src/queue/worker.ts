@@ -1,0 +1,267 @@
+/** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
+import { closedError, detailOf, HearsayError } from "../api/errors.js";
+import { redactPayload } from "../api/redaction.js";
+import type { Address } from "../core/address.js";
+import { Queue } from "../core/collections/queue.js";
+import type { PeerId } from "../core/identity.js";
+import type { Group } from "./group.js";
+import { RunningJob } from "./jobs.js";
+import { type Reply, refusal, type WithRecords, type WorkerRequest } from "./messages.js";
+import { takePage } from "./pages.js";
+import { idOf, type JobRecord, type QueueRecord, type ResultRecord, type StateRecord, settingsOf } from "./records.js";
+import type { JobHandler } from "./types.js";
+
+const errorCharactersMax = 1_000;
+/** How long a draining worker with unreported results waits for a replica, if there is none. */
+const leaderlessMs = 5_000;
+
+interface Attempt {
+  readonly job: RunningJob;
+  readonly state: StateRecord;
+  cancelTimeout: (() => void) | undefined;
+}
+
+interface Session {
+  readonly name: string;
+  readonly unsent: Queue<ResultRecord>;
+  /** Whether the leader is still reading what was there at the session's start. */
+  isAttaching: boolean;
+  /** Whether a reply is about to take the results along. */
+  isReplying: boolean;
+  isReporting: boolean;
+}
+
+function resultOf(
+  { producer, seq, version, attempts }: StateRecord,
+  outcome: ResultRecord["outcome"],
+  error = "",
+): ResultRecord {
+  return { type: "result", producer, seq, version, attempts, outcome, error };
+}
+
+function messageOf(error: unknown): string {
+  try {
+    return String((error as Partial<Error> | undefined)?.message || error).slice(0, errorCharactersMax);
+  } catch {
+    return "the handler threw a value that can't be converted to a string";
+  }
+}
+
+/** The worker of one queue in one process. */
+export class Worker {
+  readonly #group: Group;
+  readonly #attempts = new Map<string, Attempt>();
+  /** Results that the leader has not confirmed as replicated, by job id. */
+  readonly #results = new Map<string, ResultRecord>();
+  #active: { readonly handler: JobHandler; readonly slots: number } | undefined;
+  #session: Session | undefined;
+  /** Whether a leader knows that this worker has stopped, and has all its results. */
+  #isDismissed = true;
+  #hasUnreported = false;
+  /** The last producer whose address was looked up. */
+  #source: { name: string; origin: PeerId; epoch: number; address: Address } | undefined;
+
+  constructor(group: Group) {
+    this.#group = group;
+  }
+
+  get running(): number {
+    return this.#attempts.size;
+  }
+
+  /** @returns a function that stops it */
+  start(handler: JobHandler, slots: number): () => void {
+    if (this.#active !== undefined) {
+      throw new HearsayError(
+        "bad-option",
+        `this peer already works on the queue ${JSON.stringify(this.#group.queue)}: stop that worker first`,
+      );
+    }
+    const active = { handler, slots };
+    this.#active = active;
+    this.#announce();
+    return () => {
+      if (this.#active === active) this.stop();
+    };
+  }
+
+  stop(): void {
+    if (this.#active === undefined) return;
+    this.#active = undefined;
+    this.#announce();
+  }
+
+  /** After {@link stop}: resolves when the jobs have ended and their results are safe, or the worker starts again. */
+  async finished(): Promise<void> {
+    const group = this.#group;
+    const isOver = (): boolean => this.#isDismissed || this.#active !== undefined;
+    do await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined));
+    while (
+      !isOver() &&
+      this.#hasUnreported &&
+      (await group.changes.until(() => group.leader !== undefined, leaderlessMs))
+    );
+  }
+
+  leaderChanged(): void {
+    this.#session = undefined;
+  }
+
+  /** Aborts the running jobs. Their attempts count as failed, whatever the handlers return. */
+  abort(): void {
+    const error = closedError();
+    for (const attempt of [...this.#attempts.values()]) {
+      this.#finish(attempt, "error", "its worker was closed");
+      attempt.job.abort(error);
+    }
+  }
+
+  /** Answers the leader. */
+  async respond({ op, session: name, now, records = [] }: WorkerRequest & WithRecords): Promise<Reply> {
+    const { schedule, changes } = this.#group;
+    if (op === "attach") this.#attach(name);
+    const session = this.#session;
+    if (session?.name !== name) return refusal;
+    if (op === "dismiss" && this.#active === undefined && this.running === 0) {
+      this.#isDismissed = true;
+      changes.notify();
+    }
+    if (records.length > 0) {
+      session.isReplying = true;
+      this.#take(records, now - schedule.clockMs());
+      // Quick jobs need no message of their own for their results.
+      await new Promise<void>((resolve) => schedule.slices.run(resolve));
+      if (this.running > 0) await schedule.runner.nextTurn();
+      session.isReplying = false;
+    }
+    const page = this.#nextPage(session);
+    session.isAttaching &&= session.unsent.size > 0;
+    void this.#report(session);
+    return { ok: true, records: page, slots: this.#active?.slots ?? 0, hasMore: session.isAttaching };
+  }
+
+  #announce(): void {
+    this.#isDismissed = false;
+    this.#group.announce({ worker: this.#active === undefined ? "stopped" : "active" });
+    void this.#group.greet();
+  }
+
+  #attach(name: string): void {
+    const unsent = new Queue<ResultRecord>();
+    for (const result of this.#results.values()) unsent.push(result);
+    for (const { state } of this.#attempts.values()) unsent.push(resultOf(state, "running"));
+    this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false };
+  }
+
+  #take(records: readonly QueueRecord[], skewMs: number): void {
+    records.forEach((record, index) => {
+      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, skewMs);
+      else if (record.type === "cancel")
+        this.#attempts
+          .get(idOf(record))
+          ?.job.abort(new HearsayError("aborted", "the job was removed, or has been completed elsewhere"));
+      else if (record.type === "settled") {
+        const id = idOf(record);
+        if (this.#results.get(id)?.version === record.version) this.#results.delete(id);
+      }
+    });
+  }
+
+  #accept(record: JobRecord, state: StateRecord, skewMs: number): void {
+    const { schedule, queue } = this.#group;
+    const active = this.#active;
+    if (active === undefined || this.running >= active.slots) {
+      this.#record(idOf(record), resultOf(state, "returned"));
+      return;
+    }
+    const { headers, timeoutMs } = settingsOf(record);
+    const { origin, epoch, address } = this.#sourceOf(record.producer);
+    const head = { origin, epoch, address, seq: record.seq, publishedAt: record.addedAt - skewMs };
+    const attempt: Attempt = {
+      job: new RunningJob(head, queue, record, state.attempts, headers),
+      state,
+      cancelTimeout: undefined,
+    };
+    this.#results.delete(attempt.job.id);
+    this.#attempts.set(attempt.job.id, attempt);
+    schedule.slices.run(() => schedule.runner.isolated(() => void this.#run(attempt, active.handler, timeoutMs)));
+  }
+
+  #sourceOf(name: string): { origin: PeerId; epoch: number; address: Address } {
+    if (this.#source?.name !== name) {
+      const [origin, epoch] = name.split("-") as [PeerId, string];
+      const address = this.#group.hooks.peer(origin)?.address ?? ("" as Address);
+      this.#source = { name, origin, epoch: Number.parseInt(epoch, 36), address };
+    }
+    return this.#source;
+  }
+
+  async #run(attempt: Attempt, handler: JobHandler, timeoutMs: number | undefined): Promise<void> {
+    const { schedule, hooks } = this.#group;
+    const { job } = attempt;
+    if (this.#attempts.get(job.id) !== attempt) return;
+    if (timeoutMs !== undefined) {
+      attempt.cancelTimeout = schedule.after(timeoutMs, () => {
+        const error = new HearsayError("timeout", `the attempt timed out after ${timeoutMs} ms`);
+        this.#fail(attempt, error);
+        job.abort(error);
+      });
+    }
+    try {
+      await hooks.interceptors.handling("work", job, handler);
+      this.#finish(attempt, "completed");
+    } catch (error) {
+      this.#fail(attempt, error);
+    }
+  }
+
+  #fail(attempt: Attempt, error: unknown): void {
+    const { origin, topic, payload, signal } = attempt.job;
+    const isDeliberate = detailOf(error) !== undefined;
+    const text = messageOf(error);
+    this.#finish(attempt, isDeliberate ? "fatal" : "error", text);
+    if (isDeliberate || signal.aborted) return;
+    const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${redactPayload(text, payload)}`;
+    this.#group.hooks.emit({ type: "handler-error", kind: "work", topic, origin, error, message });
+  }
+
+  #finish(attempt: Attempt, outcome: ResultRecord["outcome"], error?: string): void {
+    const { id } = attempt.job;
+    if (this.#attempts.get(id) !== attempt) return;
+    attempt.cancelTimeout?.();
+    this.#attempts.delete(id);
+    this.#record(id, resultOf(attempt.state, outcome, error));
+    if (this.#active === undefined) this.#group.changes.notify();
+  }
+
+  #record(id: string, result: ResultRecord): void {
+    this.#results.set(id, result);
+    this.#hasUnreported = true;
+    if (this.#session === undefined) return;
+    this.#session.unsent.push(result);
+    if (!this.#session.isReplying) void this.#report(this.#session);
+  }
+
+  #nextPage(session: Session): ResultRecord[] {
+    const page = takePage(session.unsent, this.#group.pageBytes);
+    if (session === this.#session) this.#hasUnreported = session.unsent.size > 0;
+    return page;
+  }
+
+  async #report(session: Session): Promise<void> {
+    if (session.isReporting || session.isAttaching || session.unsent.size === 0) return;
+    const group = this.#group;
+    session.isReporting = true;
+    await group.schedule.runner.nextTurn();
+    for (let failures = 0; session === this.#session && session.unsent.size > 0 && !group.changes.isEnded; ) {
+      const { leader } = group;
+      const records = this.#nextPage(session);
+      if ((await group.call(leader, { op: "report", member: group.self, session: session.name, records }))?.ok)
+        continue;
+      for (const result of records) session.unsent.push(result);
+      this.#hasUnreported = true;
+      await group.backOff(leader, failures++);
+    }
+    session.isReporting = false;
+  }
+}
