@@ -14,7 +14,6 @@ import type { TLSSocket } from "node:tls";
 import { type Address, isLoopback, joinAddress, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
 import { LocalLoad } from "../core/timing/local-load.js";
-import { lateMs } from "../core/timing/timers.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
 import { isolated, isolatedTimeout } from "./async-context.js";
 import { ClassicConnection, type ClassicOwner } from "./classic-connection.js";
@@ -57,6 +56,8 @@ export interface DriverOwner<Event> {
 const keepAliveMs = 20_000;
 /** Node.js rounds its clock in another way, and may fire a millisecond early. Timers from this length on allow for that. */
 const roundedUpMs = 20;
+/** Longer stalls are reported to operators. No deadline depends on this. */
+const reportedStallMs = 500;
 
 /** One core on real sockets. */
 export class Driver<C extends Core<AnyMessage>, Event>
@@ -693,6 +694,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     }
   }
 
+  /** Only moves the timer to an earlier time. Node.js wakes up for its earliest timer even after that was cleared. */
   #setTimer(): void {
     const next = Math.min(this.#core.nextWake, this.#deadlineAt);
     if (next >= this.#timerAt || this.#isTimerDeferred || this.#isClosed || this.faults.isFrozen) return;
@@ -754,7 +756,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.inputAt = at;
     const byMs = Math.max(0, at - Math.max(this.#timerAt, this.#timerSetAt));
     this.#load.timerFired(at, byMs);
-    if (byMs > lateMs) this.#owner.late?.(byMs);
+    if (byMs > reportedStallMs) this.#owner.late?.(byMs);
     this.#timerAt = Number.POSITIVE_INFINITY;
     if (this.#core.nextWake <= at) this.#core.wake(at);
     if (this.#deadlineAt <= at) this.#expire(at);
