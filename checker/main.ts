@@ -4,15 +4,16 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command, Option } from "commander";
 import { countValue } from "../src/cli/options/values.js";
-import { drawPlan } from "../src/sim/checker/draw-plan.js";
 import type { Plan } from "../src/sim/checker/plan.js";
 import { shrinkPlan } from "../src/sim/checker/shrink.js";
 import { bundle } from "./bundle.js";
 import { plantedBugs } from "./planted-bugs.js";
-import { formatPlan, type Outcome, printViolations } from "./report.js";
+import { formatPlan, type Outcome, printJobs, printViolations, sumOfJobs } from "./report.js";
 import { Simulator } from "./simulator.js";
+import { type Workload, workloadOption, workloads } from "./workloads.js";
 
 interface Options {
+  readonly workload: Workload;
   readonly runs: number;
   readonly randomSeed: number;
   readonly threads: number;
@@ -26,6 +27,7 @@ interface Options {
 const options = new Command("npm run checker --")
   .description("Runs random workloads and faults in the simulator, and checks each history against the guarantees.")
   .option("--runs <count>", "number of runs", countValue(1, 10_000_000), 100)
+  .addOption(workloadOption)
   .option("--random-seed <number>", "random seed of the first run", countValue(0, 2 ** 31), 1)
   .option("--threads <count>", "number of simultaneous runs", countValue(1, 256), availableParallelism())
   .addOption(new Option("--plan <file>", "run this plan, as printed by --shrink").implies({ runs: 1 }))
@@ -48,6 +50,7 @@ const bug = plantedBugs[options.plant ?? ""];
 const limits = new Map((await bundle("checker/thread.ts", script, bug)).map((name) => [name, 0]));
 const total = { runs: 0, failed: 0, calls: 0 };
 let isFound = false;
+let allJobs: Outcome["jobs"];
 
 async function work(): Promise<void> {
   const simulator = new Simulator(script);
@@ -55,8 +58,11 @@ async function work(): Promise<void> {
     const randomSeed = options.randomSeed + total.runs++;
     if (total.runs % 100 === 0) console.error(`run ${total.runs} of ${options.runs}`);
     const plan: Plan =
-      options.plan === undefined ? drawPlan(randomSeed) : JSON.parse(readFileSync(options.plan, "utf8"));
-    const { violations, calls, exhausted } = await simulator.run(plan, options.trace);
+      options.plan === undefined
+        ? workloads[bug?.workload ?? options.workload](randomSeed)
+        : JSON.parse(readFileSync(options.plan, "utf8"));
+    const { violations, calls, exhausted, jobs } = await simulator.run(plan, options.trace);
+    allJobs = sumOfJobs(allJobs, jobs);
     total.calls += calls;
     for (const name of exhausted) limits.set(name, limits.get(name)! + 1);
     isFound ||= violations.some(({ promise }) => promise === bug?.violates);
@@ -78,10 +84,12 @@ async function reportFailure(simulator: Simulator, plan: Plan, violations: Outco
 }
 
 await Promise.all(Array.from({ length: options.threads }, work));
-if (options.json) console.log(JSON.stringify({ event: "summary", ...total, exhausted: Object.fromEntries(limits) }));
+if (allJobs !== undefined && !options.json) printJobs(allJobs);
+if (options.json)
+  console.log(JSON.stringify({ event: "summary", ...total, jobs: allJobs, exhausted: Object.fromEntries(limits) }));
 else {
   const never = [...limits.keys()].filter((name) => limits.get(name) === 0);
-  if (total.runs > 1)
+  if (total.runs > 1 && allJobs === undefined)
     console.log(
       `${never.length} of ${limits.size} rate limits were never exhausted${never.map((name) => `\n    ${name}`).join("")}`,
     );

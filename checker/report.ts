@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import type { Violation } from "../src/sim/checker/checks/violation.js";
 import type { History } from "../src/sim/checker/history.js";
 import type { Plan } from "../src/sim/checker/plan.js";
+import type { JobTally } from "../src/sim/checker/queues/durability.js";
 
 /** The result of one run. A run that has hung has no lines to show. */
 export interface Outcome {
@@ -10,6 +11,24 @@ export interface Outcome {
   readonly calls: number;
   /** The names of the rate limits that it has exhausted. */
   readonly exhausted: readonly string[];
+  readonly jobs?: JobTally | undefined;
+}
+
+/** Adds up the jobs of runs with a queue. */
+export function sumOfJobs(sum: JobTally | undefined, more: JobTally | undefined): JobTally | undefined {
+  if (sum === undefined || more === undefined) return sum ?? more;
+  const total = { ...sum };
+  for (const name of Object.keys(total) as (keyof JobTally)[]) total[name] += more[name];
+  return total;
+}
+
+/** Prints what became of them. */
+export function printJobs({ accepted, atRisk, excused, reported, repeated }: JobTally): void {
+  const share = (count: number): string => `${count} (${((100 * count) / (accepted || 1)).toFixed(2)}%)`;
+  console.log(`${accepted} jobs were accepted
+    ${share(atRisk)} met faults that could destroy all copies, and ${share(excused)} were lost to them
+    ${share(reported)} were lost, and reported by a drain
+    ${share(repeated)} succeeded more than once`);
 }
 
 /** Prints the first violation of each guarantee. */

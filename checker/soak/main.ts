@@ -7,14 +7,15 @@ import { pathToFileURL } from "node:url";
 import { Command, Option } from "commander";
 import { buildRelease, releases } from "../../build/release.js";
 import { countValue, durationValue } from "../../src/cli/options/values.js";
-import { drawPlan } from "../../src/sim/checker/draw-plan.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { pack } from "../../test/support/pack.js";
 import { bundle } from "../bundle.js";
-import { printViolations, writeHistory } from "../report.js";
+import { type Outcome, printJobs, printViolations, sumOfJobs, writeHistory } from "../report.js";
+import { type Workload, workloadOption, workloads } from "../workloads.js";
 import { type Programs, runInProcesses } from "./real-cluster.js";
 
 interface Options {
+  readonly workload: Workload;
   readonly for: number;
   readonly randomSeed: number;
   readonly parallel: number;
@@ -35,9 +36,15 @@ const options = new Command("npm run soak --")
       .argParser(durationValue(1_000, 86_400_000))
       .default(1_200_000, "20m"),
   )
+  .addOption(workloadOption)
   .option("--random-seed <number>", "random seed of the first run", countValue(0, 2 ** 31), 1)
   .option("--parallel <count>", "number of simultaneous runs", countValue(1, 64), 2)
-  .addOption(new Option("--release <version...>", "every second process runs one of these releases").choices(versions))
+  .addOption(
+    new Option(
+      "--release <version...>",
+      "every second process, or each bystander of a queue, runs one of these releases",
+    ).choices(versions),
+  )
   .option("--plan <file>", "repeat this plan instead of random ones")
   .option("--json", "print one JSON object per line")
   .parse()
@@ -63,15 +70,21 @@ const programs = await install();
 const endAt = performance.now() + options.for;
 const total = { runs: 0, failed: 0, calls: 0, processes: 0 };
 let nextSeed = options.randomSeed;
+let allJobs: Outcome["jobs"];
 
 async function work(): Promise<void> {
   while (performance.now() < endAt) {
     const plan: Plan =
-      options.plan === undefined ? drawPlan(nextSeed++) : JSON.parse(readFileSync(options.plan, "utf8"));
+      options.plan === undefined
+        ? workloads[options.workload](nextSeed++)
+        : JSON.parse(readFileSync(options.plan, "utf8"));
     if (options.plan === undefined && plan.slots.length > slotsMax) continue;
+    const lacksOlderPeer = options.release && plan.queue && !plan.slots.some(({ isBystander }) => isBystander);
+    if (options.plan === undefined && lacksOlderPeer) continue;
     const { randomSeed } = plan;
-    const { violations, history, lastedMs } = await runInProcesses(plan, programs);
+    const { violations, history, lastedMs, jobs } = await runInProcesses(plan, programs);
     total.runs++;
+    allJobs = sumOfJobs(allJobs, jobs);
     total.calls += history.calls.size;
     total.processes += history.processes.length;
     console.error(
@@ -91,7 +104,8 @@ async function work(): Promise<void> {
 }
 
 await Promise.all(Array.from({ length: options.parallel }, work));
-if (options.json) console.log(JSON.stringify({ event: "summary", ...total }));
+if (allJobs !== undefined && !options.json) printJobs(allJobs);
+if (options.json) console.log(JSON.stringify({ event: "summary", ...total, jobs: allJobs }));
 else
   console.log(
     `${total.runs} runs with ${total.processes} processes and ${total.calls} calls: ${total.failed} violated a guarantee`,

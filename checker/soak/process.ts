@@ -2,33 +2,56 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { CreateSeedOptions, PeerOptions } from "../../src/index.js";
 import { App } from "../../src/sim/checker/app.js";
-import type { Command, Host } from "../../src/sim/checker/host.js";
+import type { Application, Command, Host } from "../../src/sim/checker/host.js";
+import type { Outage, Plan } from "../../src/sim/checker/plan.js";
+import { QueueApp } from "../../src/sim/checker/queues/app.js";
+import { Firewall } from "./firewall.js";
 import { HistoryFile } from "./history-file.js";
+import { watchSyncs } from "./real-disk.js";
 
 /** The argument of this program. `library` is what it imports. */
 export type ProcessSettings = { readonly library: string } & (
   | { readonly seed: CreateSeedOptions }
   | {
-      readonly peer: PeerOptions;
+      readonly peer: PeerOptions & { readonly listen: { readonly port?: number } };
       readonly number: number;
-      readonly concurrency: number;
+      readonly slot: number;
+      readonly plan: Pick<Plan, "slots" | "queue">;
+      readonly queueFile: string;
+      readonly hasFirewall: boolean;
       readonly history: string;
       readonly startedAt: number;
     }
 );
 
+/** What the checker sends to this program. */
+export type Instruction = Command | { readonly do: "outages"; readonly outages: readonly Outage[] };
+
 const settings: ProcessSettings = JSON.parse(process.argv[2]!);
 const early: Command[] = [];
-let app: App | undefined;
-process.on("message", (command: Command) => (app === undefined ? early.push(command) : app.execute(command)));
+const firewall = "peer" in settings && settings.hasFirewall ? new Firewall(settings.slot) : undefined;
+let app: Application | undefined;
+let outages: readonly Outage[] = [];
+process.on("message", (told: Instruction) => {
+  if (told.do === "outages") {
+    outages = told.outages;
+    firewall?.setOutages(outages);
+  } else if (app === undefined) early.push(told);
+  else app.execute(told);
+});
 process.on("disconnect", () => process.exit(1));
+// The library reads the clock when it is loaded.
+const aheadMs = "peer" in settings && settings.plan.slots[settings.slot]!.clockAheadMs;
+const trueNow = Date.now;
+if (aheadMs) Date.now = () => trueNow() + aheadMs;
 const { createPeer, createSeed, AnswerError }: typeof import("../../src/index.js") = await import(settings.library);
 
 if ("seed" in settings) {
   await createSeed(settings.seed);
   process.send!("listening");
 } else {
-  const { number } = settings;
+  const { number, plan, queueFile: file } = settings;
+  const slot = plan.slots[settings.slot]!;
   const history = new HistoryFile(settings.history, settings.startedAt);
   const host: Host = {
     number,
@@ -42,6 +65,17 @@ if ("seed" in settings) {
     // A socket or timer that the peer has left behind keeps the process running, which the checker reports.
     exit: () => process.channel!.unref(),
   };
-  app = new App(await createPeer(settings.peer), host, settings.concurrency);
+  // A variable, so that the bundler leaves it to the installed package.
+  const queueLibrary = plan.queue && "hearsay/queue";
+  const queues: typeof import("../../src/queue/index.js") | undefined = queueLibrary && (await import(queueLibrary));
+  let isOpen = false;
+  const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);
+  if (slot.store === "file") await watchSyncs(file, slot.syncMs ?? 0, isFull);
+  const peer = await createPeer({ ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) });
+  // Only the queue's disk fills up, not that of the identity file.
+  isOpen = true;
+  app = queues
+    ? new QueueApp(peer, host, slot, { ...plan.queue, file }, queues)
+    : new App(peer, host, slot.concurrency);
   for (const command of early) app.execute(command);
 }

@@ -7,28 +7,31 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../../src/sim/checker/cluster.js";
 import { History } from "../../src/sim/checker/history.js";
-import type { Command } from "../../src/sim/checker/host.js";
 import type { Entry } from "../../src/sim/checker/lines.js";
 import { keepsAddress, type Outage, type Plan, type Step } from "../../src/sim/checker/plan.js";
 import { type CheckReport, runPlan } from "../../src/sim/checker/run.js";
 import { freePorts } from "../../test/support/ports.js";
+import { publicIpOf } from "./firewall.js";
 import { HistoryFile, monotonicMs } from "./history-file.js";
-import type { ProcessSettings } from "./process.js";
+import type { Instruction, ProcessSettings } from "./process.js";
+import { RealDisk } from "./real-disk.js";
 
 const host = "127.0.0.1";
+const firewallFaults: readonly Step["do"][] = ["partition", "cut", "reset"];
 
 /** What the processes run. */
 export interface Programs {
   /** The bundle of `process.ts`, in a project that has the package installed. */
   readonly script: string;
-  /** Every second process runs one of these. */
+  /** Every second process, or each bystander of a queue, runs one of these. */
   readonly releases: readonly { readonly version: string; readonly library: string }[];
 }
 
-/** Runs a plan in real processes, with a secret. Loopback has no faults, so a machine that is cut off is frozen instead. */
+/** Runs a plan in real processes, with a secret. Without a queue, a machine that is cut off is frozen instead. */
 export async function runInProcesses(plan: Plan, programs: Programs): Promise<CheckReport> {
   const onLoopback = (step: Step): Step[] => {
     if (!("forMs" in step)) return [step];
+    if (plan.queue !== undefined && [...firewallFaults, "full-disk"].includes(step.do)) return [step];
     return ["freeze", "suspend", "partition"].includes(step.do) ? [{ ...step, do: "freeze" }] : [];
   };
   const slots = plan.slots.map((slot) => ({ ...slot, isBehindNat: false }));
@@ -50,6 +53,7 @@ class RealCluster implements Cluster {
   readonly #programs: Programs;
   /** One for each slot, then one for each seed. */
   readonly #addresses: readonly string[];
+  readonly #hasFirewalls: boolean;
   readonly #folder: string;
   readonly #file: HistoryFile;
   readonly #startedAt = monotonicMs();
@@ -60,7 +64,10 @@ class RealCluster implements Cluster {
   constructor(plan: Plan, programs: Programs, ports: readonly number[]) {
     this.history = new History(plan);
     this.#programs = programs;
-    this.#addresses = ports.map((port) => `${host}:${port}`);
+    this.#hasFirewalls = plan.steps.some((step) => firewallFaults.includes(step.do));
+    const ipOf = (index: number): string =>
+      this.#hasFirewalls && index < plan.slots.length ? publicIpOf(index) : host;
+    this.#addresses = ports.map((port, index) => `${ipOf(index)}:${port}`);
     this.#folder = mkdtempSync(join(dirname(programs.script), "run-"));
     this.#file = new HistoryFile(join(this.#folder, "history"), this.#startedAt);
   }
@@ -84,10 +91,11 @@ class RealCluster implements Cluster {
 
   spawn(slot: number): void {
     const { plan } = this.history;
-    const { concurrency, keepsIdentity } = plan.slots[slot]!;
+    const { isBystander, keepsIdentity } = plan.slots[slot]!;
     const { releases } = this.#programs;
     const number = this.#peers.length + 1;
-    const release = number % 2 === 0 ? releases[(number / 2 + plan.randomSeed) % releases.length] : undefined;
+    const isOlder = plan.queue === undefined ? number % 2 === 0 : isBystander;
+    const release = isOlder ? releases[(Math.floor(number / 2) + plan.randomSeed) % releases.length] : undefined;
     const peer = {
       ...this.#shared,
       listen: keepsAddress(plan, slot) ? listenOn(this.#addresses[slot]!) : { host },
@@ -98,10 +106,22 @@ class RealCluster implements Cluster {
     };
     const [library, history] = [release?.library ?? "hearsay", join(this.#folder, "history")];
     this.record(number, { event: "spawned", slot, release: release?.version });
-    this.#peers.push(this.#fork(number, { library, peer, number, concurrency, history, startedAt: this.#startedAt }));
+    this.#peers.push(
+      this.#fork(number, {
+        library,
+        peer,
+        number,
+        slot,
+        plan: { slots: plan.slots, ...(plan.queue && { queue: plan.queue }) },
+        queueFile: this.diskOf(slot).path,
+        hasFirewall: this.#hasFirewalls,
+        history,
+        startedAt: this.#startedAt,
+      }),
+    );
   }
 
-  tell(process: number, command: Command): void {
+  tell(process: number, command: Instruction): void {
     // It fails if the process has just ended, which is recorded elsewhere.
     this.#peers[process - 1]!.send(command, () => {});
   }
@@ -110,9 +130,15 @@ class RealCluster implements Cluster {
     this.#peers[process - 1]!.kill("SIGKILL");
   }
 
+  diskOf(slot: number): RealDisk {
+    return new RealDisk(join(this.#folder, `queue-${slot}`));
+  }
+
   setOutages(outages: readonly Outage[]): void {
     for (const { number, spawned } of this.history.processes) {
-      this.#peers[number - 1]!.kill(outages.some(({ slot }) => slot === spawned.slot) ? "SIGSTOP" : "SIGCONT");
+      const isFrozen = outages.some((one) => one.do === "freeze" && one.slot === spawned.slot);
+      this.tell(number, { do: "outages", outages });
+      this.#peers[number - 1]!.kill(isFrozen ? "SIGSTOP" : "SIGCONT");
     }
   }
 

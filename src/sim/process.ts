@@ -43,6 +43,8 @@ export interface VirtualProcess<C> {
   readonly blocked: boolean;
   /** Its processor time, and its machine. Undefined if work takes no time. */
   readonly work: (Work & { readonly machine: Machine }) | undefined;
+  /** The skew of its clock. Set it before the core's first input. */
+  clockAheadMs: number;
   /** Addresses of the processes at the other side of its links that are up, one for each link. */
   linked(): Address[];
   /**
@@ -110,6 +112,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   /** Whether an input can go to the core at once: the process runs, inputs cost no time, and no input waits. */
   #isFree = true;
   #isBusy = false;
+  clockAheadMs = 0;
   alive = true;
   frozen = false;
   blocked = false;
@@ -160,7 +163,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
 
   /** Milliseconds since 1970. */
   get now(): number {
-    return this.#world.startMs + this.#world.tcp.queue.now;
+    return this.#world.startMs + this.clockAheadMs + this.#world.tcp.queue.now;
   }
 
   get meetings(): HostedMeetings<Message> {
@@ -201,7 +204,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
    * that waits for the processor, or the core would not learn that it is late.
    */
   #callTime({ timerDueAt }: EventLoop<Message>): number {
-    return Math.min(this.now, this.#world.startMs + timerDueAt);
+    return Math.min(this.now, this.#world.startMs + this.clockAheadMs + timerDueAt);
   }
 
   crash(farewell: Farewell = "reset"): void {
@@ -425,7 +428,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   #scheduleWake(): void {
     const { nextWake } = this.core;
     const { queue, alarms } = this.#world.tcp;
-    const at = Math.max(queue.now, Math.ceil(nextWake - this.#world.startMs));
+    const at = Math.max(queue.now, Math.ceil(nextWake - this.#world.startMs - this.clockAheadMs));
     if (Number.isNaN(at)) throw new SimulationError("wake-loop", `${this.address} wants a wake at ${nextWake}`);
     alarms.want(this.#number, this, at);
   }

@@ -35,6 +35,8 @@ export interface VirtualPeerOptions {
   readonly settle: PeerRunner["settle"];
   /** Reads the clock of its machine. Default: the time of the network. */
   readonly clockMs?: () => number;
+  /** The skew of all its clocks, including the core's. Default: 0. */
+  readonly clockAheadMs?: number;
   /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
   readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
@@ -47,7 +49,8 @@ export class VirtualPeer {
 
   /** Starts the peer. Throws like {@link VirtualNetwork.start}. */
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualPeerOptions) {
-    const { self, config, makeClassic, beginning, onActivity, clockMs = () => network.now } = options;
+    const { self, config, makeClassic, beginning, onActivity, clockAheadMs = 0 } = options;
+    const { clockMs = () => network.now + clockAheadMs } = options;
     this.#inbox = new PeerInbox(clockMs);
     this.process = network.start<PeerCore, PeerEvent>(
       options.machine ?? self.contact.address,
@@ -61,6 +64,7 @@ export class VirtualPeer {
         onActivity();
       },
     );
+    this.process.clockAheadMs = clockAheadMs;
     const { maxPayloadBytes, directory } = config;
     const traits = {
       id: self.contact.id,
@@ -127,7 +131,8 @@ function runnerOf(
     call(input) {
       onActivity();
       // As with the real driver, the core of a closed peer can still be read. Its effects are ignored.
-      if (!process.alive) return input(process.core, network.now, network.now);
+      const clockMs = network.now + process.clockAheadMs;
+      if (!process.alive) return input(process.core, clockMs, clockMs);
       return process.call((core, now) => input(core, now, now));
     },
     soon(callback) {

@@ -3,6 +3,7 @@ import type { History } from "./history.js";
 import type { Command } from "./host.js";
 import type { Entry } from "./lines.js";
 import type { Outage } from "./plan.js";
+import type { Disk } from "./queues/disk.js";
 
 /** Runs the processes of one plan, which are numbered from 1 in the order of their start. */
 export interface Cluster {
@@ -16,6 +17,8 @@ export interface Cluster {
   /** The command waits while the process starts, computes or is frozen. */
   tell(process: number, command: Command): void;
   kill(process: number): void;
+  /** The queue's file on this slot's machine. */
+  diskOf(slot: number): Disk;
   /** Replaces the outages that are in effect. */
   setOutages(outages: readonly Outage[]): void;
   /** Lets time pass, and brings the history up to date. */

@@ -3,7 +3,7 @@ import type { Dice } from "./dice.js";
 import type { Step } from "./plan.js";
 
 /** Returns steps with times from the start of the pattern. */
-type Pattern = (dice: Dice, slots: readonly number[]) => Step[];
+export type Pattern = (dice: Dice, slots: readonly number[]) => Step[];
 
 const crashLoop: Pattern = (dice, slots) => {
   const victims = dice.oneIn(4) ? slots.filter(() => dice.oneIn(2)) : [dice.pick(slots)];
@@ -86,6 +86,9 @@ const flakyLinks: Pattern = (dice, slots) => {
   if (dice.oneIn(2)) return [{ atMs: 0, slot, do: "loss", rate: dice.pick([0.05, 0.3]), forMs: 15_000 }];
   return dice.repeat(1, 15, (index) => ({ atMs: index * everyMs, slot, do: "reset", forMs: 0 }));
 };
+
+/** The patterns that only disturb the network, or freeze processes. */
+export const outagePatterns: readonly Pattern[] = [repeatedOutage, flapping, split, split, slowLinks, flakyLinks];
 
 const patterns: readonly Pattern[] = [
   crashLoop,

@@ -17,6 +17,7 @@ export interface ProcessRecord {
   readonly runs: HandlerRun[];
   readonly memberEvents: LineOf<"join" | "alive" | "dead" | "leave">[];
   readonly gaps: LineOf<"gap">[];
+  readonly storageEvents: LineOf<"storage">[];
   started?: LineOf<"started">;
   ready?: LineOf<"ready">;
   /** The latest one. */
@@ -87,6 +88,7 @@ export class History {
           runs: [],
           memberEvents: [],
           gaps: [],
+          storageEvents: [],
         });
         break;
       }
@@ -128,6 +130,9 @@ export class History {
         break;
       case "gap":
         process.gaps.push(line);
+        break;
+      case "storage":
+        process.storageEvents.push(line);
         break;
       case "outage":
         this.outages.push(line);

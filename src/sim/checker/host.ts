@@ -25,6 +25,11 @@ export interface Host {
 /** What the checker tells an application to do. */
 export type Command = { readonly do: "calls"; readonly stages: Stages } | { readonly do: "drain" | "close" | "report" };
 
+/** The program of a process. */
+export interface Application {
+  execute(command: Command): void;
+}
+
 /** The name of a process in a history. */
 export function nameOf({ id, epoch }: { readonly id: string | undefined; readonly epoch: number }): ProcessName {
   return `${id?.slice(0, 8)}@${epoch}`;

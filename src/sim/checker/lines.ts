@@ -1,5 +1,6 @@
 /** The lines of a history: what applications have called and seen, and what was done to them. */
-import type { Call, Ending, Outage } from "./plan.js";
+import type { LocalQueue } from "../../queue/types.js";
+import type { Call, DiskFault, Ending, Outage } from "./plan.js";
 
 /** A process as others see it: its id and its epoch. */
 export type ProcessName = string;
@@ -17,6 +18,15 @@ export interface Snapshot {
   readonly presenceByChanges: readonly string[];
   /** Resources that are still in use, by name. */
   readonly inUse: Readonly<Record<string, number>>;
+  readonly queue?: LocalQueue | undefined;
+}
+
+/** An entry of a queue's failed list. `call` is the `add` that its payload names. */
+export interface FailedEntry {
+  readonly job: string;
+  readonly call: string;
+  readonly attempts: number;
+  readonly error: string;
 }
 
 /** What a call has resolved with. */
@@ -28,6 +38,11 @@ export interface Result {
   /** The peers that have not answered `ask`, with the reasons. */
   readonly missing?: readonly (readonly [ProcessName, string])[];
   readonly pieces?: number;
+  /** The id from `add`. */
+  readonly job?: string;
+  /** The result of `retry` or `remove`. */
+  readonly isFound?: boolean;
+  readonly failed?: readonly FailedEntry[];
 }
 
 /** What a line says. `call` and `run` are ids that are unique in a history. */
@@ -42,10 +57,19 @@ export type Entry =
       readonly call: string;
       readonly plan: Call;
       readonly to?: ProcessName | undefined;
+      /** The argument of `retry` or `remove`. */
+      readonly job?: string | undefined;
     }
   /** `code` is `resolved`, or the code of the error. */
   | ({ readonly event: "settled"; readonly call: string; readonly code: string; readonly text?: string } & Result)
-  | { readonly event: "began"; readonly call: string; readonly run: string; readonly reader: Reader }
+  | {
+      readonly event: "began";
+      readonly call: string;
+      readonly run: string;
+      readonly reader: Reader;
+      readonly job?: string;
+      readonly attempt?: number;
+    }
   | { readonly event: "returned" | "threw"; readonly run: string }
   | { readonly event: "join" | "alive" | "dead" | "leave"; readonly subject: ProcessName }
   | {
@@ -56,7 +80,9 @@ export type Entry =
       readonly count: number;
     }
   /** `poison`: the handler of a job has killed it. */
-  | { readonly event: "ending"; readonly how: Ending | "poison" }
+  | { readonly event: "ending"; readonly how: Ending | "poison"; readonly disk?: DiskFault }
+  /** The peer's `storage` event, with the ids of the jobs that it could not save. */
+  | { readonly event: "storage"; readonly text: string; readonly unsaved: readonly string[] }
   /** `drain` or `close` has settled. */
   | { readonly event: "closed"; readonly code: string; readonly text?: string }
   | { readonly event: "exited" }

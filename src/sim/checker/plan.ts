@@ -6,12 +6,18 @@ export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"]
 export const questionKinds = ["request", "stream", "ask", "job"] as const;
 /** The writes to shared maps. Each is followed by `flush`. */
 export const writeKinds = ["set", "delete", "track", "untrack"] as const;
+/** The methods of a durable queue. `retry` takes each failed job, and `remove` the latest job of its process. */
+export type QueueKind = "add" | "retry" | "remove" | "pause" | "resume" | "failed";
 
 /**
  * `poll` awaits a method in a loop for `waitMs`: the one that `key` names, or any. `reload` replaces the worker and a
  * listener, as a hot reload does.
  */
-export type CallKind = (typeof messageKinds | typeof questionKinds | typeof writeKinds)[number] | "poll" | "reload";
+export type CallKind =
+  | (typeof messageKinds | typeof questionKinds | typeof writeKinds)[number]
+  | QueueKind
+  | "poll"
+  | "reload";
 
 /** What the handler of a call does, in this order. By default it returns at once. */
 export interface Script {
@@ -51,6 +57,11 @@ export interface Call extends Script {
   readonly timeoutMs?: number;
   readonly inParts?: boolean;
   readonly allowAlone?: boolean;
+  readonly delayMs?: number;
+  readonly priority?: number;
+  readonly dedupeKey?: string;
+  /** The first backoff of a queue's job. It doubles twice at most. */
+  readonly backoffMs?: number;
 }
 
 /** The calls of a stage run concurrently. The next stage starts when they have settled. */
@@ -58,6 +69,12 @@ export type Stages = readonly (readonly Call[])[];
 
 /** A way to end a process. */
 export type Ending = "crash" | "drain" | "close";
+
+/**
+ * What happens to a queue's file between two processes. After `power-loss`, only a part of the unsynced writes remains.
+ * `stale` restores the last `backup`, or leaves an empty disk.
+ */
+export type DiskFault = "power-loss" | "stale" | "bit-flip" | "truncated";
 
 /**
  * A temporary fault of a slot's machine. `freeze` stops the process, and `suspend` its kernel too. `partition` separates
@@ -69,7 +86,7 @@ export type Outage = {
   /** How often it strikes again just as a peer has had the event `alive`, in the middle of the recovery. */
   readonly relapses?: number;
 } & (
-  | { readonly do: "freeze" | "suspend" | "reset" }
+  | { readonly do: "freeze" | "suspend" | "reset" | "full-disk" }
   | { readonly do: "partition" | "cut"; readonly others: readonly number[] }
   | { readonly do: "bandwidth"; readonly bytesPerS: number }
   | { readonly do: "loss"; readonly rate: number }
@@ -78,8 +95,10 @@ export type Outage = {
 /** Each step includes its own recovery, so any subset of the steps is a valid plan. */
 export type Step = { readonly atMs: number; readonly slot: number } & (
   | { readonly do: "calls"; readonly stages: Stages }
-  /** The successor starts after `downMs`. If it keeps the address or the identity, it also waits for the exit. */
-  | { readonly do: Ending; readonly downMs: number }
+  /** The successor starts after `downMs`. If it keeps the address, the identity or a file, it also waits for the exit. */
+  | { readonly do: Ending; readonly downMs: number; readonly disk?: DiskFault }
+  /** Copies the file of the queue. */
+  | { readonly do: "backup" }
   | Outage
 );
 
@@ -92,6 +111,13 @@ export interface Slot {
   readonly changesAddress?: boolean;
   readonly keepsIdentity?: boolean;
   readonly isBehindNat?: boolean;
+  /** Where it stores the queue's jobs. Default: it is not one of the queue's replicas. */
+  readonly store?: "memory" | "file";
+  /** How long a sync of its disk takes. */
+  readonly syncMs?: number;
+  readonly clockAheadMs?: number;
+  /** Whether it never opens the queue, like a peer of an earlier release. */
+  readonly isBystander?: boolean;
 }
 
 /** One run. Times are milliseconds from its start. */
@@ -103,6 +129,8 @@ export interface Plan {
   readonly seeds: number;
   /** Processes join through the addresses of this many first slots. */
   readonly contacts: number;
+  /** The options of a durable queue. With them, all calls are that queue's. */
+  readonly queue?: { readonly copies: number; readonly maxJobs?: number };
   readonly slots: readonly Slot[];
   readonly steps: readonly Step[];
 }

@@ -5,10 +5,12 @@ import { latestConverges, presenceConverges } from "./checks/maps.js";
 import { aliveMeansAlive, failuresAreNoticed, membersConverge } from "./checks/members.js";
 import { acknowledgedMeansDelivered, arrivalOrder, noSilentLoss, onceInOrder } from "./checks/messages.js";
 import { gracefulShutdown, nothingLeftOver, recordedFailures } from "./checks/processes.js";
-import type { Check, Violation } from "./checks/violation.js";
+import type { Check, Eventually, Phase, Violation } from "./checks/violation.js";
 import type { Cluster } from "./cluster.js";
 import type { History } from "./history.js";
 import type { Call } from "./plan.js";
+import { type JobTally, tallyJobs } from "./queues/durability.js";
+import { queueRecovery, queueSafety } from "./queues/phases.js";
 import { Supervisor } from "./supervisor.js";
 
 /** These must hold for every history. */
@@ -50,28 +52,23 @@ export interface CheckReport {
   readonly lastedMs: number;
   /** Number of calls by `resolved`, or by the code of their error. */
   readonly outcomes: Readonly<Record<string, number>>;
+  /** Only for a plan with a queue. */
+  readonly jobs?: JobTally;
 }
 
 /** Plays the steps, waits for recovery, verifies that everything works again, and drains all processes. */
 export async function runPlan(cluster: Cluster): Promise<CheckReport> {
   const { history } = cluster;
   const supervisor = new Supervisor(cluster);
-  const eventually = (checks: readonly Check[], limitMs = stallMs): Promise<Violation[]> =>
-    waitFor(cluster, supervisor, checks, limitMs);
-  const phases: readonly (() => Promise<Violation[]>)[] = [
+  const eventually: Eventually = (checks, limitMs = stallMs) => waitFor(cluster, supervisor, checks, limitMs);
+  const isQueue = history.plan.queue !== undefined;
+  const phases: readonly Phase[] = [
     async () => {
       await supervisor.play();
       cluster.record(0, { event: "phase", phase: "recovery" });
-      return eventually(liveness);
+      return [];
     },
-    () => {
-      const hadParts = [...history.calls.values()].some(({ plan }) => plan.inParts);
-      return eventually([nothingLeftOver, ...liveness], stallMs + (hadParts ? partsKeptMs : 0));
-    },
-    () => {
-      probe(cluster);
-      return eventually(liveness);
-    },
+    ...(isQueue ? queueRecovery : recovery)(cluster, eventually),
     () => {
       cluster.record(0, { event: "phase", phase: "shutdown" });
       supervisor.shutDown();
@@ -81,11 +78,28 @@ export async function runPlan(cluster: Cluster): Promise<CheckReport> {
   let violations: Violation[] = [];
   for (const phase of phases) if (violations.length + history.failures.length === 0) violations = await phase();
   // A failure cuts the history short, so other checks would only report its consequences.
-  violations = history.failures.length > 0 ? [...recordedFailures(history)] : [...run(safety, history), ...violations];
+  violations =
+    history.failures.length > 0
+      ? [...recordedFailures(history)]
+      : [...run(isQueue ? queueSafety : safety, history), ...violations];
   const outcomes: Record<string, number> = {};
   for (const { settled } of history.calls.values())
     if (settled) outcomes[settled.code] = (outcomes[settled.code] ?? 0) + 1;
-  return { violations, history, lastedMs: cluster.now, outcomes };
+  return { violations, history, lastedMs: cluster.now, outcomes, ...(isQueue && { jobs: tallyJobs(history) }) };
+}
+
+function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
+  return [
+    () => eventually(liveness),
+    () => {
+      const hadParts = [...cluster.history.calls.values()].some(({ plan }) => plan.inParts);
+      return eventually([nothingLeftOver, ...liveness], stallMs + (hadParts ? partsKeptMs : 0));
+    },
+    () => {
+      probe(cluster);
+      return eventually(liveness);
+    },
+  ];
 }
 
 function run(checks: readonly Check[], history: History): Violation[] {

@@ -1,7 +1,9 @@
 /** Carries out the steps of a plan, and restarts processes as systemd or Kubernetes would. */
 import type { Cluster } from "./cluster.js";
+import { Dice } from "./dice.js";
 import type { ProcessRecord } from "./history.js";
-import { type Ending, keepsAddress, type Outage, type Step } from "./plan.js";
+import { type DiskFault, type Ending, keepsAddress, type Outage, type Step } from "./plan.js";
+import { contentAfter } from "./queues/disk.js";
 
 /** The delay before the restart of a process that its own handler has crashed. */
 const restartMs = 300;
@@ -20,6 +22,7 @@ export class Supervisor {
   readonly #outages = new Map<Outage, number>();
   /** Outages that wait for their relapse, and when they ended. */
   readonly #remissions = new Map<Outage, number>();
+  readonly #backups = new Map<number, Uint8Array>();
 
   constructor(cluster: Cluster) {
     const { steps, slots } = cluster.history.plan;
@@ -68,9 +71,16 @@ export class Supervisor {
       if (ending && !this.#starts.has(slot)) this.#starts.set(slot, now + restartMs);
     for (const [slot, atMs] of this.#starts) {
       const before = this.#current.get(slot);
-      const isBlocked = before && !before.exited && (keepsAddress(history.plan, slot) || before.slot.keepsIdentity);
+      const isBlocked =
+        before &&
+        !before.exited &&
+        (keepsAddress(history.plan, slot) || before.slot.keepsIdentity || before.slot.store === "file");
       if (atMs > now || isBlocked) continue;
       this.#starts.delete(slot);
+      if (before?.ending?.disk !== undefined) {
+        const [disk, dice] = [this.#cluster.diskOf(slot), new Dice(history.plan.randomSeed + before.number)];
+        disk.overwrite(contentAfter(before.ending.disk, disk, this.#backups.get(slot), dice));
+      }
       this.#cluster.spawn(slot);
       this.#current.set(slot, history.processes.at(-1)!);
       this.#applyOutages();
@@ -107,14 +117,15 @@ export class Supervisor {
     const process = this.#current.get(step.slot);
     if (process === undefined || process.ending !== undefined) return;
     if (step.do === "calls") cluster.tell(process.number, step);
+    else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(step.slot).content);
     else {
-      this.#end(process, step.do);
+      this.#end(process, step.do, step.disk);
       this.#starts.set(step.slot, cluster.now + step.downMs);
     }
   }
 
-  #end({ number }: ProcessRecord, how: Ending): void {
-    this.#cluster.record(number, { event: "ending", how });
+  #end({ number }: ProcessRecord, how: Ending, disk?: DiskFault): void {
+    this.#cluster.record(number, { event: "ending", how, ...(disk && { disk }) });
     if (how === "crash") this.#cluster.kill(number);
     else this.#cluster.tell(number, { do: how });
   }

@@ -5,6 +5,8 @@ import { type Address, joinAddress } from "../../core/address.js";
 import { peerConfig } from "../../core/config.js";
 import type { PeerId } from "../../core/identity.js";
 import { type Random, seededRandom } from "../../core/random.js";
+import { localQueues } from "../../queue/local-queues.js";
+import { openQueue } from "../../queue/open-queue.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../../seed/seed-core.js";
 import { virtualClassicSide } from "../classic-side.js";
 import { messageBytes } from "../message-bytes.js";
@@ -12,11 +14,14 @@ import { VirtualNetwork } from "../network.js";
 import { peerIdOf } from "../test-network.js";
 import { trustingSignatures } from "../trusting-signatures.js";
 import type { AnyMessage } from "../virtual-peer.js";
+import { App } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import { History } from "./history.js";
 import type { Command } from "./host.js";
 import type { Entry } from "./lines.js";
 import { keepsAddress, type Outage, type Plan } from "./plan.js";
+import { QueueApp } from "./queues/app.js";
+import { VirtualDisk } from "./queues/virtual-disk.js";
 import { type CheckReport, runPlan } from "./run.js";
 import { VirtualHost } from "./virtual-host.js";
 
@@ -50,6 +55,7 @@ class VirtualCluster implements Cluster {
   readonly #ids: Random;
   readonly #identities: readonly PeerId[];
   readonly #seeds: readonly Address[];
+  readonly #disks: readonly VirtualDisk[];
   #running: VirtualHost[] = [];
   /** Whether application code may have microtasks pending. */
   #isActive = false;
@@ -62,6 +68,7 @@ class VirtualCluster implements Cluster {
     this.#startedAt = this.network.now;
     this.#ids = seededRandom(randomSeed);
     this.#identities = plan.slots.map(() => peerIdOf(this.#ids));
+    this.#disks = plan.slots.map(({ syncMs = 1 }) => new VirtualDisk(syncMs));
     this.#seeds = Array.from({ length: plan.seeds }, (_none, index) => joinAddress(`10.1.0.${index + 1}`, port)!);
     for (const address of this.#seeds) {
       const self = { contact: { id: peerIdOf(this.#ids), address }, epoch: this.network.now, network: networkName };
@@ -82,7 +89,7 @@ class VirtualCluster implements Cluster {
 
   spawn(slot: number): void {
     const { plan } = this.history;
-    const { concurrency, keepsIdentity, isBehindNat } = plan.slots[slot]!;
+    const { concurrency, keepsIdentity, isBehindNat, clockAheadMs = 0 } = plan.slots[slot]!;
     const number = this.hosts.length + 1;
     const address = addressOf(slot, keepsAddress(plan, slot) ? port : port + number);
     const contact = { id: keepsIdentity ? this.#identities[slot]! : peerIdOf(this.#ids), address };
@@ -92,10 +99,16 @@ class VirtualCluster implements Cluster {
     const host = new VirtualHost(this.network, {
       number,
       slot,
-      concurrency,
+      clockAheadMs,
+      startApp: (peer, own) => {
+        if (plan.queue === undefined) return new App(peer, own, concurrency);
+        this.#isActive = true;
+        const file = this.diskOf(slot).storageFor(own);
+        return new QueueApp(peer, own, plan.slots[slot]!, { ...plan.queue, file }, { openQueue, localQueues });
+      },
       self: {
         contact,
-        epoch: this.network.now,
+        epoch: this.network.now + clockAheadMs,
         network: networkName,
         tags: { slot: `${slot}` },
         signatures: trustingSignatures,
@@ -123,6 +136,10 @@ class VirtualCluster implements Cluster {
     this.hosts[process - 1]!.kill();
   }
 
+  diskOf(slot: number): VirtualDisk {
+    return this.#disks[slot]!;
+  }
+
   setOutages(outages: readonly Outage[]): void {
     const { network } = this;
     const slots = [...this.history.plan.slots.keys()];
@@ -130,6 +147,8 @@ class VirtualCluster implements Cluster {
       ...new Set(this.hosts.flatMap(({ slot, virtual }) => (wanted.includes(slot) ? virtual.process.address : []))),
     ];
     const all = [...addressesOf(...slots), ...this.#seeds];
+    for (const slot of slots)
+      this.diskOf(slot).isFull = outages.some((one) => one.slot === slot && one.do === "full-disk");
     network.heal();
     network.setBandwidth(undefined, all);
     for (const address of all) network.setIncomingLoss(address, 0);

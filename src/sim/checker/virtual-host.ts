@@ -1,10 +1,10 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
 import { AnswerError } from "../../api/errors.js";
+import type { Peer } from "../../api/peer.js";
 import type { Address } from "../../core/address.js";
 import type { VirtualNetwork } from "../network.js";
 import { type AnyMessage, VirtualPeer, type VirtualPeerOptions } from "../virtual-peer.js";
-import { App } from "./app.js";
-import type { Command, Host } from "./host.js";
+import type { Application, Command, Host } from "./host.js";
 import type { Entry } from "./lines.js";
 
 /** As in `createPeer`: its default `joinTimeoutMs`, and how often a closing peer checks what it waits for. */
@@ -13,10 +13,10 @@ const settleStepMs = 10;
 
 /** What a host gets from its cluster. */
 export interface VirtualHostOptions
-  extends Pick<VirtualPeerOptions, "self" | "config" | "makeClassic" | "beginning" | "onActivity"> {
+  extends Pick<VirtualPeerOptions, "self" | "config" | "makeClassic" | "beginning" | "onActivity" | "clockAheadMs"> {
   readonly number: number;
   readonly slot: number;
-  readonly concurrency: number;
+  startApp(peer: Peer, host: VirtualHost): Application;
   record(entry: Entry): void;
   isRunning(address: Address): boolean;
 }
@@ -39,7 +39,7 @@ export class VirtualHost implements Host {
   readonly #timers: { readonly at: number; resolve(): void }[] = [];
   readonly #commands: Command[] = [];
   readonly #joinBy: number;
-  #app: App | undefined;
+  #app: Application | undefined;
   #busyUntil = 0;
   #mustExit = false;
 
@@ -124,7 +124,7 @@ export class VirtualHost implements Host {
     const { now } = this.#network;
     const { peer, process, events } = this.virtual;
     if (this.#app === undefined && (process.core.isDirectoryKnown || now >= this.#joinBy)) {
-      this.#app = new App(peer, this, this.#options.concurrency);
+      this.#app = this.#options.startApp(peer, this);
       events.release();
     }
     while (this.#timers.length > 0 && this.#timers[0]!.at <= now) {

@@ -18,6 +18,13 @@ export const guarantees = [
   "graceful shutdown",
   "alive means alive",
   "failures are noticed",
+  "no job lost",
+  "no job repeated",
+  "no early start",
+  "attempts count",
+  "commands take effect",
+  "drain reports losses",
+  "queue finishes",
   "calls settle",
   "maps converge",
   "calm again",
@@ -36,6 +43,12 @@ export interface Violation {
 
 /** Lists the violations in a history. */
 export type Check = (history: History) => Iterable<Violation>;
+
+/** Lets time pass until the checks hold. @returns their violations, after `limitMs` without progress */
+export type Eventually = (checks: readonly Check[], limitMs?: number) => Promise<Violation[]>;
+
+/** A part of a run. Its violations end the run. */
+export type Phase = () => Promise<Violation[]>;
 
 /** Makes a {@link Violation}. */
 export function violation(promise: Guarantee, message: string, one: LineOf, other: LineOf): Violation {

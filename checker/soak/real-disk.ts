@@ -1,0 +1,58 @@
+/**
+ * A real queue file that can lose power. Its process notes how much of the file each sync has covered, so that the
+ * checker can discard the rest. The queue's own file code runs unchanged.
+ */
+import { appendFileSync, existsSync, fstatSync, readFileSync, type Stats, statSync, writeFileSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Disk } from "../../src/sim/checker/queues/disk.js";
+
+const syncLogOf = (path: string): string => `${path}-syncs`;
+
+/** The inode identifies a file across a rename. */
+function noteSync(path: string, { ino, size }: Stats): void {
+  appendFileSync(syncLogOf(path), `${ino} ${size}\n`);
+}
+
+/** Slows down and records all syncs of this process. They fail while `isFull` says so. */
+export async function watchSyncs(path: string, syncMs: number, isFull: () => boolean): Promise<void> {
+  const handle = await open(syncLogOf(path), "a");
+  const prototype: FileHandle = Object.getPrototypeOf(handle);
+  await handle.close();
+  for (const method of ["sync", "datasync"] as const) {
+    const sync = prototype[method];
+    prototype[method] = async function (this: FileHandle): Promise<void> {
+      const stats = fstatSync(this.fd);
+      if (isFull()) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+      await Promise.all([sync.call(this), sleep(syncMs)]);
+      noteSync(path, stats);
+    };
+  }
+}
+
+/** The checker's side. */
+export class RealDisk implements Disk {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  get content(): Uint8Array {
+    return new Uint8Array(existsSync(this.path) ? readFileSync(this.path) : []);
+  }
+
+  get syncedBytes(): number {
+    if (!existsSync(this.path)) return 0;
+    const { ino, size } = statSync(this.path);
+    const line = readFileSync(syncLogOf(this.path), "utf8")
+      .split("\n")
+      .findLast((one) => one.startsWith(`${ino} `));
+    return Math.min(size, Number(line?.split(" ")[1] ?? 0));
+  }
+
+  overwrite(content: Uint8Array): void {
+    writeFileSync(this.path, content);
+    noteSync(this.path, statSync(this.path));
+  }
+}

@@ -1,0 +1,109 @@
+/** The application of plans with a durable queue, on both back ends. It uses only the public API. */
+import type { Peer } from "../../../api/peer.js";
+import type { Job, LocalQueue, Queue, QueueOptions } from "../../../queue/types.js";
+import { type Application, type Command, type Host, labelOf, nameOf, rejectionOf } from "../host.js";
+import type { Snapshot } from "../lines.js";
+import type { Slot } from "../plan.js";
+import { QueueClient } from "./client.js";
+
+/** What the application needs of `hearsay/queue`. */
+export interface QueueLibrary<File> {
+  openQueue(peer: Peer, name: string, options: Omit<QueueOptions, "file"> & { file?: File }): Promise<Queue>;
+  localQueues(peer: Peer): LocalQueue[];
+}
+
+/** Produces, stores and runs jobs, as far as its slot says. */
+export class QueueApp<File> implements Application {
+  readonly #peer: Peer;
+  readonly #host: Host;
+  readonly #local: () => LocalQueue | undefined;
+  /** Undefined for a bystander. */
+  readonly #client: Promise<QueueClient | undefined>;
+  #runs = 0;
+  /** In the simulator, the current microtasks still run after a kill. */
+  #isKilled = false;
+
+  /** Call it when the peer has joined. */
+  constructor(
+    peer: Peer,
+    host: Host,
+    slot: Slot,
+    { file, ...limits }: Omit<QueueOptions, "file"> & { file: File },
+    library: QueueLibrary<File>,
+  ) {
+    this.#peer = peer;
+    this.#host = host;
+    this.#local = () => (slot.isBystander ? undefined : library.localQueues(peer)[0]);
+    host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
+    for (const event of ["join", "alive", "dead", "leave"] as const)
+      peer.on(event, (told) => host.record({ event, subject: nameOf(told.peer) }));
+    const open = async (): Promise<QueueClient | undefined> => {
+      if (slot.isBystander) return undefined;
+      peer.on("storage", ({ message, lost }) =>
+        host.record({ event: "storage", text: message, unsaved: lost?.keys ?? [] }),
+      );
+      // The script's errors are expected, and are in the history already.
+      peer.on("handler-error", () => {});
+      const options = slot.store ? { ...limits, store: true, ...(slot.store === "file" && { file }) } : {};
+      const queue = await library.openQueue(peer, "jobs", options);
+      let stop: (() => void) | undefined;
+      const replaceWorker = (): void => {
+        stop?.();
+        if (slot.concurrency > 0) stop = queue.work((job) => this.#handle(job), { concurrency: slot.concurrency });
+      };
+      replaceWorker();
+      return new QueueClient(queue, host, replaceWorker);
+    };
+    this.#client = open();
+    void this.#client.then(() => host.record({ event: "ready" }));
+  }
+
+  execute(command: Command): void {
+    if (command.do === "report") this.#host.record({ event: "state", ...this.#snapshot() });
+    else if (command.do === "calls") void this.#client.then((client) => client?.run(command.stages));
+    else void this.#shutDown(command.do);
+  }
+
+  async #shutDown(how: "drain" | "close"): Promise<void> {
+    (await this.#client)?.stop();
+    const outcome = await this.#peer[how]().then(() => ({ code: "resolved" }), rejectionOf);
+    this.#host.record({ event: "closed", ...outcome });
+    this.#host.exit();
+  }
+
+  async #handle(job: Job): Promise<void> {
+    const host = this.#host;
+    const { attempt, signal } = job;
+    const { id: call, computeMs = 0, waitMs, crashes, throws = 0, refuses } = labelOf(host, job);
+    const run = `${host.number}/${++this.#runs}`;
+    if (this.#isKilled) return;
+    host.record({ event: "began", call, run, reader: "worker", job: job.id, attempt });
+    host.compute(computeMs);
+    if (waitMs && !signal.aborted)
+      await Promise.race([host.sleep(waitMs), new Promise((resolve) => signal.addEventListener("abort", resolve))]);
+    if (crashes && !signal.aborted && !this.#isKilled) {
+      this.#isKilled = true;
+      host.record({ event: "ending", how: "poison" });
+      host.kill();
+    }
+    if (this.#isKilled) return new Promise(() => {});
+    host.record({ event: signal.aborted || attempt <= throws || refuses ? "threw" : "returned", run });
+    signal.throwIfAborted();
+    if (attempt <= throws) throw new Error(`error of run ${run}`);
+    if (refuses) throw new host.AnswerError(`error of run ${run}`);
+  }
+
+  /** It sends nothing, because traffic could wake a queue that has stalled. */
+  #snapshot(): Snapshot {
+    const owner = this.#peer.owner("leader");
+    return {
+      members: this.#peer.peers({ where: { status: ["alive", "suspect"] } }).map(nameOf),
+      owner: owner && nameOf(owner),
+      latest: {},
+      presence: [],
+      presenceByChanges: [],
+      inUse: {},
+      queue: this.#local(),
+    };
+  }
+}

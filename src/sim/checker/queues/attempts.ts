@@ -1,0 +1,123 @@
+/** Checks of when a job runs, and how often. */
+import { detectionMs, endedAbruptly, hadEnding } from "../checks/conditions.js";
+import { type Violation, violation } from "../checks/violation.js";
+import { type HandlerRun, type History, isBefore } from "../history.js";
+import { retriesOf } from "./client.js";
+import { mayHaveDiverged, mayHaveForgotten, skewMs, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
+import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.js";
+
+/** The least that jitter leaves of a backoff. */
+const jitterMin = 0.75;
+
+/** Consecutive runs of a job, where the leader that started the second must have known of the first. */
+function* informedPairs(history: History): Iterable<readonly [JobRecord, HandlerRun, HandlerRun]> {
+  for (const job of jobsOf(history)) {
+    for (const [index, next] of job.runs.slice(1).entries()) {
+      const run = job.runs[index]!;
+      const endMs = (run.ended ?? next.began).at;
+      const replicatedMs = Math.min(next.began.at, endMs + detectionMs);
+      if (
+        wasDisturbed(history, job.runs[0]!.began.at, replicatedMs) ||
+        mayHaveForgotten(history, run.began, next.began.at)
+      )
+        continue;
+      // A worker that leaves while no replica runs has nobody to give its result to.
+      const { closed } = run.process;
+      if (
+        isBefore(closed, next.began) &&
+        !run.process.slot.store &&
+        steadyReplicas(history, endMs - transitMs(history), closed!.at).length === 0
+      )
+        continue;
+      yield [job, run, next];
+    }
+  }
+}
+
+function mayBeRetried({ retries }: JobRecord, run: HandlerRun, next: HandlerRun): boolean {
+  return retries.some((retry) => mayActBetween(retry, run.began, next.began));
+}
+
+/** Without faults, and in graceful rollouts, a job runs again only after it has failed. A stale file does not change that. */
+export function* noJobRepeated(history: History): Iterable<Violation> {
+  for (const [{ name }, run, next] of informedPairs(history)) {
+    if (isSuccess(run) || isBefore(next.began, run.ended))
+      yield violation("no job repeated", `${name} ran twice`, run.began, next.began);
+  }
+  for (const { name, runs, settled, plan } of history.calls.values()) {
+    const id = (plan.dedupeKey === undefined ? settled?.job : undefined) ?? runs[0]?.began.job;
+    const other = runs.find(({ began }) => began.job !== id);
+    if (other) yield violation("no job repeated", `${name} has two ids`, settled ?? runs[0]!.began, other.began);
+  }
+}
+
+/** No job starts before its delay or its backoff is over. */
+export function* noEarlyStart(history: History): Iterable<Violation> {
+  const toleranceMs = skewMs(history);
+  for (const { call, began } of history.runs.values()) {
+    if (began.at + toleranceMs < call.called.at + (call.plan.delayMs ?? 0))
+      yield violation("no early start", `job ${began.job} started during its delay`, call.called, began);
+  }
+  for (const [job, run, next] of informedPairs(history)) {
+    if (run.ended?.event !== "threw" || mayBeRetried(job, run, next)) continue;
+    const { initialMs, maxMs } = retriesOf(run.call.plan).backoff;
+    if (
+      next.began.at + toleranceMs <
+      run.ended.at + jitterMin * Math.min(maxMs, initialMs * 2 ** (run.began.attempt! - 1))
+    )
+      yield violation("no early start", `${job.name} started during its backoff`, run.ended, next.began);
+  }
+}
+
+/** Attempts are numbered consecutively up to their limit, also if each one kills its process. */
+export function* attemptsCount(history: History): Iterable<Violation> {
+  for (const { call, began } of history.runs.values()) {
+    if (began.attempt! > retriesOf(call.plan).attempts)
+      yield violation("attempts count", `job ${began.job} has too many attempts`, call.called, began);
+  }
+  for (const [job, run, next] of informedPairs(history)) {
+    const isInOrder = isLastAttempt(run)
+      ? next.began.attempt === 1 && mayBeRetried(job, run, next)
+      : next.began.attempt === run.began.attempt! + 1;
+    if (run.ended?.event === "threw" && !isInOrder)
+      yield violation(
+        "attempts count",
+        `${job.name} has attempt ${next.began.attempt} after ${run.began.attempt}`,
+        run.began,
+        next.began,
+      );
+  }
+  for (const { name, runs, retries } of jobsOf(history).filter((job) => job.runs.length > 0)) {
+    const [{ call, began }, last] = [runs[0]!, runs.at(-1)!.began];
+    if (began.attempt !== 1 && !wasDisturbed(history, call.called.at, began.at))
+      yield violation("attempts count", `${name} begins with attempt ${began.attempt}`, call.called, began);
+    if (
+      runs.length <= retriesOf(call.plan).attempts * (1 + retries.length) ||
+      mayHaveDiverged(history, began.at, last.at)
+    )
+      continue;
+    if (!hadEnding(history, began.at, last.at, (one) => endedAbruptly(one) && one.ending!.how !== "poison"))
+      yield violation("attempts count", `${name} ran ${runs.length} times`, call.called, last);
+  }
+}
+
+function isLastAttempt({ call: { plan }, began }: HandlerRun): boolean {
+  return began.attempt === retriesOf(plan).attempts || (plan.refuses === true && began.attempt! > (plan.throws ?? 0));
+}
+
+/** The failed list has only jobs that have used their attempts, once each, with the last error. */
+export function* failedListIsTrue(history: History): Iterable<Violation> {
+  const audit = auditOf(history)!;
+  for (const { name, id, failed, runs } of jobsOf(history)) {
+    if (failed === undefined) continue;
+    const [{ plan, called }, last] = [history.calls.get(failed.call)!, runs.at(-1)];
+    const wrong = (text: string): Violation =>
+      violation("attempts count", `${name} is listed as failed ${text}`, called, last?.began ?? called);
+    if (audit.failed!.filter(({ job }) => job === id).length > 1) yield wrong("twice");
+    if (!plan.refuses && failed.attempts !== retriesOf(plan).attempts) yield wrong(`after ${failed.attempts} attempts`);
+    if (wasDisturbed(history, called.at, audit.at - 1)) continue;
+    if (last?.ended?.event !== "threw" || !isLastAttempt(last)) yield wrong("although its last attempt has not failed");
+    else if (plan.timeoutMs === undefined && failed.error !== `error of run ${last.began.run}`)
+      yield wrong(`with "${failed.error}"`);
+  }
+}

@@ -1,0 +1,115 @@
+/** Checks of `retry`, `remove`, `pause` and deduplication, and of the errors of all calls. */
+import { computedMs, detectionMs, hadOutage } from "../checks/conditions.js";
+import { type Violation, violation } from "../checks/violation.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
+import { mayHaveForgotten, replicasOf, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
+import { auditOf, callsOf, isSuccess, jobsOf, mayActBetween } from "./jobs.js";
+
+const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
+  violation("commands take effect", text, one, other);
+
+/** Whether a run was started by a leader that knew of this resolved call, and was not already on its way. */
+function defies(history: History, { began }: HandlerRun, { called, settled }: CallRecord): boolean {
+  const lateMs = began.at - settled!.at - transitMs(history);
+  return (
+    lateMs > 0 &&
+    lateMs > computedMs(history.processes, called.at, began.at) &&
+    !mayHaveForgotten(history, called, began.at)
+  );
+}
+
+/** A removed job neither starts nor is listed, and a retried one runs again. */
+export function* retryAndRemove(history: History): Iterable<Violation> {
+  const audit = auditOf(history);
+  if (audit === undefined) return;
+  for (const { name, runs, removes, retries, failed } of jobsOf(history)) {
+    for (const remove of removes.filter(({ settled }) => settled?.code === "resolved")) {
+      const { called, settled } = remove;
+      if (!settled!.isFound && wasDisturbed(history, 0, settled!.at)) continue;
+      const late = runs.find((run) => defies(history, run, remove));
+      if (late) yield wrong(`${name} started after its removal`, settled!, late.began);
+      if (failed && !mayHaveForgotten(history, called, audit.at - 1))
+        yield wrong(`${name} is listed after its removal`, called, settled!);
+    }
+    for (const { called, settled } of removes.length === 0 ? retries : []) {
+      if (settled?.code !== "resolved" || (!settled.isFound && retries.length > 1)) continue;
+      if (!runs.some(({ began }) => isBefore(called, began)) && !wasDisturbed(history, called.at, audit.at - 1))
+        yield wrong(`${name} did not run after its retry`, called, settled);
+    }
+  }
+}
+
+/** No job starts between `pause` and `resume`. */
+export function* pauseHolds(history: History): Iterable<Violation> {
+  const resumes = callsOf(history, "resume");
+  for (const pause of callsOf(history, "pause").filter(({ settled }) => settled?.code === "resolved")) {
+    const late = [...history.runs.values()].find(
+      (run) => !resumes.some((resume) => mayActBetween(resume, pause.called, run.began)) && defies(history, run, pause),
+    );
+    if (late) yield wrong(`job ${late.began.job} started during a pause`, pause.settled!, late.began);
+  }
+}
+
+/** At the end, the queue is paused only if a `pause` may have come last. */
+export function* resumeHolds(history: History): Iterable<Violation> {
+  const { survivors, last } = history;
+  const state = survivors.find((one) => one.state?.queue?.status?.isPaused)?.state;
+  const resumes = callsOf(history, "resume").filter(({ settled }) => settled?.code === "resolved");
+  const mayBeLast = (pause: CallRecord): boolean =>
+    resumes.every(({ called }) => mayActBetween(pause, called, last)) ||
+    mayHaveForgotten(history, pause.called, last.at);
+  if (state && !callsOf(history, "pause").some(mayBeLast))
+    yield wrong("the queue is still paused", resumes.at(-1)?.called ?? state, state);
+}
+
+/** `add` returns the id of an unfinished job with the same key, and never that of any other job. */
+export function* deduplication(history: History): Iterable<Violation> {
+  const keyed = callsOf(history, "add").filter(({ plan, settled }) => plan.dedupeKey && settled?.job);
+  const jobs = jobsOf(history);
+  const retried = new Set(jobs.flatMap(({ id, retries }) => (retries.length > 0 ? id : [])));
+  for (const { name, id, adds, runs, removes } of jobs.filter((job) => job.adds.length > 0)) {
+    const first = runs[0]?.call ?? adds[0]!;
+    const key = first.plan.dedupeKey;
+    const success = runs.find(isSuccess)?.ended;
+    for (const { plan, called, settled } of adds.filter((add) => add !== first)) {
+      if (key === undefined || plan.dedupeKey !== key)
+        yield wrong(`unrelated calls have added ${name}`, first.called, settled!);
+      else if (success && success.at + detectionMs < called.at && !wasDisturbed(history, success.at, settled!.at))
+        yield wrong(`the finished ${name} still holds its key`, success, settled!);
+    }
+    const last = runs.at(-1);
+    if (key === undefined || last === undefined || retried.has(id) || removes.length > 0) continue;
+    for (const { plan, called, settled } of keyed) {
+      if (plan.dedupeKey !== key || settled!.job === id || retried.has(settled!.job!)) continue;
+      if (
+        isBefore(adds[0]!.settled, called) &&
+        isBefore(settled, last.ended) &&
+        !wasDisturbed(history, 0, (last.ended ?? history.last).at)
+      )
+        yield wrong(`job ${settled!.job} has the key of the unfinished ${name}`, adds[0]!.settled!, settled!);
+    }
+  }
+}
+
+/** Each rejection is explained by a fault or a limit. */
+export function* errorsHaveCauses(history: History): Iterable<Violation> {
+  for (const call of history.calls.values()) {
+    const { name, called, settled } = call;
+    if (settled !== undefined && settled.code !== "resolved" && !hasCause(history, call, settled))
+      yield violation("result or stated error", `${name} failed with ${settled.code} without a cause`, called, settled);
+  }
+}
+
+function hasCause(history: History, { caller, called }: CallRecord, settled: LineOf<"settled">): boolean {
+  const { copies, maxJobs = Number.POSITIVE_INFINITY } = history.plan.queue!;
+  if (settled.code === "busy")
+    return callsOf(history, "add").filter((add) => isBefore(add.called, settled)).length > maxJobs;
+  if (settled.code === "closed") return isBefore(caller.ending, settled);
+  if (settled.code !== "timeout") return false;
+  const sinceMs = settled.at - detectionMs;
+  return (
+    hadOutage(history, called.at, settled.at) ||
+    steadyReplicas(history, sinceMs, settled.at).length < copies ||
+    replicasOf(history).some(({ killed }) => isBefore(killed, settled) && killed!.at >= sinceMs)
+  );
+}

@@ -1,0 +1,125 @@
+/** When a queue's guarantees apply. All of it follows from the faults, and none from what the queue says about its copies. */
+import { detectionMs, endedAbruptly, gossipMs, hadEnding, hadOutage, listedSince } from "../checks/conditions.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+
+/** Lost copies must have been replaced after this long without a fault. */
+export const repairMs: number = detectionMs;
+
+const never = Number.POSITIVE_INFINITY;
+
+/** The processes that store jobs. */
+export function replicasOf({ processes }: History): ProcessRecord[] {
+  return processes.filter(({ slot, started }) => slot.store !== undefined && started !== undefined);
+}
+
+/** The replicas that had the queue open for this whole time. */
+export function steadyReplicas(history: History, fromMs: number, toMs: number): ProcessRecord[] {
+  return replicasOf(history).filter(
+    ({ ready, ending }) => (ready?.at ?? never) <= fromMs && (ending?.at ?? never) > toMs,
+  );
+}
+
+/** The replicas that a draining process could hand its jobs to. */
+export function heirsOf(history: History, process: ProcessRecord): ProcessRecord[] {
+  const [ending, end] = [process.ending!, process.closed ?? process.exited ?? history.last];
+  if (hadOutage(history, ending.at, end.at)) return [];
+  const knownBy = ending.at - transitMs(history);
+  return steadyReplicas(history, knownBy, end.at).filter(
+    (one) => (listedSince(process, one, ending) ?? never) <= knownBy,
+  );
+}
+
+/** Enough for a dial and a few round trips between processes that compute. */
+export function transitMs({ plan }: History): number {
+  return 1_000 + 10 * plan.latencyMaxMs;
+}
+
+/**
+ * Whether faults between two lines may have destroyed every copy of a job. That takes `copies` losses on different
+ * machines, without time for a repair between them. A drain with too few heirs, or a poison job, can be among them, but
+ * these alone must never take the last copy.
+ */
+export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf): boolean {
+  const { copies } = history.plan.queue!;
+  const losses = replicasOf(history)
+    .filter((one) => isBefore(one.ending, to) && losesCopy(history, one))
+    .filter(({ exited }) => isBefore(from, exited))
+    .sort((one, other) => one.ending!.index - other.ending!.index);
+  const holders = new Set<unknown>();
+  let [lastMs, hadDestruction] = [from.at, false];
+  for (const process of losses) {
+    const { slot, ending, killed, exited } = process;
+    if (hadRepair(history, lastMs, ending!.at)) {
+      holders.clear();
+      hadDestruction = false;
+    }
+    lastMs = Math.max(lastMs, (exited ?? to).at);
+    // A process that shuts down can overlap with its successor, so that one machine has two copies.
+    const overlaps = history.processes.some(
+      (one) => one.slot === slot && isBefore(ending, one.started) && isBefore(one.started, exited),
+    );
+    holders.add(overlaps ? process : slot);
+    hadDestruction ||= ending!.how === "crash" || ending!.how === "close" || (killed !== undefined && copies === 1);
+    if (hadDestruction && holders.size >= copies) return true;
+  }
+  return false;
+}
+
+function losesCopy(history: History, process: ProcessRecord): boolean {
+  const { slot, ending } = process;
+  if (slot.store === "file") return ending!.disk !== undefined && ending!.disk !== "power-loss";
+  return endedAbruptly(process) || heirsOf(history, process).length < history.plan.queue!.copies;
+}
+
+/** A replica that is down may have the only copy in its file, so a repair also needs all files. */
+function hadRepair(history: History, fromMs: number, toMs: number): boolean {
+  const { queue, slots } = history.plan;
+  for (let atMs = fromMs; atMs + repairMs < toMs; atMs += 250) {
+    const steady = steadyReplicas(history, atMs, atMs + repairMs).map(({ slot }) => slot);
+    const hasAllFiles = slots.every((slot) => slot.store !== "file" || steady.includes(slot));
+    if (steady.length >= queue!.copies && hasAllFiles && !hadOutage(history, atMs, atMs + repairMs)) return true;
+  }
+  return false;
+}
+
+/**
+ * Whether a leader may have lacked something that another had known: there was an outage, or a replica started without
+ * one that could tell it everything. A lone replica's intact file tells it everything.
+ */
+export function mayHaveDiverged(history: History, fromMs: number, toMs: number): boolean {
+  if (hadOutage(history, fromMs, toMs)) return true;
+  const replicas = replicasOf(history);
+  const isLone = replicas.every(({ slot }) => slot === replicas[0]!.slot && slot.store === "file");
+  if (isLone) return false;
+  return replicas.some((replica) => {
+    const { started, ready = history.last } = replica;
+    if (started!.at > toMs) return false;
+    const earlier = replicas.filter((one) => isBefore(one.started, started));
+    const isKnown = (one: ProcessRecord): boolean =>
+      listedSince(replica, one, ready) !== undefined && isBefore(ready, one.closed ?? one.exited);
+    if (earlier.length === 0 || earlier.some(isKnown)) return false;
+    return !hadRepair(history, started!.at, fromMs + gossipMs);
+  });
+}
+
+/** Whether anything but graceful rollouts has happened in this time, or shortly before. */
+export function wasDisturbed(history: History, fromMs: number, toMs: number): boolean {
+  const isFault = (process: ProcessRecord): boolean => !process.slot.isBystander && endedAbruptly(process);
+  return hadEnding(history, fromMs, toMs, isFault) || mayHaveDiverged(history, fromMs, toMs);
+}
+
+/** Whether something that `copies` replicas knew at one line may be unknown to a leader at another. */
+export function mayHaveForgotten(history: History, from: LineOf, toMs: number): boolean {
+  const absent = replicasOf(history).filter(
+    ({ ending, exited }) => (ending?.at ?? never) <= toMs && isBefore(from, exited),
+  );
+  const isTolerated =
+    !absent.some(endedAbruptly) || new Set(absent.map(({ slot }) => slot)).size < history.plan.queue!.copies;
+  return !isTolerated || mayHaveDiverged(history, from.at, toMs);
+}
+
+/** The largest difference between the clocks of two possible leaders, plus rounding. */
+export function skewMs({ plan }: History): number {
+  const clocks = plan.slots.flatMap(({ store, clockAheadMs = 0 }) => (store ? clockAheadMs : []));
+  return Math.max(...clocks) - Math.min(...clocks) + 2;
+}

@@ -1,0 +1,115 @@
+/** Checks that accepted jobs are not lost. */
+import { hadEnding, hadOutage } from "../checks/conditions.js";
+import { type Violation, violation } from "../checks/violation.js";
+import { type History, isBefore, type LineOf } from "../history.js";
+import { heirsOf, mayHaveLostAllCopies, replicasOf } from "./conditions.js";
+import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
+
+/** What became of the accepted jobs of some runs. */
+export interface JobTally {
+  accepted: number;
+  /** Faults may have destroyed all their copies while they were stored, so their loss would have been excused. */
+  atRisk: number;
+  /** Those of them that were lost. */
+  excused: number;
+  /** Lost, and named by a drain. */
+  reported: number;
+  /** They have succeeded more than once. */
+  repeated: number;
+}
+
+/** The jobs that must be accounted for when the failed list is read. */
+function acceptedJobs(history: History): JobRecord[] {
+  const audit = auditOf(history);
+  return audit === undefined ? [] : jobsOf(history).filter(({ adds }) => isBefore(adds[0]?.called, audit));
+}
+
+function isLost({ runs, removes, failed }: JobRecord): boolean {
+  return !runs.some(isSuccess) && removes.length === 0 && failed === undefined;
+}
+
+function isReported({ processes }: History, { id }: JobRecord, before?: LineOf): boolean {
+  return processes.some(({ storageEvents }) =>
+    storageEvents.some((line) => isBefore(line, before) && line.unsaved.includes(id)),
+  );
+}
+
+function isAtRisk(history: History, { adds, runs }: JobRecord, audit: LineOf): boolean {
+  return mayHaveLostAllCopies(history, adds[0]!.called, runs.find(isSuccess)?.ended ?? audit);
+}
+
+/** While a copy survives, an accepted job succeeds, is removed, or ends in the failed list. */
+export function* noJobLost(history: History): Iterable<Violation> {
+  const audit = auditOf(history)!;
+  for (const job of acceptedJobs(history).filter(isLost)) {
+    if (isReported(history, job, audit) || isAtRisk(history, job, audit)) continue;
+    yield violation(
+      "no job lost",
+      `${job.name} is gone after ${job.runs.length} runs`,
+      job.adds[0]!.called,
+      job.adds[0]!.settled!,
+    );
+  }
+}
+
+/** Shows how much {@link noJobLost} has excused. */
+export function tallyJobs(history: History): JobTally {
+  const [jobs, audit] = [acceptedJobs(history), auditOf(history)!];
+  const atRisk = jobs.filter((job) => isAtRisk(history, job, audit));
+  return {
+    accepted: jobs.length,
+    atRisk: atRisk.length,
+    excused: atRisk.filter((job) => isLost(job) && !isReported(history, job, audit)).length,
+    reported: jobs.filter((job) => isLost(job) && isReported(history, job, audit)).length,
+    repeated: jobs.filter(({ runs }) => runs.filter(isSuccess).length > 1).length,
+  };
+}
+
+/** A drain gives up jobs only if it can't save them, and then it rejects. The last replicas without files name them all. */
+export function* drainReportsLosses(history: History): Iterable<Violation> {
+  const replicas = replicasOf(history);
+  for (const process of replicas) {
+    const { number, slot, ending, closed, storageEvents } = process;
+    const report = storageEvents.find(({ unsaved }) => unsaved.length > 0);
+    if (ending?.how !== "drain" || closed === undefined || report === undefined) continue;
+    const hasFile = slot.store === "file" && !hadOutage(history, ending.at, closed.at);
+    if (closed.code === "resolved")
+      yield violation(
+        "drain reports losses",
+        `the drain of peer ${number} resolved despite unsaved jobs`,
+        report,
+        closed,
+      );
+    else if (hasFile || heirsOf(history, process).length > 0)
+      yield violation("drain reports losses", `peer ${number} gave up jobs that it could have saved`, ending, report);
+  }
+  const { shutdown } = history.phases;
+  if (shutdown === undefined || replicas.some(({ slot, exited }) => slot.store === "file" || !exited)) return;
+  const parked = callsOf(history, "add").at(-1)!;
+  for (const job of jobsOf(history).filter(({ failed, adds }) => failed || adds.includes(parked))) {
+    if (!isReported(history, job))
+      yield violation("drain reports losses", `no drain has named ${job.name}`, shutdown, history.last);
+  }
+}
+
+/** A drain that resolves has finished its handlers and calls. One that times out had a reason. */
+export function* drainFinishes(history: History): Iterable<Violation> {
+  for (const { number, ending, closed, runs, calls, slot } of history.processes) {
+    if (ending?.how !== "drain" || closed === undefined || slot.isBystander) continue;
+    const cutOff = calls.find(({ plan, settled }) => plan.kind === "add" && (settled?.code ?? "closed") === "closed");
+    const unfinished = runs.find(({ ended }) => isBefore(closed, ended))?.call ?? cutOff;
+    if (closed.code === "resolved" && unfinished)
+      yield violation(
+        "graceful shutdown",
+        `peer ${number} drained before the end of ${unfinished.name}`,
+        unfinished.called,
+        closed,
+      );
+    if (closed.code === "resolved" || closed.code === "storage" || hadOutage(history, ending.at, closed.at)) continue;
+    // Its calls and results may have found too few replicas, except at the end, when it has none.
+    const hadShortage = hadEnding(history, ending.at, closed.at, (one) => one.slot.store !== undefined);
+    const hadCalls = calls.some(({ settled }) => settled?.code !== "resolved" && isBefore(ending, settled));
+    if (hadShortage && hadCalls) continue;
+    yield violation("graceful shutdown", `the drain of peer ${number} failed without a cause`, ending, closed);
+  }
+}

@@ -1,0 +1,55 @@
+/** A history, indexed by the ids of its queue's jobs. */
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
+import type { FailedEntry } from "../lines.js";
+import type { QueueKind } from "../plan.js";
+
+/** All that applications have seen of one job. */
+export interface JobRecord {
+  readonly name: string;
+  readonly id: string;
+  /** The calls of `add` that have resolved with its id. Without one, the job was never accepted. */
+  readonly adds: CallRecord[];
+  readonly runs: HandlerRun[];
+  readonly retries: CallRecord[];
+  readonly removes: CallRecord[];
+  /** Its entry in the failed list at the end of the run. */
+  failed?: FailedEntry;
+}
+
+/** The calls of one kind, in the order in which they were made. */
+export function callsOf({ calls }: History, kind: QueueKind): CallRecord[] {
+  return [...calls.values()].filter(({ plan }) => plan.kind === kind);
+}
+
+/** The line with the final failed list. Undefined if the run has stalled before. */
+export function auditOf(history: History): LineOf<"settled"> | undefined {
+  const { called, settled } = callsOf(history, "failed").at(-1) ?? {};
+  return settled?.failed && isBefore(history.phases.probe, called) ? settled : undefined;
+}
+
+/** The jobs that were accepted, have run or have failed. */
+export function jobsOf(history: History): JobRecord[] {
+  const jobs = new Map<string, JobRecord>();
+  const jobOf = (id: string): JobRecord => {
+    if (!jobs.has(id)) jobs.set(id, { name: `job ${id}`, id, adds: [], runs: [], retries: [], removes: [] });
+    return jobs.get(id)!;
+  };
+  for (const call of history.calls.values()) {
+    const { called, settled, plan } = call;
+    if (settled?.job !== undefined) jobOf(settled.job).adds.push(call);
+    if (called.job !== undefined) jobOf(called.job)[plan.kind === "retry" ? "retries" : "removes"].push(call);
+  }
+  for (const run of history.runs.values()) jobOf(run.began.job!).runs.push(run);
+  for (const entry of auditOf(history)?.failed ?? []) jobOf(entry.job).failed = entry;
+  return [...jobs.values()];
+}
+
+/** Whether its handler has returned without an error. */
+export function isSuccess({ ended }: HandlerRun): boolean {
+  return ended?.event === "returned";
+}
+
+/** Whether a call may have taken effect between two lines. One that has not resolved may do so at any later time. */
+export function mayActBetween({ called, settled }: CallRecord, from: LineOf, to: LineOf): boolean {
+  return isBefore(called, to) && (settled?.code !== "resolved" || isBefore(from, settled));
+}

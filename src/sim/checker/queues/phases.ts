@@ -1,0 +1,118 @@
+/** What the checker does with a queue after the last fault. */
+import type { QueueStatus } from "../../../queue/types.js";
+import { callsSettle } from "../checks/calls.js";
+import { boundedConcurrency } from "../checks/jobs.js";
+import { membersConverge } from "../checks/members.js";
+import { type Check, type Eventually, type Phase, type Violation, violation } from "../checks/violation.js";
+import type { Cluster } from "../cluster.js";
+import { type History, isBefore, type ProcessRecord } from "../history.js";
+import type { Call } from "../plan.js";
+import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
+import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
+import { drainFinishes, drainReportsLosses, noJobLost } from "./durability.js";
+
+/** These must hold for every history with a queue. */
+export const queueSafety: readonly Check[] = [
+  noJobLost,
+  noJobRepeated,
+  noEarlyStart,
+  attemptsCount,
+  failedListIsTrue,
+  retryAndRemove,
+  pauseHolds,
+  deduplication,
+  errorsHaveCauses,
+  boundedConcurrency,
+  drainReportsLosses,
+  drainFinishes,
+];
+
+/** Far more than the attempts and retries of any plan. A job that runs forever would otherwise count as progress. */
+const runsMax = 100;
+const dayMs = 86_400_000;
+
+/** Waits until the queue has done its work, adds a job from each process, and reads the failed list. */
+export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
+  const { history } = cluster;
+  const tell = ({ number }: ProcessRecord, ...calls: Call[]): void =>
+    cluster.tell(number, { do: "calls", stages: calls.map((call) => [call]) });
+  const settle = async (...more: Check[]): Promise<Violation[]> => {
+    const checks = [callsSettle, membersConverge, replicasConverge, ...more];
+    const stalled = await eventually([
+      () => (endlessJobs(history).length > 0 ? [] : checks.flatMap((check) => [...check(history)])),
+    ]);
+    return [...endlessJobs(history), ...stalled];
+  };
+  const isPaused = (): boolean => statusOf(history)?.isPaused === true;
+  return [
+    () => settle(() => (isPaused() ? [] : workIsDone(history))),
+    async () => [...resumeHolds(history)],
+    async () => {
+      if (!isPaused()) return [];
+      tell(usersOf(history)[0]!, { kind: "resume" });
+      return settle(workIsDone);
+    },
+    () => {
+      cluster.record(0, { event: "phase", phase: "probe" });
+      for (const process of usersOf(history)) tell(process, { kind: "add" });
+      return settle(workIsDone);
+    },
+    () => {
+      // The delayed job is left for the last drains to save or report.
+      tell(usersOf(history)[0]!, { kind: "failed" }, { kind: "add", delayMs: dayMs });
+      return settle();
+    },
+  ];
+}
+
+function usersOf({ survivors }: History): ProcessRecord[] {
+  return survivors.filter(({ slot }) => !slot.isBystander);
+}
+
+function statusOf({ survivors }: History): QueueStatus | undefined {
+  return survivors.flatMap(({ state }) => state?.queue?.status ?? [])[0];
+}
+
+function endlessJobs({ calls }: History): Violation[] {
+  return [...calls.values()]
+    .filter(({ runs }) => runs.length > runsMax)
+    .map(({ name, called, runs }) =>
+      violation("attempts count", `${name} runs without end`, called, runs.at(-1)!.began),
+    );
+}
+
+/** All agree on one leader, which has all its copies and the spare one. */
+function* replicasConverge(history: History): Iterable<Violation> {
+  const users = usersOf(history);
+  const status = statusOf(history);
+  const replicas = users.filter(({ slot }) => slot.store).length;
+  for (const { number, spawned, state } of users) {
+    const wrong = (text: string): Violation =>
+      violation("queue finishes", `peer ${number} ${text}`, spawned, state ?? history.last);
+    if (status === undefined || state?.queue?.leader !== status.leader) yield wrong("does not know the leader");
+    else if (state.queue.fileError !== undefined) yield wrong("does not write its file");
+    else if (state.queue.status) {
+      const synced = status.replicas.filter(({ isSynced }) => isSynced).length;
+      if (status.replicas.length !== replicas || synced < Math.min(replicas, status.copies + 1))
+        yield wrong("lacks copies");
+    }
+  }
+}
+
+/** Only failed jobs remain, and each follower has as many as the leader. */
+function* workIsDone(history: History): Iterable<Violation> {
+  const users = usersOf(history);
+  const failed = statusOf(history)?.counts.failed;
+  const lastAdd = history.lines.findLast(({ event }) => event === "settled");
+  for (const { number, spawned, state } of users) {
+    const { role, storedJobs, runningJobs } = state?.queue ?? {};
+    const expected = role === "leader" || role === "follower" ? failed : 0;
+    if (storedJobs === expected && runningJobs === 0 && (lastAdd === undefined || isBefore(lastAdd, state))) continue;
+    yield violation(
+      "queue finishes",
+      `peer ${number} stores ${storedJobs} jobs and runs ${runningJobs}, with ${failed} failed`,
+      spawned,
+      state ?? history.last,
+    );
+  }
+}

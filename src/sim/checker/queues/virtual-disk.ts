@@ -1,0 +1,71 @@
+/** A queue's file in the simulator. It holds the real format, behind a page cache that takes time to sync. */
+import type { QueueStorage } from "../../../queue/types.js";
+import type { Host } from "../host.js";
+import type { Disk } from "./disk.js";
+
+/** The file of one slot. It outlives that slot's processes. */
+export class VirtualDisk implements Disk {
+  syncedBytes = 0;
+  isFull = false;
+  readonly #syncMs: number;
+  #chunks: Uint8Array[] = [];
+
+  constructor(syncMs: number) {
+    this.#syncMs = syncMs;
+  }
+
+  get content(): Uint8Array {
+    const content = new Uint8Array(this.#bytes);
+    let at = 0;
+    for (const chunk of this.#chunks) {
+      content.set(chunk, at);
+      at += chunk.length;
+    }
+    return content;
+  }
+
+  overwrite(...chunks: Uint8Array[]): void {
+    this.#chunks = chunks;
+    this.syncedBytes = this.#bytes;
+  }
+
+  /** The access of one process. Each step waits on its timers, so none happens while it is frozen or after its death. */
+  storageFor(host: Host): QueueStorage {
+    return {
+      path: "jobs.queue",
+      open: () => host.sleep(1).then(() => this.content),
+      append: async (bytes) => {
+        const chunks = this.#chunks;
+        await host.sleep(1);
+        chunks.push(Uint8Array.from(this.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes));
+        this.#checkSpace();
+        const writtenBytes = this.#bytes;
+        await host.sleep(this.#syncMs);
+        if (chunks === this.#chunks) this.syncedBytes = writtenBytes;
+      },
+      replace: async (source) => {
+        const chunks: Uint8Array[] = [];
+        for await (const chunk of source) {
+          await host.sleep(1);
+          this.#checkSpace();
+          chunks.push(Uint8Array.from(chunk));
+        }
+        await host.sleep(this.#syncMs);
+        this.overwrite(...chunks);
+      },
+      setAside: async () => {
+        this.#checkSpace();
+        return "jobs.queue.damaged";
+      },
+      close: () => host.sleep(1),
+    };
+  }
+
+  get #bytes(): number {
+    return this.#chunks.reduce((sum, { length }) => sum + length, 0);
+  }
+
+  #checkSpace(): void {
+    if (this.isFull) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+  }
+}
