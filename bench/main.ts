@@ -1,5 +1,6 @@
 /** `npm run -s bench -- <name>`: measures what the project claims. The exit code is 1 if a goal is missed. */
 import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { benchAsk } from "./ask.js";
@@ -22,6 +23,8 @@ import { benchJobs, type JobsBenchOptions } from "./jobs.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
 import { benchMaps, mapsTable } from "./maps.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
+import { queueTable } from "./queue/rows.js";
+import { benchQueue, type QueueBenchOptions, queueParts } from "./queue.js";
 import { benchRedis, redisTable } from "./redis.js";
 import { benchRequest, type RequestBenchOptions } from "./request.js";
 import { benchSeed } from "./seed.js";
@@ -90,6 +93,10 @@ interface AskFlags {
 interface RequestFlags extends Omit<RequestBenchOptions, "profileDir" | "progress"> {
   readonly json?: boolean;
   readonly profile?: string;
+}
+
+interface QueueFlags extends Omit<QueueBenchOptions, "progress"> {
+  readonly json?: boolean;
 }
 
 interface JobsFlags extends Omit<JobsBenchOptions, "dispatchers" | "progress"> {
@@ -352,6 +359,22 @@ program
   .action(async ({ json, dispatchers, ...plan }: JobsFlags) => {
     const counts = dispatchers === undefined ? [1, 20] : [dispatchers];
     report(await benchJobs({ ...plan, dispatchers: counts, progress }), table, json);
+  });
+
+program
+  .command("queue")
+  .description("a durable queue in three processes with a secret, compared with BullMQ on Redis with TLS")
+  .option("--rows <list>", "what to measure", someOf("Rows", queueParts), queueParts)
+  .option("--rounds <n>", "rounds for each median", integer(1, 100), 3)
+  .option("--seconds <n>", "seconds of adding jobs in each round", integer(1, 60), 2)
+  .option("--warm-up-seconds <n>", "seconds at full speed before the first round", integer(1, 60), 3)
+  .option("--jobs <n>", "the backlog for handover and memory", integer(1_000, 1_000_000), 100_000)
+  .option("--dir <dir>", "where both systems write their files; use a disk, not tmpfs", tmpdir())
+  .option("--no-rivals", "leave out BullMQ, whose package would be installed first")
+  .option("--json", "print one JSON object for each figure")
+  .option("--profile <dir>", "write a CPU profile of each process to this folder")
+  .action(async ({ json, ...plan }: QueueFlags) => {
+    report(await benchQueue({ ...plan, progress }), queueTable, json);
   });
 
 program

@@ -1,0 +1,142 @@
+/**
+ * Measures `hearsay/queue` with a secret, compared with BullMQ on Redis with TLS. Hearsay waits for two copies of each
+ * job and makes a third. Redis keeps one, so it has no failover or handover to compare.
+ */
+import { quantile } from "../lab/experiments/rows.js";
+import { missingProgram } from "./broadcast/systems.js";
+import { Cluster, type ClusterOptions } from "./queue/cluster.js";
+import {
+  failoverPause,
+  handover,
+  lightLoad,
+  memoryPerJob,
+  startService,
+  steadyRate,
+  throughput,
+} from "./queue/measurements.js";
+import { type QueueRow, row } from "./queue/rows.js";
+
+/** What can be measured separately. */
+export const queueParts = ["throughput", "bulk", "latency", "files", "killed", "frozen", "handover", "memory"] as const;
+type Part = (typeof queueParts)[number];
+
+/** Options of the benchmark. */
+export interface QueueBenchOptions extends Pick<ClusterOptions, "dir" | "profile" | "progress"> {
+  readonly rows: readonly Part[];
+  /** Rates, latencies and pauses are medians of this many rounds. */
+  readonly rounds: number;
+  /** Of each round. */
+  readonly seconds: number;
+  readonly warmUpSeconds: number;
+  /** The backlog for handover and memory. */
+  readonly jobs: number;
+  readonly rivals: boolean;
+}
+
+interface Plan extends QueueBenchOptions {
+  /** Hearsay comes first. */
+  readonly systems: readonly ClusterOptions["system"][];
+}
+
+/** Runs the chosen parts. @throws Error if a job is lost, or runs twice without a fault */
+export async function benchQueue(options: QueueBenchOptions): Promise<QueueRow[]> {
+  const missing = options.rivals ? missingProgram("redis") : "--no-rivals";
+  if (missing !== undefined) options.progress(`bullmq is left out: ${missing}`);
+  const plan: Plan = { ...options, systems: missing === undefined ? ["hearsay", "bullmq"] : ["hearsay"] };
+  const rows: QueueRow[] = [];
+  for (const part of options.rows) {
+    options.progress(part);
+    rows.push(...(await parts[part](plan)));
+  }
+  return rows;
+}
+
+const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
+  async throughput(plan) {
+    const [rate] = await compare(plan, async (cluster) => [await throughput(cluster, plan.seconds)]);
+    return [row("jobs per second", rate!, ["ratio", "≥", 1.5])];
+  },
+  async bulk(plan) {
+    const [rate] = await compare(plan, async (cluster) => [await throughput(cluster, plan.seconds, true)]);
+    return [row("jobs per second, added 100 at a time (addBulk)", rate!)];
+  },
+  async latency(plan) {
+    const [p50Ms, cpu] = await compare(plan, (cluster) => lightLoad(cluster, plan.seconds));
+    return [
+      row(`add p50 at ${steadyRate} jobs per second, ms`, p50Ms!, ["ratio", "≤", 1.75]),
+      row(`CPU at ${steadyRate} jobs per second, % of a core`, cpu!, ["ratio", "≤", 1.5]),
+    ];
+  },
+  async files(plan) {
+    const [rate, p50Ms, cpu] = await compare({ ...plan, hasFiles: true }, async (cluster) => [
+      await throughput(cluster, plan.seconds),
+      ...(await lightLoad(cluster, plan.seconds)),
+    ]);
+    return [
+      row("with files (appendfsync always): jobs per second", rate!, ["ratio", "≥", 2]),
+      row("with files: add p50, ms", p50Ms!),
+      row("with files: CPU, % of a core", cpu!),
+    ];
+  },
+  async killed(plan) {
+    return [row("pause after the leader is killed, s", [await medianPause(plan, "SIGKILL")], ["hearsay", "≤", 1.5])];
+  },
+  async frozen(plan) {
+    return [row("pause after the leader is frozen, s", [await medianPause(plan, "SIGSTOP")], ["hearsay", "≤", 5])];
+  },
+  async handover(plan) {
+    const secondsFor = (jobs: number): Promise<number> =>
+      withCluster({ ...plan, system: "hearsay" }, (cluster) => handover(cluster, jobs));
+    const quarter = await secondsFor(Math.ceil(plan.jobs / 4));
+    const whole = await secondsFor(plan.jobs);
+    return [
+      row(`handover of ${plan.jobs.toLocaleString("en")} jobs, s`, [whole], ["hearsay", "≤", 10]),
+      // Linear growth gives at most 4, apart from noise, and quadratic growth up to 16.
+      row("handover, relative to a quarter of the jobs", [whole / quarter], ["hearsay", "≤", 5]),
+    ];
+  },
+  async memory(plan) {
+    const bytes: number[] = [];
+    for (const system of plan.systems) {
+      bytes.push(await withCluster({ ...plan, system }, (cluster) => memoryPerJob(cluster, plan.jobs)));
+    }
+    return [row("memory per waiting job and copy, beyond its payload, bytes", bytes, ["hearsay", "≤", 500])];
+  },
+};
+
+/** The systems take turns, because a machine's speed drifts. @returns for each figure, the median of each system */
+async function compare(
+  plan: Plan & Pick<ClusterOptions, "hasFiles">,
+  measure: (cluster: Cluster) => Promise<number[]>,
+): Promise<number[][]> {
+  const runs = plan.systems.map((system) => ({ cluster: new Cluster({ ...plan, system }), rounds: [] as number[][] }));
+  try {
+    for (const { cluster } of runs) {
+      await startService(cluster);
+      await throughput(cluster, plan.warmUpSeconds);
+    }
+    for (let round = 0; round < plan.rounds; round++) {
+      for (const { cluster, rounds } of runs) rounds.push(await measure(cluster));
+    }
+    return runs[0]!.rounds[0]!.map((_, i) => runs.map(({ rounds }) => median(rounds.map((figures) => figures[i]!))));
+  } finally {
+    await Promise.all(runs.map(({ cluster }) => cluster.end()));
+  }
+}
+
+async function medianPause(plan: Plan, signal: "SIGKILL" | "SIGSTOP"): Promise<number> {
+  const pauses: number[] = [];
+  while (pauses.length < plan.rounds) {
+    pauses.push(await withCluster({ ...plan, system: "hearsay" }, (cluster) => failoverPause(cluster, signal)));
+  }
+  return median(pauses);
+}
+
+function withCluster(options: ClusterOptions, measure: (cluster: Cluster) => Promise<number>): Promise<number> {
+  const cluster = new Cluster(options);
+  return measure(cluster).finally(() => cluster.end());
+}
+
+function median(values: number[]): number {
+  return quantile(values, 0.5);
+}

@@ -1,0 +1,86 @@
+/** The processes of one system in the queue benchmark. */
+import { type ChildProcess, fork, spawn } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { ended } from "../ending.js";
+import { prepare } from "../everyday/systems.js";
+import { freePorts } from "../everyday/turn.js";
+import { usageOf } from "../everyday/usage.js";
+import { order } from "../request.js";
+
+/** The size of each job's JSON. */
+export const payloadBytes = 200;
+const program = fileURLToPath(new URL("./member.mjs", import.meta.url));
+
+/** How a cluster runs. */
+export interface ClusterOptions {
+  readonly system: "hearsay" | "bullmq";
+  /** Whether each job is synced to disk before `add` resolves. */
+  readonly hasFiles?: boolean;
+  /** Where the temporary files go. */
+  readonly dir: string;
+  /** A folder for CPU profiles. */
+  readonly profile?: string;
+  readonly progress: (line: string) => void;
+}
+
+/** Application processes, and for BullMQ a Redis server. */
+export class Cluster {
+  readonly members: ChildProcess[] = [];
+  readonly #options: ClusterOptions;
+  readonly #folder: string;
+  #server: ChildProcess | undefined;
+
+  constructor(options: ClusterOptions) {
+    this.#options = options;
+    this.#folder = mkdtempSync(join(options.dir, "hearsay-bench-"));
+  }
+
+  /** Starts and connects the processes. */
+  async start(size: number): Promise<void> {
+    const { system, hasFiles, profile, progress } = this.#options;
+    const { options, server } = await prepare(system === "bullmq" ? "redis" : system, this.#folder, progress);
+    const ports = await freePorts(size);
+    const [command, ...args] = server?.(ports[0]!) ?? [];
+    const persistence = hasFiles ? ["--appendonly", "yes", "--appendfsync", "always"] : [];
+    if (command !== undefined) this.#server = spawn(command, [...args, ...persistence], { stdio: "ignore" });
+    const execArgv = ["--expose-gc", ...(profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`])];
+    for (let place = 0; place < size; place++) {
+      this.members.push(fork(program, { execArgv }));
+      await order(this.members[place]!, { system, options, ports, place, payloadBytes });
+    }
+  }
+
+  /** Opens the queue in these processes. BullMQ ignores `store`. */
+  async open(members: readonly ChildProcess[], role: { store: boolean; works: boolean }): Promise<void> {
+    for (const member of members) {
+      const file = this.#options.hasFiles ? join(this.#folder, `${member.pid}.queue`) : undefined;
+      await order(member, { command: "open", ...role, file });
+    }
+  }
+
+  /** Only for Hearsay. */
+  async leader(among: readonly ChildProcess[] = this.members): Promise<ChildProcess> {
+    const leader = among[(await orderAll(among, { command: "isLeader" })).indexOf(true)];
+    if (leader === undefined) throw new Error("the queue has no leader");
+    return leader;
+  }
+
+  /** The CPU time of all processes so far, including Redis. */
+  cpuMs(): number {
+    return this.members.concat(this.#server ?? []).reduce((sum, { pid }) => sum + usageOf(pid!).cpuMs, 0);
+  }
+
+  async end(): Promise<void> {
+    // The clients first: they would complain of a lost server.
+    await Promise.all(this.members.map(ended));
+    if (this.#server?.kill()) await ended(this.#server);
+    rmSync(this.#folder, { recursive: true });
+  }
+}
+
+/** Runs a command of `member.mjs` in all these processes at once. */
+export function orderAll<Result>(members: readonly ChildProcess[], message: object): Promise<Result[]> {
+  return Promise.all(members.map((member) => order<Result>(member, message)));
+}
