@@ -1,7 +1,7 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
 import type { PeerId } from "../core/identity.js";
 import type { PeerState } from "../core/record.js";
-import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";
+import type { HandlerErrorEvent } from "./calls/call-events.js";
 import type { QuestionHandler } from "./calls/question.js";
 import type { PeerInbox, StorageEvent } from "./inbox.js";
 import type { Interceptors } from "./interceptors.js";
@@ -46,7 +46,7 @@ export class ExtensionHooks {
   }
 
   /** Emits an event of the peer. Without a listener, `storage` becomes a warning. */
-  emit(event: StorageEvent | HandlerErrorEvent | NoWorkerEvent): void {
+  emit(event: StorageEvent | HandlerErrorEvent): void {
     if (event.type === "storage") this.#inbox.tellLoss(event);
     else this.#inbox.events.emit(event.type, event, undefined);
   }

@@ -14,6 +14,9 @@ import type { AddOptions, QueueCallOptions, QueueOptions, QueueStorage } from ".
 const nameMaxBytes = 200;
 const dedupeKeyMaxBytes = 1_024;
 const attemptsMax = 1_000_000;
+/** With these, a file stays below the 4 GiB that a buffer of Node.js 20 holds. */
+const jobsMax = 5_000_000;
+const bytesMax = 1_073_741_824;
 
 /** The options of a replica. */
 export interface ReplicaSettings {
@@ -84,7 +87,9 @@ export function replicaSettingsOf(
 ): ReplicaSettings | undefined {
   checkNames(options, optionsOf.open);
   const { file, store = file !== undefined, copies = 2, maxJobs = 100_000, maxBytes = 67_108_864 } = options;
-  for (const [name, value] of Object.entries({ copies, maxJobs, maxBytes })) checkedCount(name, value);
+  checkedCount("copies", copies);
+  integer("maxJobs", maxJobs, 1, jobsMax);
+  integer("maxBytes", maxBytes, 1, bytesMax);
   if (file !== undefined && (typeof file === "string" ? file === "" : typeof file?.append !== "function"))
     throw badOption("file", "the path of a file", file);
   if (choice("store", store, [true, false]))

@@ -1,11 +1,19 @@
 /** A queue file on a real disk. */
 import { constants, existsSync, fstatSync, statSync } from "node:fs";
-import { copyFile, type FileHandle, link, mkdir, open, readFile, rename } from "node:fs/promises";
+import { copyFile, type FileHandle, link, mkdir, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { whenUnlocked } from "../../net/file-locks.js";
 import { removeDrafts, targetOf, writeWhole } from "../../storage/whole-file.js";
 import type { QueueStorage } from "../types.js";
 import { FileLock } from "./lock.js";
+
+const readMaxBytes = 67_108_864;
+/**
+ * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal
+ * `fdatasync`: on macOS it does not flush the drive's cache, and other runtimes may ignore the flag.
+ */
+const syncFlag =
+  process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
 
 /** See {@link QueueStorage}. */
 export class DiskFile implements QueueStorage {
@@ -27,7 +35,7 @@ export class DiskFile implements QueueStorage {
     this.#lock = new FileLock(target);
     try {
       await removeDrafts(target);
-      return await whenUnlocked(() => readFile(target));
+      return await whenUnlocked(() => readAll(target));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
       await this.close();
@@ -38,7 +46,7 @@ export class DiskFile implements QueueStorage {
   async append(bytes: Uint8Array): Promise<void> {
     const file = this.#file!;
     await writeAll(file, bytes);
-    await file.datasync();
+    if (syncFlag === 0) await file.datasync();
     // After the write: a process that takes the lock later will read these bytes.
     this.#lock!.check();
     if (fstatSync(file.fd).nlink === 0) throw new Error("it was deleted or replaced");
@@ -55,7 +63,7 @@ export class DiskFile implements QueueStorage {
       this.#lock!.check();
       await rename(draft, this.#target);
     });
-    this.#file = await open(this.#target, constants.O_WRONLY | constants.O_APPEND);
+    this.#file = await open(this.#target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
   }
 
   /** The file keeps its name too, so a crash before `replace` loses none of the recovered jobs. */
@@ -76,6 +84,21 @@ export class DiskFile implements QueueStorage {
     const file = this.#file;
     this.#file = undefined;
     await file?.close();
+  }
+}
+
+/** `readFile` refuses files above 2 GiB. */
+async function readAll(path: string): Promise<Uint8Array> {
+  const file = await open(path, "r");
+  try {
+    const bytes = Buffer.alloc((await file.stat()).size);
+    let done = 0;
+    for (let read = 1; read > 0 && done < bytes.length; done += read) {
+      read = (await file.read(bytes, done, Math.min(readMaxBytes, bytes.length - done), done)).bytesRead;
+    }
+    return bytes.subarray(0, done);
+  } finally {
+    await file.close();
   }
 }
 
