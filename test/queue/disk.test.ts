@@ -1,0 +1,65 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { createPeer } from "../../src/index.js";
+import { DiskFile } from "../../src/queue/file/disk-file.js";
+import { openQueue } from "../../src/queue/index.js";
+
+function temporaryFile() {
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-queue-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return { folder, file: join(folder, "mail") };
+}
+
+const start = () => createPeer({ listen: "127.0.0.1:0" });
+
+async function* chunks(text: string) {
+  yield Buffer.from(text);
+}
+
+test("a real file serves one replica at a time, and survives a restart", async () => {
+  const { folder, file } = temporaryFile();
+  await using first = await start();
+  const id = await (await openQueue(first, "mail", { copies: 1, file })).add("hello");
+  await using second = await start();
+  symlinkSync(file, `${file}-link`);
+  await expect(openQueue(second, "mail", { file: `${file}-link` })).rejects.toThrow("already uses it");
+  await expect(openQueue(second, "mail", { file: folder })).rejects.toThrow("not a regular file");
+  await first.close();
+  const queue = await openQueue(second, "mail", { copies: 1, file });
+  expect(await new Promise((resolve) => queue.work((job) => resolve([job.id, job.text()])))).toEqual([id, "hello"]);
+  await second.drain();
+  expect(readdirSync(folder).sort()).toEqual(["mail", "mail-link"]);
+});
+
+test("damaged and deleted files are reported and written again", async () => {
+  const { file } = temporaryFile();
+  writeFileSync(file, "garbage");
+  await using peer = await start();
+  const messages: string[] = [];
+  peer.on("storage", ({ message }) => messages.push(message));
+  const queue = await openQueue(peer, "mail", { copies: 1, file });
+  expect(readFileSync(`${file}.damaged`, "utf8")).toBe("garbage");
+  await queue.add("first");
+  rmSync(file);
+  await queue.add("second");
+  expect(readFileSync(file, "latin1")).toMatch(/first.*second/s);
+  expect(messages.join()).toMatch(/damaged.*deleted.*written again/);
+});
+
+test("an owner in another container loses the file, and acknowledges no further write", async () => {
+  const { file } = temporaryFile();
+  const [first, second] = [new DiskFile(file), new DiskFile(file)];
+  await first.open();
+  await first.replace(chunks("a"));
+  writeFileSync(`${file}.lock`, JSON.stringify({ pid: process.pid, host: "another-host" }));
+  await second.open();
+  await second.replace(chunks("a"));
+  await expect(first.append(Buffer.from("lost"))).rejects.toThrow("taken it over");
+  await expect(first.replace(chunks("lost"))).rejects.toThrow("taken it over");
+  await first.close();
+  await second.append(Buffer.from("b"));
+  await second.close();
+  expect(readFileSync(file, "utf8")).toBe("ab");
+});

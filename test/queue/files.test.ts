@@ -1,0 +1,181 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/file/format.js";
+import { openQueue } from "../../src/queue/index.js";
+import { empty, numbers, queueWorld, sleep, TestDisk } from "./world.js";
+
+function diskWith(content: Buffer) {
+  return Object.assign(new TestDisk(), { content });
+}
+
+test.each([0, 1])("add waits for the disk of replica %i, and a burst shares one write", async (slow) => {
+  const { network, replica, add, runs } = await queueWorld();
+  const disks = [new TestDisk(), new TestDisk()];
+  const all = [await replica({ file: disks[0] }), await replica({ file: disks[1] })];
+  Object.assign(disks[slow]!, { appends: 0, stall: () => sleep(all[slow]!.peer, 500) });
+  await add(numbers(100));
+  for (const { peer } of all) network.crash(peer);
+  expect(disks[slow]!.appends).toBe(1);
+  (await replica({ copies: 1, file: diskWith(disks[slow]!.content) })).work();
+  await network.advance(5_000);
+  expect(runs).toEqual(numbers(100));
+});
+
+test("a graceful restart of everything runs no job twice", async () => {
+  const { network, replica, start, add, runs } = await queueWorld();
+  const startAll = async () => [await replica({ file: "a" }), await replica({ file: "b" }), await start()];
+  const before = await startAll();
+  await add(numbers(30));
+  for (const [index, { work }] of before.entries()) work(1_000 * (index + 1));
+  await network.advance(500);
+  await network.until(Promise.all(before.map(({ peer }) => peer.drain())));
+  for (const { work } of await startAll()) work();
+  await network.advance(10_000);
+  expect(runs.sort()).toEqual(numbers(30).sort());
+});
+
+test("a full disk accepts nothing, loses nothing, and is used again when it has room", async () => {
+  const { network, replica, add, events, runs, counts } = await queueWorld();
+  const file = new TestDisk();
+  const first = await replica({ copies: 1, file });
+  await add(["a"]);
+  file.isFull = true;
+  await expect(add(["b"], { waitMs: 3_000 })).rejects.toThrow("the disk is full");
+  network.crash(first.peer);
+  const second = await replica({ copies: 1, file });
+  second.work();
+  await network.advance(3_000);
+  expect([runs, second.local().fileError]).toEqual([["a"], "cannot write mail.queue: the disk is full"]);
+  file.isFull = false;
+  await add(["c"], { delayMs: 600_000 });
+  network.crash(second.peer);
+  await replica({ copies: 1, file });
+  expect(await counts()).toEqual({ ...empty, delayed: 1 });
+  expect(events.map(({ message }) => /full|incomplete|again/.exec(message)?.[0])).toEqual([
+    "full",
+    "incomplete",
+    "full",
+    "again",
+  ]);
+});
+
+test("a damaged file is set aside, reported, and refilled", async () => {
+  const { network, replica, add, events, counts } = await queueWorld();
+  const file = new TestDisk();
+  const [first, second] = [await replica({ file }), await replica()];
+  for (const payload of ["first", "second", "third"]) await add([payload]);
+  network.crash(first.peer);
+  file.content[file.content.indexOf("second")] = 0;
+  const { content } = file;
+  const third = await replica({ file });
+  await add(["fourth"]);
+  expect(file.aside).toBe(content);
+  expect(events).toMatchObject([{ message: expect.stringMatching(/damaged.* 2 jobs were recovered/) }]);
+  for (const { peer } of [second, third]) network.crash(peer);
+  await replica({ copies: 1, file });
+  expect(await counts()).toEqual({ ...empty, waiting: 4 });
+});
+
+test.each([
+  [1, "leads"],
+  [1, "follows"],
+  [25, "leads"],
+  [25, "follows"],
+])("a replica whose file is %i hours old repeats no job if it %s", async (hours, role) => {
+  const { network, replica, add, runs, failed, counts } = await queueWorld();
+  const file = new TestDisk();
+  const first = await replica({ copies: 1, file });
+  await add(["finished"]);
+  await network.until(first.queue.add("delayed", { delayMs: 1e9 }));
+  const stale = diskWith(file.content);
+  first.work();
+  await network.advance(100);
+  await network.until(first.peer.drain());
+  const laterMs = hours * 3_600_000;
+  const second = await replica({ copies: 1, file }, laterMs);
+  await network.until(second.queue.add("new"));
+  await network.until(second.peer.drain());
+  for (const disk of role === "leads" ? [stale, file] : [file, stale]) (await replica({ file: disk }, laterMs)).work();
+  await network.advance(5_000);
+  expect(runs).toEqual(["finished", "new"]);
+  expect((await failed()).map((job) => job.text())).toEqual(hours > 24 ? ["finished"] : []);
+  expect(await counts()).toMatchObject({ delayed: 1 });
+});
+
+test("compaction shrinks the file, and keeps the jobs that are added meanwhile", async () => {
+  const { network, replica, add, client, counts } = await queueWorld();
+  const file = new TestDisk();
+  const { peer } = await replica({ copies: 1, file });
+  const ids = await add(numbers(30).map((one) => one.padEnd(200_000)));
+  file.stall = () => sleep(peer, 20);
+  await network.until(Promise.all(ids.slice(4).map((id) => client.remove(id))));
+  let added = 0;
+  for (; file.content.length > 1_000_000 && added < 50; added++) await add(["small"]);
+  expect(added).toBeGreaterThan(1);
+  expect(added).toBeLessThan(50);
+  network.crash(peer);
+  await replica({ copies: 1, file: diskWith(file.content) });
+  expect(await counts()).toEqual({ ...empty, waiting: 4 + added });
+});
+
+test("a cut or a changed byte anywhere costs at most one block, and never goes unnoticed", () => {
+  const marker = newMarker();
+  const blocks = [1, 2, 3].map((at) => blockOf([{ type: "horizon", at }], marker));
+  const file = Buffer.concat([headOf("mail", marker), blockOf([], marker), ...blocks]);
+  const read = (bytes: Buffer) => {
+    const reader = readBlocks(bytes);
+    for (let records = 0; ; ) {
+      const { done, value } = reader.next();
+      if (done) return { records, verdict: value };
+      records += value.length;
+    }
+  };
+  for (let cut = 1; cut < blocks[2]!.length; cut++)
+    expect(read(file.subarray(0, -cut))).toEqual({ records: 2, verdict: "torn" });
+  for (let at = 0; at < file.length; at++) {
+    const changed = Buffer.from(file);
+    changed[at]! ^= 0x42;
+    const { records, verdict } = read(changed);
+    expect(records).toBeGreaterThanOrEqual(verdict === "intact" ? 3 : 2);
+    expect(whyForeign(changed, "mail")).toBeUndefined();
+  }
+  expect(read(Buffer.alloc(10_000))).toEqual({ records: 0, verdict: "damaged" });
+});
+
+/** Never write this file again: every later release must open it. */
+const version1 = () => readFileSync(new URL("format-1.queue", import.meta.url));
+
+test("a file of format 1 opens whole", async () => {
+  const { network, replica, client, add, failed, events } = await queueWorld();
+  const { queue } = await replica({ copies: 1, file: diskWith(version1()) });
+  expect(await network.until(client.status())).toMatchObject({
+    isPaused: true,
+    counts: { waiting: 2, delayed: 1, running: 1, failed: 1 },
+  });
+  expect((await failed()).map((job) => [job.text(), job.attempts, job.error])).toEqual([["failed", 3, "Zoë is away"]]);
+  expect(await add(["duplicate"], { dedupeKey: "clé" })).toEqual(["0123456789abcdef0123456789abcdef-1-1.1"]);
+  const jobs: unknown[] = [];
+  queue.work((job) => jobs.push([job.payload.toString("latin1"), job.attempt, job.headers]));
+  await network.until(client.resume());
+  await network.advance(10_000);
+  expect(jobs).toEqual([
+    ["urgent", 1, {}],
+    ["\x00\xff", 1, { tenant: "ü" }],
+    ["running", 2, {}],
+  ]);
+  expect(events).toEqual([]);
+});
+
+test("the file of another queue or of a later release is refused, and stays as it is", async () => {
+  const { network } = await queueWorld();
+  const later = version1();
+  later.set([2, 0xfd], 8);
+  for (const [name, content, why] of [
+    ["other", version1(), 'holds the queue "mail"'],
+    ["mail", later, "format 2"],
+  ] as const) {
+    const file = diskWith(content);
+    await expect(openQueue(network.peers[0]!, name, { file })).rejects.toThrow(why);
+    expect(file.content).toBe(content);
+  }
+});
