@@ -26,7 +26,7 @@ export type HearsayErrorCode =
   | "no-responder"
   /** The subscriber was too slow, and its buffer was full. */
   | "overflow"
-  /** The file of a shared map can't be read or written, or must not be replaced. */
+  /** The file of a shared map or queue can't be used, or a queue's jobs could not be saved. */
   | "storage"
   /** No peer has confirmed or answered the message in time, and it may still arrive. Or `drain` had too little time. */
   | "timeout"
