@@ -223,9 +223,9 @@ describe("a peer's registrations", () => {
     registration.start(0, [seedAddress(0)]);
     registration.linkUp(20, 0);
     // A process that was stopped sees its timers before its sockets.
-    registration.timeout(60_000);
+    io.timers.run(60_000);
     registration.receive(60_000, 0, seedHello);
-    registration.timeout(120_000);
+    io.timers.run(120_000);
     registration.receive(120_000, 0, {
       type: "registered",
       leaseMs: 25_000,

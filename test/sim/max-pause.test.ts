@@ -119,7 +119,7 @@ seededRuns("a newcomer to a large network may pause in its first half minute, an
   ]) {
     await network.advance(afterMs);
     network.freeze(newcomer);
-    await network.advance(8_000);
+    await network.advance(10_000);
     expect(statuses(newcomer)).toEqual([status]);
     network.thaw(newcomer);
   }

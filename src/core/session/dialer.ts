@@ -75,9 +75,8 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
    * @param spreadMs - if many peers want the same link at once, each dials at a random time within this span
    */
   prepare(now: number, session: Session, spreadMs = 0): void {
-    const isPlanned = now < session.usefulUntil;
     session.usefulUntil = now + usefulMs;
-    if (!isPlanned && spreadMs > 0) {
+    if (spreadMs > 0) {
       const startupMs = Math.max(0, this.io.delays.startupEndsAt(session.process.id) - now);
       session.prepareAt ??= now + Math.ceil(startupMs / 2) + this.io.random.below(spreadMs);
     }
@@ -187,6 +186,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
 
   #begin(now: number, session: Session): void {
     const { id, address } = this.#contactOf(session);
+    session.usefulUntil = -never;
     session.dials++;
     session.dialedAt = now;
     session.isDialing = true;

@@ -19,7 +19,8 @@ test("a publisher builds its links one after the other, and no message waits for
   const { world } = await settled(24);
   await world.run(20_000);
   const newcomer = world.add();
-  await world.run(500);
+  // Its search for neighbors dials too.
+  await world.run(3_000);
   const readers = world.peers.map((peer) => world.read(peer));
   const dials = () => newcomer.counters().dials!;
   const before = dials();
@@ -116,7 +117,7 @@ test("publishers leave a newcomer time to catch up, and then dial it one after t
     for (const peer of publishers) void world.publish(peer, "news");
     await world.run(1_000);
   };
-  for (let second = 0; second < 16; second++) await publishAll();
+  for (let second = 0; second < 30; second++) await publishAll();
   const newcomer = world.add();
   const { got } = world.read(newcomer);
   const links = [];
@@ -131,7 +132,7 @@ test("publishers leave a newcomer time to catch up, and then dial it one after t
 });
 
 test("a starved caller sends its requests on the links that stand, and opens one more at a time", async () => {
-  const { world, publisher: caller } = await settled(30);
+  const { world, other: caller } = await settled(30);
   for (const peer of world.peers) if (peer !== caller) peer.answer("price", () => "");
   await world.run(20_000);
   await starve(world, caller, 1_000, () => void caller.request("price"));
@@ -145,7 +146,7 @@ test("a starved caller sends its requests on the links that stand, and opens one
 
 /** A starved caller, and responders to which it has no link. */
 async function unlinkedCaller(count: number) {
-  const { world, publisher: caller } = await settled(30);
+  const { world, other: caller } = await settled(30);
   await world.run(20_000);
   const { process } = world.of(caller);
   const responders = world.peers.filter(({ id }) => !process.core.isLinkedTo(id)).slice(0, count);
