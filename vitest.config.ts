@@ -43,6 +43,7 @@ const slow = [
   ...under("adapters/suite", "adapters/versions"),
   // A browser.
   ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story", "web/topics-page"),
+  ...under("web/queues-page"),
   // Experiments, long simulations and planted bugs.
   ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
   ...under("sim/scenario-faults", "sim/swarm", "sim/mutations", "checker/"),
@@ -59,7 +60,7 @@ const slow = [
   ...under("queue/replication", "sim/slow-links", "web/chronicle"),
   // Dozens of processes each. The programs of the README run in `main`.
   ...under("cli/doctor.", "cli/http", "cli/life", "cli/native", "cli/output", "cli/peers", "cli/sim", "cli/spacetime"),
-  ...under("examples", "pages", "redis/command-line", "redis/sidecars"),
+  ...under("cli/queue", "examples", "pages", "redis/command-line", "redis/sidecars"),
   ...under("cli/up", "deploy/pages", "net/security/token-file", "redis/same-bytes", "runtime/duplicate-identity"),
   // Real timeouts, or many megabytes.
   ...under("cli/network-faults", "net/bad-neighbor", "net/liveness", "net/security/links", "released/files"),

@@ -65,3 +65,48 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A neighbor of {{ $labels.instance }} reads too slowly"
+      # The leader of a queue reports its state. Dropping the instance keeps an alert firing when the leader changes.
+      - alert: HearsayQueueUnavailable
+        expr: >-
+          max by (job, queue) (hearsay_queue_missing_copies) > 0
+          or min by (job, queue) (hearsay_queue_has_leader) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The queue {{ $labels.queue }} has too few replicas to accept jobs"
+      - alert: HearsayQueueBacklog
+        expr: >-
+          max by (job, queue) (hearsay_queue_oldest_waiting_seconds) > 600
+          unless max by (job, queue) (hearsay_queue_paused) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A job in {{ $labels.queue }} has waited {{ $value | humanizeDuration }} for a worker"
+      - alert: HearsayQueueAlmostFull
+        expr: max by (job, queue) (hearsay_queue_usage_ratio) > 0.8
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The queue {{ $labels.queue }} is {{ $value | humanizePercentage }} full"
+      - alert: HearsayQueueJobsFailed
+        expr: max by (job, queue) (hearsay_queue_jobs{state="failed"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Failed jobs in {{ $labels.queue }}: {{ $value }}"
+          description: "They are kept until you retry or remove them."
+      - alert: HearsayQueueFileFailing
+        expr: hearsay_queue_file_failing == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the file of the queue {{ $labels.queue }}"
+      - alert: HearsayDispatchFailed
+        # A topic's series begins with its first job, so increase() alone misses a failure before the next scrape.
+        expr: >-
+          sum by (job, topic) (
+            (hearsay_jobs_failed_total unless last_over_time(hearsay_jobs_failed_total[1h] offset 5m))
+            or increase(hearsay_jobs_failed_total[5m])
+          ) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs dispatched on {{ $labels.topic }} have failed permanently"

@@ -126,6 +126,7 @@ test("docs/cli has each flag of a command in that command's reference, or among 
     get: messaging("get and set"),
     set: messaging("get and set"),
     peer: page("cli/peer") + page("cli/classic-peer") + shared,
+    queue: page("cli/queue") + shared,
     doctor: page("cli/doctor") + shared,
     secret: section("cli/README", "hearsay secret"),
     peers: section("cli/peers", "hearsay peers"),
@@ -139,7 +140,8 @@ test("docs/cli has each flag of a command in that command's reference, or among 
     .filter((command) => command.name() !== "help");
   expect(commands.length).toBeGreaterThan(13);
   for (const command of commands) {
-    const reference = references[command.name()] ?? page(`cli/${command.name()}`);
+    const name = command.parent!.name() === "queue" ? "queue" : command.name();
+    const reference = references[name] ?? page(`cli/${name}`);
     const text = reference + section("cli/README", "Global options");
     const missing = command.options.map(({ long }) => long).filter((flag) => !new RegExp(`\`${flag}[ \`]`).test(text));
     expect(missing, command.name()).toEqual([]);

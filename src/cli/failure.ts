@@ -78,7 +78,9 @@ const peerCodes: Readonly<Partial<Record<HearsayErrorCode, number>>> = {
 /** The message and the exit code for an error. Wrong use refers to the help of the command. */
 export function refusalOf(error: unknown, program: Command, words: readonly string[]): Failure {
   if (!(error instanceof CommanderError)) return failureOf(error);
-  return usageFailure(`${oneLine(error.message)}; see ${helpFor(program, words)}`);
+  // Commander has printed the subcommands, and its message is only a placeholder.
+  const message = error.code === "commander.help" ? "missing command" : oneLine(error.message);
+  return usageFailure(`${message}; see ${helpFor(program, words)}`);
 }
 
 function oneLine(message: string): string {

@@ -9,6 +9,7 @@ import { peerCommand } from "./commands/peer-command.js";
 import { peersCommand } from "./commands/peers-command.js";
 import { playgroundCommand } from "./commands/playground-command.js";
 import { publishCommand } from "./commands/publish-command.js";
+import { queueCommand } from "./commands/queue-command.js";
 import { secretCommand } from "./commands/secret-command.js";
 import { seedCommand } from "./commands/seed-command.js";
 import { simCommand } from "./commands/sim-command.js";
@@ -28,6 +29,7 @@ const commands = [
   askCommand,
   requestCommand,
   dispatchCommand,
+  queueCommand,
   topicsCommand,
   getCommand,
   setCommand,

@@ -14,6 +14,7 @@ import { type EndpointMetrics, endpointMetrics } from "./metrics.js";
 import type { MetricsRegistry } from "./metrics-registry.js";
 import { describeRoutes } from "./openapi.js";
 import { Overview } from "./overview.js";
+import { Queues } from "./queues.js";
 import { bodyOf } from "./request-body.js";
 import { RequestFailure } from "./request-failure.js";
 import type { Answered, Backing, Route } from "./route.js";
@@ -80,7 +81,7 @@ export function createApplication(subject: Subject, access: Access, options: App
     measuring ??= endpointMetrics(subject, stream, registry);
     return measuring;
   };
-  const askers = { overview: new Overview(subject), topics: new Topics() };
+  const askers = { overview: new Overview(subject), topics: new Topics(), queues: new Queues() };
   const backing: Backing = { subject, version, startedAt: now(), metrics, stream, ...askers };
   const application = makeApplication(backing, access, new WebFiles(webFolder ?? dashboardFiles), onError);
   return {

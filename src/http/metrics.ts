@@ -9,10 +9,12 @@ import { HearsayError } from "../api/errors.js";
 import type { PeerCounters } from "../core/peer-events.js";
 import { type CustomMetric, type CustomMetrics, readMetric } from "../observe/custom-metrics.js";
 import { version } from "../observe/version.js";
+import { localQueues } from "../queue/local-queues.js";
 import { DelaySummary } from "./delay-summary.js";
 import type { EventStream } from "./event-stream.js";
 import type { MetricsRegistry } from "./metrics-registry.js";
 import { countsOf } from "./peer-pages.js";
+import { queueMetrics } from "./queue-metrics.js";
 import { linkSecurities } from "./schemas.js";
 import type { PeerPages, Subject } from "./subject.js";
 import { TopicMetrics } from "./topic-metrics.js";
@@ -92,6 +94,7 @@ export class Metrics {
     if (subject.kind !== "seed") {
       this.#addPeers();
       this.#addTopics();
+      this.#addQueues();
     }
     if (subject.kind !== "peer") this.#addSeeds();
     if (subject.customMetrics !== undefined) this.#followCustom(subject.customMetrics);
@@ -207,6 +210,11 @@ export class Metrics {
       () => topics.buffered,
     );
     this.#counter("hearsay_subscription_dropped_total", "Messages that full subscriptions lost.", () => topics.dropped);
+  }
+
+  #addQueues(): void {
+    const read = () => this.#subject.peers().flatMap(({ peer }) => localQueues(peer));
+    for (const [name, metric] of queueMetrics(read)) this.#add(name, metric);
   }
 
   #addSeeds(): void {

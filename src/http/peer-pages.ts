@@ -34,6 +34,7 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPa
   };
   return {
     who,
+    peer,
     get connections() {
       return watch.connections;
     },

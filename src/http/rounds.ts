@@ -8,6 +8,8 @@ const restPerPeerMs = 5;
 export const roundMaxMs = 2_000;
 /** The answer of a peer is used for this long. */
 export const freshMs = 20_000;
+/** Rates are not computed over a longer time, because they would not be current. */
+export const rateMaxMs = 60_000;
 
 /** The latest round of one kind of question. */
 export class Rounds<Answer> {

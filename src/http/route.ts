@@ -4,6 +4,7 @@ import type { z } from "zod";
 import type { EventStream } from "./event-stream.js";
 import type { EndpointMetrics } from "./metrics.js";
 import type { Overview } from "./overview.js";
+import type { Queues } from "./queues.js";
 import type { SelfAnswer } from "./schemas.js";
 import { noQuerySchema } from "./schemas.js";
 import type { Subject } from "./subject.js";
@@ -19,6 +20,7 @@ export interface Backing {
   readonly stream: EventStream;
   readonly overview: Overview;
   readonly topics: Topics;
+  readonly queues: Queues;
 }
 
 /** A request that has been validated. */

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { now } from "../net/clock.js";
 import { mapKeyOf } from "./map-pages.js";
 import { countsOf, keyOf } from "./peer-pages.js";
+import { queueRoutes } from "./queue-routes.js";
 import { nobodyCalled, RequestFailure } from "./request-failure.js";
 import { type Backing, get, pageOf, post, type Route } from "./route.js";
 import * as schemas from "./schemas.js";
@@ -263,7 +264,7 @@ const actions: readonly Route[] = [
 
 /** All routes of an endpoint of this kind. */
 export function routesFor(kind: Subject["kind"]): Route[] {
-  return [...health, ...readings, ...actions].filter(({ kinds }) => kinds.includes(kind));
+  return [...health, ...readings, ...actions, ...queueRoutes].filter(({ kinds }) => kinds.includes(kind));
 }
 
 /** What is wrong with a request, for people. */

@@ -15,5 +15,6 @@ export * from "./schemas/overview.js";
 export * from "./schemas/parts.js";
 export * from "./schemas/peer-answers.js";
 export * from "./schemas/queries.js";
+export * from "./schemas/queues.js";
 export * from "./schemas/requests.js";
 export * from "./schemas/topics.js";

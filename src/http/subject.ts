@@ -5,6 +5,7 @@
 
 import type { TopicsOptions } from "../api/call-options.js";
 import type { PeerTopics } from "../api/calls/survey.js";
+import type { Peer } from "../api/peer.js";
 import type { TopicState } from "../api/topic-counts.js";
 import type { PeerId } from "../core/identity.js";
 import type { PeerCounters } from "../core/peer-events.js";
@@ -35,6 +36,8 @@ import type {
 /** What the endpoint reads of one native peer. All results are snapshots. */
 export interface PeerPages {
   readonly who: Someone;
+  /** For queues, which are built on the public API. */
+  readonly peer: Peer;
   readonly connections: number;
   /** All peers that it knows, sorted by id; classic ones come last, sorted by address. */
   directory(): DirectoryEntryAnswer[];

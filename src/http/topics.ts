@@ -3,12 +3,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { TopicState } from "../api/topic-counts.js";
 import { now } from "../net/clock.js";
 import { mergeTopics, reportedTopicsMax, type TopicWitness } from "./merge-topics.js";
-import { freshMs, Rounds, roundMaxMs } from "./rounds.js";
+import { freshMs, Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
 import type { TopicsAnswer } from "./schemas.js";
 import type { PeerPages } from "./subject.js";
-
-/** Rates are not computed over a longer time: they would not be those of now. */
-const rateMaxMs = 60_000;
 
 /** Asks all peers for their topics, for all pages of one endpoint. */
 export class Topics {

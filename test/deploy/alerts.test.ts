@@ -21,6 +21,10 @@ const seedInfo = (instance: string) => of(instance, "hearsay_build_info", ',kind
 const refused = of("a", "hearsay_connections_refused_total", ',reason="wrong-secret"');
 const lost = of("a", "hearsay_messages_lost_total");
 const expiry = of("a", "hearsay_certificate_expiry_time_seconds");
+const queue = (name: string, instance = "a") => of(instance, `hearsay_queue_${name}`, ',queue="mail"');
+const jobs = (state: string) => of("a", "hearsay_queue_jobs", `,queue="mail",state="${state}"`);
+const oldest = queue("oldest_waiting_seconds");
+const dispatchFailed = of("a", "hearsay_jobs_failed_total", ',topic="mail"');
 const peerNames = ["a", "b", "c", "d"];
 const seedNames = ["s1", "s2", "s3"];
 
@@ -42,6 +46,12 @@ const peers = each(peerNames, (name) => ({
 const healthy: Series = {
   ...peers,
   ...each(seedNames, (name) => ({ [seedInfo(name)]: always(1) })),
+  ...each(["missing_copies", "paused", "file_failing", "usage_ratio"], (name) => ({ [queue(name)]: always(0) })),
+  [queue("has_leader")]: always(1),
+  [oldest]: always(5),
+  [jobs("waiting")]: always(100),
+  [jobs("failed")]: always(0),
+  [dispatchFailed]: always(0),
   [refused]: always(0),
   [expiry]: always(30 * 86_400),
   'up{job="other",instance="a"}': always(0),
@@ -114,6 +124,27 @@ const cases: readonly (readonly [
     [5, 180],
   ],
   ["a burst passes", { [of("a", "hearsay_neighbors_congested")]: "1 1 0+0x20" }, undefined, [1, 5]],
+  ["a queue lacks a replica", { [queue("missing_copies")]: always(1) }, "HearsayQueueUnavailable", [2, 20]],
+  [
+    "a queue has no replica",
+    { [queue("missing_copies")]: "_", [queue("has_leader")]: always(0) },
+    "HearsayQueueUnavailable",
+    [2],
+  ],
+  ["a replica restarts", { [queue("missing_copies")]: "0 1 0+0x20" }, undefined, [1, 3]],
+  [
+    "a backlog outlasts a leader",
+    { [oldest]: "700+0x9 stale", [queue("oldest_waiting_seconds", "b")]: "_x10 700+0x9" },
+    "HearsayQueueBacklog",
+    [5, 10, 11],
+  ],
+  ["a paused queue has a backlog", { [oldest]: always(700), [queue("paused")]: always(1) }, undefined, [10]],
+  ["a queue fills up", { [queue("usage_ratio")]: always(0.9) }, "HearsayQueueAlmostFull", [2]],
+  ["a queued job fails", { [jobs("failed")]: always(1) }, "HearsayQueueJobsFailed", [0, 20]],
+  ["a disk is full", { [queue("file_failing")]: always(1) }, "HearsayQueueFileFailing", [2]],
+  ["a dispatched job fails", { [dispatchFailed]: "0+0x9 1+0x20" }, "HearsayDispatchFailed", [10, 13]],
+  ["a topic's first job fails", { [dispatchFailed]: "_x10 1+0x20" }, "HearsayDispatchFailed", [10, 13]],
+  ["a scrape fails long after a job", { [dispatchFailed]: "1+0x9 stale 1+0x20" }, undefined, [9, 11, 15]],
 ];
 
 function promtool(args: readonly string[], input?: string): [output: string, status: number | null] {

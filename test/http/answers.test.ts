@@ -1,5 +1,6 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { beforeAll, describe, expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
 import { until } from "../patience.js";
 import {
   json,
@@ -24,6 +25,11 @@ const bodies: Record<string, unknown> = {
   "/api/v1/ask": { topic: "load" },
   "/api/v1/set": { map: "config", key: "color", text: "green" },
   "/api/v1/delete": { map: "config", key: "color" },
+  "/api/v1/queues/add": { queue: "mail", text: "ann" },
+  "/api/v1/queues/retry": { queue: "mail", ids: ["unknown"] },
+  "/api/v1/queues/remove": { queue: "mail", ids: ["unknown"] },
+  "/api/v1/queues/pause": { queue: "mail" },
+  "/api/v1/queues/resume": { queue: "mail" },
   "/api/v1/peers": { count: 1 },
   "/api/v1/links/cut": { a: "p1", b: "p2" },
   "/api/v1/partition": { groups: [["p1", "s1"]] },
@@ -48,11 +54,13 @@ describe("the description is what is answered", () => {
       ajv.addSchema({ $id: "api", components: description.components });
       const rebased = (schema: object) =>
         JSON.parse(JSON.stringify(schema).replaceAll('"#/components', '"api#/components')) as object;
+      for (const pages of scene.subject.peers().slice(0, 1))
+        await openQueue(pages.peer, "mail", { store: true, copies: 1 });
       const called: string[] = [];
       for (const [path, operations] of Object.entries(description.paths)) {
         for (const [method, { responses }] of Object.entries(operations)) {
           // Kills come last: see below.
-          const url = path.replace("{name}", path.endsWith("/leave") ? "p4" : "p3");
+          const url = path.replace("{name}", path.endsWith("/leave") ? "p4" : "p3").replace(/failed$/, "$&?queue=mail");
           if (path.endsWith("/events")) continue;
           const answer = method === "get" ? await scene.get(url) : await scene.post(url, bodies[path] ?? {});
           const { content } = responses[String(answer.status)]!;
@@ -65,7 +73,7 @@ describe("the description is what is answered", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 19, seed: 8, network: 29 }[kind]);
+      expect(called).toHaveLength({ peer: 26, seed: 8, network: 36 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

@@ -5,6 +5,7 @@ import type { PeerTuning } from "../../src/core/config.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { SeedSubject } from "../../src/http/seed-subject.js";
 import { type Endpoint, type EndpointOptions, startEndpoint } from "../../src/http/server.js";
+import type { Subject } from "../../src/http/subject.js";
 import { LocalNetwork } from "../../src/local-network/local-network.js";
 import { NetworkSubject } from "../../src/local-network/subject.js";
 import type { SecurityOptions } from "../../src/net/security/security-options.js";
@@ -18,6 +19,7 @@ type Options = Partial<EndpointOptions>;
 /** An endpoint, and how to call it. */
 export interface Scene {
   readonly endpoint: Endpoint;
+  readonly subject: Subject;
   /** Asks for a path, from `/` on. */
   get(path: string, init?: RequestInit): Promise<Response>;
   /** Sends JSON to a path. */
@@ -75,7 +77,7 @@ export async function networkScene(
   return { ...scene, network };
 }
 
-async function sceneOf(subject: Parameters<typeof startEndpoint>[0], options: Options): Promise<Scene> {
+async function sceneOf(subject: Subject, options: Options): Promise<Scene> {
   const endpoint = await startEndpoint(subject, {
     port: 0,
     onError: (error) => console.error(error),
@@ -89,6 +91,7 @@ async function sceneOf(subject: Parameters<typeof startEndpoint>[0], options: Op
   };
   return {
     endpoint,
+    subject,
     get,
     post: (path, body = {}, headers = {}) =>
       get(path, {

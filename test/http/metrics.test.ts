@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { beforeAll, expect, test } from "vitest";
 import { queryDirectory } from "../../src/net/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
+import { openQueue } from "../../src/queue/index.js";
 import { environment } from "../../src/runtime/environment.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { tempFolder } from "../support/cleanup.js";
@@ -16,6 +17,7 @@ beforeAll(async () => {
   const secret = createSecret();
   const made = {
     peer: peerScene(),
+    queue: peerScene().then(withQueue),
     seed: seedScene(),
     network: networkScene(3),
     secret: peerScene({}, { secret }).then(visited),
@@ -28,6 +30,11 @@ beforeAll(async () => {
     texts[kind] = await (await scene.get("/metrics")).text();
   }
 });
+
+async function withQueue(scene: PeerScene): Promise<PeerScene> {
+  await (await openQueue(scene.first.peer, "mail", { store: true, copies: 1 })).counts();
+  return scene;
+}
 
 /** By somebody without a secret, who is turned away. */
 async function visited(scene: PeerScene): Promise<PeerScene> {

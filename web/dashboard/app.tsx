@@ -13,6 +13,7 @@ import { listenToKeys } from "./keys.js";
 import { MessagesView } from "./messages-view.js";
 import { now } from "./now.js";
 import { PeerPanel } from "./peer-panel.js";
+import { QueuesView } from "./queues-view.js";
 import {
   connection,
   counters,
@@ -53,6 +54,7 @@ const views: readonly (readonly [view: View, words: string, path: string])[] = [
     "M5.200 4.600l5.600 1.300M4.400 5.800l2.200 5M9 11.500l2.700-3.900M2.500 4a1.500 1.500 0 1 0 3 0a1.500 1.500 0 1 0-3 0M11 6a1.500 1.500 0 1 0 3 0a1.500 1.500 0 1 0-3 0M6 12.500a1.500 1.500 0 1 0 3 0a1.500 1.500 0 1 0-3 0",
   ],
   ["topics", "Topics", "M6.500 2.500l-1.500 11M11 2.500l-1.500 11M3 6h10.500M2.500 10h10.500"],
+  ["queues", "Queues", "M2 4v8M5.500 4v8M9 8h5M11.800 5.500L14.200 8l-2.400 2.500"],
   ["messages", "Messages", "M2.500 3.500h11v7h-6l-3 3v-3h-2Z"],
   ["directory", "Directory", "M3 4h10M3 8h10M3 12h10"],
   ["timeline", "Timeline", "M8 2.500a5.500 5.500 0 1 1 0 11 5.500 5.500 0 1 1 0-11M8 5v3.200l2.200 1.300"],
@@ -153,13 +155,13 @@ function Parts({ endpoint, deeds }: Pick<AppProps, "endpoint" | "deeds">) {
   );
 }
 
-/** Whether a part has its own button on narrow screens. Seven fit, so the actions may stand above the messages. */
+/** Whether a part has its own button on narrow screens. Eight fit, so the actions may stand above the messages. */
 function isPartHere(part: View): boolean {
-  if (part === "wall" || part === "topics") return hasWall.value;
+  if (part === "wall" || part === "topics" || part === "queues") return hasWall.value;
   return part !== "actions" || !hasWall.value;
 }
 
-/** Incidents, overlay and topics. Seeds and classic peers ask no other peers, so their page has only the overlay. */
+/** Incidents, overlay, topics and queues. Seeds and classic peers ask no other peers, so they have only the overlay. */
 function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
   if (!hasWall.value) return <GraphView />;
   return (
@@ -183,6 +185,7 @@ function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
       {stage.value === "wall" ? <WallView /> : null}
       {stage.value === "graph" ? <GraphView /> : null}
       {stage.value === "topics" ? <TopicsView endpoint={endpoint} /> : null}
+      {stage.value === "queues" ? <QueuesView endpoint={endpoint} /> : null}
     </div>
   );
 }

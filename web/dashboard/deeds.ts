@@ -1,12 +1,14 @@
 import type {
   ActionName,
   AddedPeersAnswer,
+  ChangedJobsAnswer,
   DoneAnswer,
   PartitionRequest,
   PublishedAnswer,
 } from "../../src/http/schemas.js";
 import type { Endpoint } from "./endpoint.js";
 import { ending, selected, tell } from "./state.js";
+import { visibleText } from "./visible.js";
 import { some } from "./words.js";
 
 /** The actions on one peer. */
@@ -72,13 +74,25 @@ export class Deeds {
     );
   }
 
+  async queue(action: "pause" | "resume", queue: string): Promise<boolean> {
+    const verb = action === "pause" ? "Paused" : "Resumed";
+    return this.#attempt(`queues/${action}`, { queue }, () => `${verb} ${visibleText(queue)}.`);
+  }
+
+  async jobs(action: "retry" | "remove", queue: string, ids: readonly string[]): Promise<boolean> {
+    return this.#attempt(`queues/${action}`, { queue, ids }, ({ changed }: ChangedJobsAnswer) => {
+      if (changed === 0) return "Already retried or removed.";
+      return `${action === "retry" ? "Retried" : "Removed"} ${some(changed, "job")}.`;
+    });
+  }
+
   async #attempt<Answer>(path: string, body: object, words: (answer: Answer) => string): Promise<boolean> {
     try {
       tell("good", words(await this.#endpoint.act<Answer>(path, body)));
       this.#afterwards();
       return true;
     } catch (error) {
-      tell("bad", error instanceof Error ? sentence(error.message) : String(error));
+      tell("bad", error instanceof Error ? sentence(visibleText(error.message)) : String(error));
       return false;
     }
   }

@@ -39,6 +39,12 @@ export class Endpoint {
     return JSON.parse(visible(await response.text())) as Answer;
   }
 
+  /** Like {@link read}, for names that are sent back and so must stay exact. Show its strings with `visibleText`. */
+  async readExact<Answer>(path: string): Promise<Answer> {
+    const response = await this.#send(this.#address(path, {}), { method: "GET" }, undefined);
+    return (await response.json()) as Answer;
+  }
+
   /** Sends a POST request. Rejects with a {@link RequestError} that has the reason. */
   async act<Answer>(path: string, body: object = {}): Promise<Answer> {
     const headers = { "Content-Type": "application/json" };

@@ -7,6 +7,7 @@ export const keys: readonly (readonly [key: string, does: string])[] = [
   ["g", "go to the graph; arrow keys go from peer to peer, + and - zoom, 0 shows all"],
   ["i", "incidents"],
   ["o", "topics"],
+  ["q", "queues"],
   ["d", "directory"],
   ["l", "timeline"],
   ["v", "shared values"],
@@ -45,6 +46,8 @@ function press(key: string): boolean {
       return hasWall.value && go("wall", ".wall button");
     case "o":
       return hasWall.value && go("topics", "#search-topics");
+    case "q":
+      return hasWall.value && go("queues", "#search-queues");
     case "d":
       return go("directory", ".directory button, .directory input");
     case "l":

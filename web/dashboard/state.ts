@@ -37,7 +37,16 @@ export type Connection =
   | { readonly type: "failed"; readonly reason: string };
 
 /** Parts of the page. Narrow screens show one at a time. */
-export type View = "wall" | "graph" | "topics" | "messages" | "directory" | "timeline" | "values" | "actions";
+export type View =
+  | "wall"
+  | "graph"
+  | "topics"
+  | "queues"
+  | "messages"
+  | "directory"
+  | "timeline"
+  | "values"
+  | "actions";
 
 /** A short message to the user, for example the result of an action. */
 export interface Note {
@@ -104,7 +113,7 @@ export const hasWall = computed(
 /** The visible part on narrow screens. */
 export const view = signal<View>("graph");
 /** The tabs in the middle, on wide screens. */
-export const stages = ["wall", "graph", "topics"] as const;
+export const stages = ["wall", "graph", "topics", "queues"] as const;
 /** The chosen one of them. */
 export const stage = signal<(typeof stages)[number]>("wall");
 

@@ -8,3 +8,8 @@ const unseen = /(?![\u200c\u200d])\p{Cf}/gu;
 export function visible(json: string): string {
   return json.replace(unseen, (character) => `\\\\x${character.codePointAt(0)!.toString(16)}`);
 }
+
+/** Like {@link visible}, for one string. */
+export function visibleText(text: string): string {
+  return JSON.parse(visible(JSON.stringify(text))) as string;
+}

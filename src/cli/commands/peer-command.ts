@@ -1,7 +1,6 @@
 /** The flags and the help of `hearsay peer`, and the dialect that each flag needs. */
 
 import { Command, Option } from "commander";
-import { presetNames } from "../../core/config.js";
 import { maxPauseLimitMs } from "../../core/max-pause.js";
 import { action } from "../action.js";
 import { usageFailure } from "../failure.js";
@@ -13,6 +12,7 @@ import {
   livenessOption,
   logLevelOption,
   messagesMax,
+  presetOption,
   tokenOption,
 } from "../options/flags.js";
 import { withRedisFlags } from "../options/redis-flags.js";
@@ -58,12 +58,7 @@ export function peerCommand(): Command {
       "--identity <file>",
       "file with the key of this peer, created if it does not exist; with it, others recognize this peer after a restart (default: a new key at each start)",
     )
-    .addOption(
-      new Option(
-        "--preset <name>",
-        "failure detection timeouts; use the same preset on all peers (default: lan)",
-      ).choices([...presetNames]),
-    )
+    .addOption(presetOption())
     .addOption(logLevelOption())
     .option(
       "--log-dir <folder>",

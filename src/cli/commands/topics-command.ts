@@ -9,6 +9,7 @@ import { exitFine, exitTimeout } from "../exit-codes.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
 import { withProgress } from "../terminal/output.js";
+import { tableLines } from "../terminal/table.js";
 import type { VisitOptions } from "../visit.js";
 
 /** A peer reports no more topics than this. */
@@ -64,7 +65,6 @@ async function runTopics(wanted: string | undefined, options: VisitOptions): Pro
   });
 }
 
-/** The topic is the last column, so that a long one needs no cut. */
 function tableOf(states: readonly TopicState[]): string[] {
   const reads = Object.values(columns);
   const sums = new Map<string, number[]>();
@@ -76,9 +76,7 @@ function tableOf(states: readonly TopicState[]): string[] {
     );
   }
   const rows = [...sums.keys()].sort().map((topic) => [...sums.get(topic)!.map(String), printable(topic)]);
-  rows.unshift([...Object.keys(columns), "topic"]);
-  const widths = reads.map((_, index) => rows.reduce((most, row) => Math.max(most, row[index]!.length), 0));
-  return rows.map((row) => row.map((cell, index) => cell.padStart(widths[index] ?? 0)).join("  "));
+  return tableLines([[...Object.keys(columns), "topic"], ...rows]);
 }
 
 const topicsExamples = `

@@ -1,5 +1,6 @@
 /** Flags that several commands have. */
 import { type Command, Option } from "commander";
+import { presetNames } from "../../core/config.js";
 import { defaultNetwork } from "../../runtime/environment.js";
 import { logLevels } from "../terminal/output.js";
 import {
@@ -90,6 +91,12 @@ export function secondsOption(flags: string, text: string, defaultS: number): Op
 /** `--every`, for the time between two messages. */
 export function everyOption(text: string): Option {
   return new Option("--every <time>", text).argParser(durationValue(1, day));
+}
+
+/** `--preset`. */
+export function presetOption(): Option {
+  const text = "failure detection timeouts; use the same preset on all peers (default: lan)";
+  return new Option("--preset <name>", text).choices([...presetNames]);
 }
 
 /** `--log-level`. */

@@ -6,7 +6,8 @@ import { count, cursor, someoneSchema, time } from "./parts.js";
 /** Kinds of shared maps, as `peer.latest()` and `peer.presence()` make them. */
 export const mapKind = z.enum(["latest", "presence"]);
 
-const name = z
+/** The name of a map, key or queue. */
+export const boundedName = z
   .string()
   .min(1)
   .refine((text) => new TextEncoder().encode(text).length <= topicBytesMax, `at most ${topicBytesMax} bytes of UTF-8`);
@@ -56,8 +57,8 @@ export const entriesSchema = z
   .meta({ id: "Entries" });
 
 const place = {
-  map: name.describe("the name of a `latest` map"),
-  key: name,
+  map: boundedName.describe("the name of a `latest` map"),
+  key: boundedName,
   peer: z.string().optional().describe("name of the peer that writes it; only in a network of one process"),
 };
 

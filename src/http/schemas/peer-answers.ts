@@ -45,7 +45,9 @@ export const selfSchema = z
     now: time,
     isReady: z.boolean(),
     notReady: z.array(z.string()).describe("reasons why it is not ready, as in /readyz"),
-    actions: z.array(z.enum(actionNames)).describe("the POST requests that this endpoint accepts"),
+    actions: z
+      .array(z.enum(actionNames))
+      .describe("the POST requests that this endpoint accepts, apart from those for queues"),
   })
   .meta({ id: "Self" });
 

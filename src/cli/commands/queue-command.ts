@@ -1,0 +1,111 @@
+/** The flags and the help of `hearsay queue` and its subcommands. */
+import { Command, InvalidArgumentError } from "commander";
+import { lazyAction } from "../action.js";
+import {
+  contactOptions,
+  day,
+  httpOption,
+  logLevelOption,
+  portOption,
+  presetOption,
+  secondsOption,
+  tokenOption,
+} from "../options/flags.js";
+import { countValue, durationValue, tagValues } from "../options/values.js";
+
+const inspect = () => import("./queue/inspect.js");
+const change = () => import("./queue/change.js");
+const positive = countValue(1, 1e12);
+
+/** `hearsay queue`. */
+export function queueCommand(): Command {
+  const commands = [
+    clientCommand("list", "list the queues of a network").action(lazyAction(async () => (await inspect()).runList)),
+    namedCommand("status", "print a queue's job counts, oldest job and replicas")
+      .alias("counts")
+      .action(lazyAction(async () => (await inspect()).runStatus)),
+    addCommand(),
+    namedCommand("failed", "list the failed jobs with their last errors, oldest first")
+      .option("--limit <count>", "print at most this many jobs (default: all)", positive)
+      .action(lazyAction(async () => (await inspect()).runFailed)),
+    jobsCommand("retry", "give failed jobs all their attempts again"),
+    jobsCommand("remove", "delete jobs in any state"),
+    namedCommand("pause", "stop giving jobs to workers; new jobs are still accepted").action(
+      lazyAction(async () => (await change()).runPause.bind(undefined, "pause")),
+    ),
+    namedCommand("resume", "resume a paused queue").action(
+      lazyAction(async () => (await change()).runPause.bind(undefined, "resume")),
+    ),
+    replicaCommand(),
+  ];
+  const queue = new Command("queue")
+    .summary("inspect and manage durable job queues, or run a replica")
+    .description("Inspects and manages the queues that programs open with hearsay/queue.")
+    .helpCommand(false)
+    .addHelpText("after", queueExamples);
+  for (const command of commands) queue.addCommand(command);
+  return queue;
+}
+
+function clientCommand(name: string, summary: string): Command {
+  return contactOptions(new Command(name).description(summary))
+    .addOption(portOption())
+    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for each response of the queue", 10));
+}
+
+function namedCommand(name: string, summary: string): Command {
+  return clientCommand(name, summary).argument("<queue>", "name of the queue");
+}
+
+function addCommand(): Command {
+  return namedCommand("add", "add a job, and print its id once the replicas have it")
+    .argument("[text]", "payload of the job, or - to read it from standard input (default: empty)")
+    .option("--delay <time>", "earliest start, from now (default: at once)", durationValue(0, 3_650 * day))
+    .option("--priority <number>", "the lowest number starts first (default: 0)", priorityValue)
+    .option("--dedupe-key <key>", "add nothing while a job with this key is waiting, delayed or running")
+    .option("--attempts <count>", "maximum number of attempts (default: 20)", countValue(1, 1_000_000))
+    .option("--backoff <time>", "delay before the first retry (default: 1s)", durationValue(1, day))
+    .option("--max-backoff <time>", "longest delay between attempts (default: 1m)", durationValue(1, day))
+    .option("--attempt-timeout <time>", "timeout of each attempt (default: no limit)", durationValue(1, day))
+    .action(lazyAction(async () => (await change()).runAdd));
+}
+
+function jobsCommand(name: "retry" | "remove", summary: string): Command {
+  return namedCommand(name, summary)
+    .argument("[ids...]", "ids of the jobs")
+    .option("--all-failed", `${name} all failed jobs`)
+    .action(lazyAction(async () => (await change()).runJobs.bind(undefined, name)));
+}
+
+function replicaCommand(): Command {
+  return contactOptions(new Command("replica"))
+    .summary("run a dedicated replica, which stores jobs and runs none")
+    .description("Stores the jobs of these queues until you stop it. On SIGTERM or Ctrl-C, it hands them over first.")
+    .argument("<queues...>", "names of the queues")
+    .addOption(portOption())
+    .option("--data-dir <folder>", "directory for this replica's files, created if needed (default: memory only)")
+    .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
+    .option("--max-jobs <count>", "limit for the stored jobs of each queue (default: 100000)", positive)
+    .option("--max-bytes <count>", "limit for their size (default: 67108864)", positive)
+    .addOption(secondsOption("--drain-timeout <time>", "timeout for the handover at shutdown", 25))
+    .option("--tag <name=value>", "tag that other peers can see, such as name=store-1; can be repeated", tagValues)
+    .addOption(presetOption())
+    .addOption(logLevelOption())
+    .addOption(httpOption("no dashboard"))
+    .addOption(tokenOption())
+    .action(lazyAction(async () => (await import("./queue/run-replica.js")).runReplica));
+}
+
+function priorityValue(text: string): number {
+  const priority = Number(text);
+  if (/^-?\d+$/.test(text) && priority === (priority | 0)) return priority;
+  throw new InvalidArgumentError("A priority is a 32-bit integer.");
+}
+
+const queueExamples = `
+Examples:
+  hearsay queue list --seed 127.0.0.1:5001
+  hearsay queue add mail '{"to":"ann"}' --delay 10m
+  hearsay queue failed mail --json | jq .error
+  hearsay queue retry mail --all-failed
+  hearsay queue replica mail reports --data-dir /var/lib/hearsay`;

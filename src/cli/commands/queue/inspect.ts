@@ -1,0 +1,103 @@
+/** `hearsay queue list`, `status` and `failed`. */
+import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
+import { counted, printable, textOf } from "../../../observe/words.js";
+import type { FailedJob, QueueStatus, ReplicaStatus } from "../../../queue/index.js";
+import { exitFine, exitTimeout } from "../../exit-codes.js";
+import { payloadFields } from "../../terminal/message-print.js";
+import { withProgress } from "../../terminal/output.js";
+import { tableLines } from "../../terminal/table.js";
+import { type VisitOptions, visiting } from "../../visit.js";
+import { visitQueue } from "./visit-queue.js";
+
+/** Longest part of a payload that is printed without `--json`, in characters. */
+const previewMax = 200;
+
+const columns: Readonly<Record<string, (status: QueueStatus) => number | string>> = {
+  state: stateOf,
+  waiting: ({ counts }) => counts.waiting,
+  delayed: ({ counts }) => counts.delayed,
+  running: ({ counts }) => counts.running,
+  failed: ({ counts }) => counts.failed,
+  oldest: ({ counts, oldestWaitingMs }) => (counts.waiting === 0 ? "–" : ageText(oldestWaitingMs)),
+  workers: ({ workers }) => workers,
+  replicas: ({ replicas }) => replicas.length,
+};
+
+/** Prints one row for each queue. Resolves with the exit code. */
+export function runList(options: VisitOptions): Promise<number> {
+  return visiting(options, "stopped before all queues had responded", async (peer, output) => {
+    const survey = knownQueues(peer, options.timeout).then((listings) =>
+      Promise.all(listings.map((listing) => surveyQueue(peer, listing, options.timeout))),
+    );
+    const queues = await withProgress(output, "waiting for the queues", survey);
+    const rows = queues.map(({ name, status }) => [
+      ...Object.values(columns).map((read) => (status === null ? "?" : String(read(status)))),
+      printable(name),
+    ]);
+    if (rows.length === 0) output.note("No peer stores or processes a queue");
+    else for (const line of tableLines([[...Object.keys(columns), "queue"], ...rows])) output.line(line);
+    for (const { name, status, error } of queues) {
+      output.jsonLine(status ?? { name, error });
+      if (status === null) output.warning(`${name}: ${error}`);
+    }
+    return queues.every(({ status }) => status !== null) ? exitFine : exitTimeout;
+  });
+}
+
+/** Prints the status of one queue. Resolves with the exit code. */
+export function runStatus(name: string, options: VisitOptions): Promise<number> {
+  return visitQueue(name, options, async (queue, output) => {
+    const status = await queue.status({ waitMs: options.timeout });
+    const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
+    for (const [label, read] of Object.entries(columns)) field(label, read(status));
+    for (const replica of status.replicas) field("", replicaText(replica));
+    field("copies", `${status.copies} required, ${status.missingCopies} missing`);
+    field("usage", `${Math.floor(100 * usageOf(status))}% of the limit, ${counted(status.bytes, "byte")}`);
+    output.jsonLine(status);
+    return exitFine;
+  });
+}
+
+/** Prints the failed jobs as they are fetched. Resolves with the exit code. */
+export function runFailed(name: string, options: VisitOptions & { readonly limit?: number }): Promise<number> {
+  return visitQueue(name, options, async (queue, output) => {
+    let printed = 0;
+    for await (const job of queue.failed({ waitMs: options.timeout })) {
+      const { id, attempts, error, addedAt, failedAt, headers } = job;
+      output.jsonLine({ id, attempts, error, addedAt, failedAt, headers, ...payloadFields(job) });
+      output.line(`${printable(id)}  ${new Date(failedAt).toISOString()}  ${counted(attempts, "attempt")}`);
+      output.line(`  error:   ${printable(error)}`);
+      output.line(`  payload: ${previewOf(job)}`);
+      if (++printed === options.limit) break;
+      await output.room();
+    }
+    if (printed === 0) output.note("No failed jobs");
+    return exitFine;
+  });
+}
+
+function stateOf({ missingCopies, isPaused }: QueueStatus): string {
+  if (missingCopies > 0) return "unavailable";
+  return isPaused ? "paused" : "active";
+}
+
+function ageText(ms: number): string {
+  const seconds = Math.round(ms / 1_000);
+  if (seconds < 100) return `${seconds}s`;
+  return seconds < 6_000 ? `${Math.round(seconds / 60)}m` : `${Math.round(seconds / 3_600)}h`;
+}
+
+function replicaText({ address, role, hasFile, isSynced, isDraining }: ReplicaStatus): string {
+  const traits = [role, hasFile ? "file" : "memory"];
+  if (!isSynced && role !== "standby") traits.push("not synced");
+  if (isDraining) traits.push("draining");
+  return printable(`${address}  ${traits.join(", ")}`);
+}
+
+function previewOf(job: FailedJob): string {
+  const text = textOf(job);
+  const size = counted(job.payload.length, "byte");
+  if (text === undefined) return `(binary, ${size})`;
+  const start = [...text.slice(0, 2 * previewMax)].slice(0, previewMax).join("");
+  return printable(start === text ? text : `${start}… (${size})`);
+}

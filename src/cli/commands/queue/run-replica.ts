@@ -1,0 +1,92 @@
+/** `hearsay queue replica`: stores the jobs of some queues until it is stopped, and then hands them over. */
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { journalOf } from "../../../observe/peer-journal.js";
+import { openQueue } from "../../../queue/index.js";
+import { checkName } from "../../../queue/options.js";
+import { environment, listenPlace } from "../../../runtime/environment.js";
+import { given } from "../../../runtime/option-checks.js";
+import { exitFailed, exitFine } from "../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import { type ContactOptions, contactsText, readContacts } from "../../options/contacts.js";
+import { endpointPlace, type HttpOptions, openEndpoint, tellEndpoint } from "../../options/http-options.js";
+import { eventFields, type NativeOptions, startNative } from "../../options/native-start.js";
+import { tellSecurity } from "../../options/security.js";
+import { takeTerminal } from "../../terminal/departure.js";
+import { printedLog } from "../../terminal/log-print.js";
+import { type OutputOptions, withProgress } from "../../terminal/output.js";
+
+/** The options of `hearsay queue replica`. */
+export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
+  readonly dataDir?: string;
+  readonly copies?: number;
+  readonly maxJobs?: number;
+  readonly maxBytes?: number;
+  /** In milliseconds. */
+  readonly drainTimeout: number;
+}
+
+/** Resolves with the exit code. Rejects if the handover leaves jobs unsaved. */
+export async function runReplica(names: readonly string[], options: ReplicaCommandOptions): Promise<number> {
+  const { dataDir, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
+  for (const name of names) checkName(name);
+  const { output, departure } = takeTerminal(options, "server");
+  const place = await endpointPlace(options);
+  const contacts = await readContacts(options);
+  if (dataDir !== undefined) await createDirectory(dataDir);
+  const listen = listenPlace(options);
+  // It runs no application code, so `peer.owner()` must never elect it.
+  const traits = { observer: true, history: "none" } as const;
+  const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise }) }, traits);
+  const { peer, watch } = started;
+  const journal = journalOf(peer, printedLog(output, eventFields, "stderr"));
+  output.note(`Replica is listening on port ${watch.port}, others reach it at ${peer.address}`);
+  output.event("listening", { port: watch.port, address: peer.address, id: peer.id, network: peer.network });
+  tellSecurity(output, options, listen.host, watch.secrets);
+
+  let isOpen = false;
+  const endpoint = await openEndpoint(place, output, async () => {
+    const subject = (await import("../../../http/peer-subject.js")).peerSubject(started);
+    return { ...subject, notReady: () => [...subject.notReady(), ...(isOpen ? [] : ["it is opening its queues"])] };
+  });
+  tellEndpoint(endpoint, output);
+  try {
+    const joining = withProgress(output, `joining through ${contactsText(contacts)}`, started.join());
+    await Promise.race([joining, departure.requested]);
+    for (const name of new Set(names)) {
+      if (departure.isRequested) break;
+      const file = dataDir === undefined ? undefined : join(dataDir, fileNameOf(name));
+      await withProgress(
+        output,
+        `opening ${name}`,
+        openQueue(peer, name, { store: true, file, copies, maxJobs, maxBytes }),
+      );
+      output.note(`Storing the queue ${name} in ${file ?? "memory"}`);
+      output.event("storing", { queue: name, file: file ?? null });
+    }
+    isOpen = true;
+    await departure.requested;
+    await withProgress(output, "handing the jobs over", peer.drain({ timeoutMs: options.drainTimeout }));
+  } finally {
+    await peer.close();
+    // After the handover, because a failed liveness probe would cut it short.
+    await endpoint?.close();
+    await journal.close();
+  }
+  output.event("left");
+  return exitFine;
+}
+
+async function createDirectory(path: string): Promise<void> {
+  try {
+    await mkdir(path, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    throw new Failure(`cannot create the data directory: ${(error as Error).message}`, exitFailed, error);
+  }
+}
+
+/** Percent-encodes a name, so that it stays inside the directory and is unique where file names ignore case. */
+function fileNameOf(name: string): string {
+  const escaped = name.replace(/[^a-z0-9_-]+/g, (text) => Buffer.from(text).toString("hex").replace(/../g, "%$&"));
+  return `${escaped}.queue`;
+}

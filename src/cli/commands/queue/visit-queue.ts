@@ -1,0 +1,29 @@
+/** Joins the network for a moment to use one queue. */
+import { HearsayError } from "../../../api/errors.js";
+import { withQueue } from "../../../observe/queue-survey.js";
+import type { Queue } from "../../../queue/index.js";
+import { checkName } from "../../../queue/options.js";
+import { exitAlone } from "../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import { type Output, withProgress } from "../../terminal/output.js";
+import { type VisitOptions, visiting } from "../../visit.js";
+
+/** Resolves with the exit code of the work. With `--json`, an error of the queue is also printed as a result. */
+export function visitQueue(
+  name: string,
+  options: VisitOptions,
+  work: (queue: Queue, output: Output) => Promise<number>,
+): Promise<number> {
+  checkName(name);
+  return visiting(options, "stopped before the queue had responded", async (peer, output) => {
+    try {
+      const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output));
+      return await withProgress(output, "waiting for the queue", working);
+    } catch (error) {
+      if (!(error instanceof HearsayError) || error.code === "closed") throw error;
+      output.jsonLine({ error: error.code, message: error.message });
+      if (error.code !== "no-responder") throw error;
+      throw new Failure(`${error.message}; see hearsay queue list`, exitAlone, error);
+    }
+  });
+}

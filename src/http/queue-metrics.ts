@@ -1,0 +1,95 @@
+/**
+ * The metrics of the queues that a process has open. A scrape sends nothing over the network. Only a queue's leader
+ * reports its state, so that a sum over all processes counts each job once.
+ */
+import { type Aggregator, Counter, Gauge, type Metric } from "prom-client";
+import { usageOf } from "../observe/queue-survey.js";
+import type { LocalQueue, QueueStatus, QueueTotals } from "../queue/index.js";
+
+const totals: Readonly<Record<keyof QueueTotals, string>> = {
+  added: "Jobs accepted while this process led the queue.",
+  completed: "Jobs that succeeded while this process led the queue.",
+  retried: "Failed attempts of jobs with attempts left, while this process led the queue.",
+  failed: "Jobs whose last attempt failed while this process led the queue.",
+};
+
+const leaderGauges: readonly (readonly [name: string, help: string, read: (status: QueueStatus) => number])[] = [
+  [
+    "oldest_waiting_seconds",
+    "How long the oldest waiting job has been due.",
+    (status) => status.oldestWaitingMs / 1_000,
+  ],
+  ["usage_ratio", "The used share of maxJobs or maxBytes, whichever is larger.", usageOf],
+  ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],
+  ["workers", "Processes that can be given jobs.", ({ workers }) => workers],
+  ["replicas", "Running replicas, including standbys.", ({ replicas }) => replicas.length],
+  ["missing_copies", "Further replicas that the queue needs to accept jobs.", ({ missingCopies }) => missingCopies],
+];
+
+/** The metrics by name, in no registry yet. `read` is called at each scrape. */
+export function queueMetrics(read: () => readonly LocalQueue[]): Map<string, Metric> {
+  const metrics = new Map<string, Metric>();
+  let snapshot: readonly LocalQueue[] | undefined;
+  /** Reads the queues once for all metrics of a scrape. */
+  const queues = (): readonly LocalQueue[] => {
+    if (snapshot === undefined) {
+      snapshot = read();
+      queueMicrotask(() => {
+        snapshot = undefined;
+      });
+    }
+    return snapshot;
+  };
+  const gauge = (
+    suffix: string,
+    help: string,
+    aggregator: Aggregator,
+    fill: (gauge: Gauge, queue: LocalQueue) => void,
+  ): void => {
+    const name = `hearsay_queue_${suffix}`;
+    const metric = new Gauge({
+      name,
+      help,
+      aggregator,
+      labelNames: ["queue", "state"],
+      registers: [],
+      collect() {
+        // A former leader must not keep reporting its last values.
+        this.reset();
+        for (const queue of queues()) fill(this, queue);
+      },
+    });
+    metrics.set(name, metric);
+  };
+
+  gauge("jobs", "Stored jobs, by state.", "max", (metric, { name: queue, status }) => {
+    if (status === undefined) return;
+    for (const [state, count] of Object.entries(status.counts)) metric.set({ queue, state }, count);
+  });
+  for (const [suffix, help, valueFor] of leaderGauges) {
+    gauge(suffix, help, "max", (metric, { name: queue, status }) => {
+      if (status !== undefined) metric.set({ queue }, valueFor(status));
+    });
+  }
+  gauge("has_leader", "1 if this process knows a leader, else 0.", "min", (metric, { name: queue, leader }) => {
+    metric.set({ queue }, Number(leader !== undefined));
+  });
+  gauge("file_failing", "1 if this replica cannot write its file, else 0.", "max", (metric, local) => {
+    if (local.role !== "client") metric.set({ queue: local.name }, Number(local.fileError !== undefined));
+  });
+  for (const total of Object.keys(totals) as (keyof QueueTotals)[]) {
+    const name = `hearsay_queue_jobs_${total}_total`;
+    const metric = new Counter({
+      name,
+      help: totals[total],
+      labelNames: ["queue"],
+      registers: [],
+      collect() {
+        this.reset();
+        for (const local of queues()) if (local.role !== "client") this.inc({ queue: local.name }, local.totals[total]);
+      },
+    });
+    metrics.set(name, metric);
+  }
+  return metrics;
+}

@@ -1,0 +1,124 @@
+/** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
+import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
+import { withQueue } from "../observe/queue-survey.js";
+import type { FailedJob, Queue } from "../queue/index.js";
+import { type FailureStatus, RequestFailure } from "./request-failure.js";
+import { type Backing, get, post, type Route } from "./route.js";
+import * as schemas from "./schemas.js";
+import type { PeerPages } from "./subject.js";
+
+const kinds = ["peer", "network"] as const;
+/** Long enough for a failover, and shorter than the dashboard waits for a response. */
+const waitMs = 8_000;
+
+/** All other errors of a queue are temporary. */
+const statuses: Readonly<Partial<Record<HearsayErrorCode, FailureStatus>>> = {
+  "bad-option": 400,
+  "bad-payload": 400,
+  "bad-topic": 400,
+  "no-responder": 404,
+  "too-large": 413,
+};
+
+const summaries = {
+  retry: "Gives failed jobs all their attempts again.",
+  remove: "Deletes jobs in any state.",
+  pause: "Stops giving the jobs of a queue to workers.",
+  resume: "Resumes a paused queue.",
+} as const;
+
+/** They work on any peer of the network, whether or not it has opened the queue. */
+export const queueRoutes: readonly Route[] = [
+  get("/api/v1/queues", {
+    kinds,
+    summary: "The durable queues of the whole network: depth, oldest job, throughput and replicas.",
+    answer: schemas.queuesSchema,
+    run: ({ backing }) => onPeer(backing, (pages) => backing.queues.read(pages)),
+  }),
+  get("/api/v1/queues/failed", {
+    kinds,
+    summary: "The failed jobs of a queue; in pages.",
+    query: schemas.failedJobsQuerySchema,
+    answer: schemas.failedJobsSchema,
+    run: ({ backing, query }) => onQueue(backing, query.queue, (queue) => failedPage(queue, query.offset, query.limit)),
+  }),
+  post("/api/v1/queues/add", {
+    kinds,
+    summary: "Adds a job. Answers when enough replicas have it.",
+    body: schemas.addJobRequestSchema,
+    answer: schemas.addedJobSchema,
+    async run({ backing, body: { queue: name, text, base64, ...options } }) {
+      const payload = text ?? Buffer.from(base64 ?? "", "base64");
+      return { id: await change(backing, name, (queue) => queue.add(payload, { ...options, waitMs })) };
+    },
+  }),
+  ...(["retry", "remove"] as const).map((action) =>
+    post(`/api/v1/queues/${action}`, {
+      kinds,
+      summary: summaries[action],
+      body: schemas.jobsRequestSchema,
+      answer: schemas.changedJobsSchema,
+      run: ({ backing, body }) =>
+        change(backing, body.queue, async (queue): Promise<schemas.ChangedJobsAnswer> => {
+          const ids = [...new Set(body.ids)];
+          const found = await Promise.all(ids.map((id) => queue[action](id, { waitMs })));
+          const missing = ids.filter((_id, index) => !found[index]);
+          return { changed: ids.length - missing.length, missing };
+        }),
+    }),
+  ),
+  ...(["pause", "resume"] as const).map((action) =>
+    post(`/api/v1/queues/${action}`, {
+      kinds,
+      summary: summaries[action],
+      body: schemas.queueRequestSchema,
+      answer: schemas.doneSchema,
+      async run({ backing, body }) {
+        await change(backing, body.queue, (queue) => queue[action]({ waitMs }));
+        return { done: true };
+      },
+    }),
+  ),
+];
+
+async function onPeer<Result>({ subject }: Backing, use: (pages: PeerPages) => Promise<Result>): Promise<Result> {
+  const [pages] = subject.peers();
+  if (pages === undefined) throw new RequestFailure(404, "nobody", "no native peer is running here");
+  try {
+    return await use(pages);
+  } catch (error) {
+    if (!(error instanceof HearsayError)) throw error;
+    throw new RequestFailure(statuses[error.code] ?? 503, error.code, error.message);
+  }
+}
+
+function onQueue<Result>(backing: Backing, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
+  return onPeer(backing, ({ peer }) => withQueue(peer, name, waitMs, use));
+}
+
+function change<Result>(backing: Backing, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
+  return onQueue(backing, name, use).finally(() => backing.queues.invalidate());
+}
+
+async function failedPage(queue: Queue, offset: number, limit: number): Promise<schemas.FailedJobsAnswer> {
+  const jobs: schemas.FailedJobAnswer[] = [];
+  let index = 0;
+  for await (const job of queue.failed({ waitMs })) {
+    if (jobs.length === limit) return { jobs, hasMore: true };
+    if (index++ >= offset) jobs.push(failedJobOf(job));
+  }
+  return { jobs, hasMore: false };
+}
+
+function failedJobOf({ id, attempts, error, addedAt, failedAt, payload }: FailedJob): schemas.FailedJobAnswer {
+  const start = payload.subarray(0, schemas.payloadPreviewBytes);
+  const isCut = start.length < payload.length;
+  const job = { id, attempts, error, addedAt, failedAt, bytes: payload.length, isCut };
+  try {
+    // As a stream, the decoder accepts a cut inside the last character.
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(start, { stream: isCut });
+    return { ...job, text, base64: null };
+  } catch {
+    return { ...job, text: null, base64: Buffer.from(start).toString("base64") };
+  }
+}

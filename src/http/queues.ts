@@ -1,0 +1,82 @@
+/** The status of all queues of the network. Their leaders are asked only while somebody reads this. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { now } from "../net/clock.js";
+import { knownQueues, surveyQueue, usageOf } from "../observe/queue-survey.js";
+import type { QueueStatus, QueueTotals } from "../queue/index.js";
+import { RequestFailure } from "./request-failure.js";
+import { Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
+import type { QueueAnswer, QueueStatusAnswer, QueuesAnswer } from "./schemas.js";
+import type { PeerPages } from "./subject.js";
+
+const queuesMax = 500;
+
+/** The status of a queue at one time. */
+export interface QueueSample {
+  readonly at: number;
+  readonly status: QueueStatus;
+}
+
+/** Asks the leaders of all queues, for all clients of one endpoint. */
+export class Queues {
+  #rounds: Rounds<QueuesAnswer> | undefined;
+  #samples: ReadonlyMap<string, QueueSample> = new Map();
+
+  /** The latest statuses, a few seconds old at most. */
+  read(observer: PeerPages): Promise<QueuesAnswer> {
+    this.#rounds ??= new Rounds(({ queues }) => queues.length);
+    return this.#rounds.read(() => Promise.race([this.#ask(observer), overdue()]));
+  }
+
+  /** Makes the next read ask again, so that it shows the effect of an action. */
+  invalidate(): void {
+    this.#rounds = undefined;
+  }
+
+  async #ask({ who, peer }: PeerPages): Promise<QueuesAnswer> {
+    const listings = await knownQueues(peer, roundMaxMs);
+    const samples = new Map<string, QueueSample>();
+    const queues = await Promise.all(
+      listings.slice(0, queuesMax).map(async (listing): Promise<QueueAnswer> => {
+        const { name, status, error } = await surveyQueue(peer, listing, roundMaxMs);
+        if (status === null) return { name, status, error };
+        const sample = { at: now(), status };
+        samples.set(name, sample);
+        return { name, status: statusAnswerOf(sample, this.#samples.get(name)), error };
+      }),
+    );
+    this.#samples = samples;
+    return { at: now(), observer: who, total: listings.length, queues };
+  }
+}
+
+/** The timeouts of a frozen peer in `hearsay up` never fire, and its round would block all later ones. */
+async function overdue(): Promise<never> {
+  await sleep(3 * roundMaxMs, undefined, { ref: false });
+  throw new RequestFailure(503, "timeout", "the peer that asks for the queues is not responding");
+}
+
+/** A status with the rates since the previous sample. Each leader has its own totals, so both must come from one. */
+export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSample | undefined): QueueStatusAnswer {
+  const perS = (total: keyof QueueTotals): number | null => {
+    if (previous?.status.leader !== status.leader) return null;
+    const elapsedMs = at - previous.at;
+    const growth = status.totals[total] - previous.status.totals[total];
+    return elapsedMs > 0 && elapsedMs <= rateMaxMs && growth >= 0 ? (1_000 * growth) / elapsedMs : null;
+  };
+  const { isPaused, counts, oldestWaitingMs, bytes, copies, missingCopies, workers } = status;
+  return {
+    isPaused,
+    counts,
+    oldestWaitingMs,
+    addedPerS: perS("added"),
+    completedPerS: perS("completed"),
+    retriedPerS: perS("retried"),
+    failedPerS: perS("failed"),
+    bytes,
+    usage: usageOf(status),
+    copies,
+    missingCopies,
+    workers,
+    replicas: status.replicas.map(({ id, address, ...replica }) => ({ peer: { id, name: null, address }, ...replica })),
+  };
+}

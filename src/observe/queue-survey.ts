@@ -1,0 +1,67 @@
+/** Inspects the queues of a network from any peer, for the admin endpoint and the command line. */
+import { HearsayError } from "../api/errors.js";
+import type { Peer } from "../api/peer.js";
+import { listQueues, openQueue, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
+
+/** One queue, with its leader's status or the reason why there is none. */
+export type SurveyedQueue = QueueListing &
+  ({ readonly status: QueueStatus; readonly error: null } | { readonly status: null; readonly error: string });
+
+/**
+ * The queues that have a replica or a worker, sorted by name.
+ *
+ * @throws HearsayError as a rejection: `timeout` if the peer has not finished joining; `closed`
+ */
+export async function knownQueues(peer: Peer, waitMs: number): Promise<QueueListing[]> {
+  try {
+    return await listQueues(peer, { signal: AbortSignal.timeout(waitMs) });
+  } catch (error) {
+    if (!(error instanceof HearsayError) || error.code !== "aborted") throw error;
+    throw new HearsayError("timeout", `this peer has not received the list of queues within ${waitMs} ms`);
+  }
+}
+
+/** Asks a queue's leader for its status. A silent leader is a result, so that it does not hide the other queues. */
+export async function surveyQueue(peer: Peer, listing: QueueListing, waitMs: number): Promise<SurveyedQueue> {
+  if (listing.replicas === 0) return { ...listing, status: null, error: "no replica is running" };
+  try {
+    const status = await withHandle(peer, listing.name, (queue) => queue.status({ waitMs }));
+    return { ...listing, status, error: null };
+  } catch (error) {
+    if (!(error instanceof HearsayError) || error.code === "closed") throw error;
+    return { ...listing, status: null, error: error.message };
+  }
+}
+
+/**
+ * Opens a queue as a client for the duration of `use`.
+ *
+ * @throws HearsayError as a rejection: `no-responder` if it has no replica, so that a mistyped name fails at once
+ */
+export async function withQueue<Result>(
+  peer: Peer,
+  name: string,
+  waitMs: number,
+  use: (queue: Queue) => Promise<Result>,
+): Promise<Result> {
+  const listing = (await knownQueues(peer, waitMs)).find((known) => known.name === name);
+  if (!listing?.replicas) {
+    throw new HearsayError("no-responder", `no replica of the queue ${JSON.stringify(name)} is running`);
+  }
+  return withHandle(peer, name, use);
+}
+
+async function withHandle<Result>(peer: Peer, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
+  const queue = await openQueue(peer, name);
+  try {
+    return await use(queue);
+  } finally {
+    await queue.close();
+  }
+}
+
+/** The used share of `maxJobs` or `maxBytes`, whichever is larger. At 1, `add` rejects with `busy`. */
+export function usageOf({ counts, bytes, maxJobs, maxBytes }: QueueStatus): number {
+  const { waiting, delayed, running, failed } = counts;
+  return Math.max((waiting + delayed + running + failed) / maxJobs, bytes / maxBytes);
+}

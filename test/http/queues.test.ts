@@ -1,0 +1,140 @@
+/** The routes and metrics for queues. */
+import { Registry } from "prom-client";
+import { expect, test } from "vitest";
+import { registerMetrics } from "../../src/admin/index.js";
+import { queueRoutes } from "../../src/http/queue-routes.js";
+import { statusAnswerOf } from "../../src/http/queues.js";
+import { failedJobsSchema, queuesSchema } from "../../src/http/schemas.js";
+import type { Peer } from "../../src/index.js";
+import { listQueues, localQueues, openQueue, type QueueOptions } from "../../src/queue/index.js";
+import { linkedPeers } from "../support/loopback.js";
+import { addFailedJobs } from "../support/queues.js";
+import { json, peerScene } from "./endpoints.js";
+
+const name = '../mail?x="1"&\\\n';
+
+/** The endpoint's peer has not opened the queue. */
+async function queueScene(options: QueueOptions = {}) {
+  const scene = await peerScene();
+  const queue = await openQueue(scene.second.peer, name, { store: true, copies: 1, ...options });
+  await expect.poll(() => listQueues(scene.first.peer)).toHaveLength(1);
+  return {
+    ...scene,
+    queue,
+    list: async () => queuesSchema.parse(await json(await scene.get("/api/v1/queues"))).queues,
+    failed: async (query = "") =>
+      failedJobsSchema.parse(
+        await json(await scene.get(`/api/v1/queues/failed?queue=${encodeURIComponent(name)}${query}`)),
+      ),
+    async act(action: string, body = {}) {
+      const response = await scene.post(`/api/v1/queues/${action}`, { queue: name, ...body });
+      return { status: response.status, ...(await json(response)) };
+    },
+  };
+}
+
+test("any peer adds to, pauses and resumes a queue, and shows each change at once", async () => {
+  const { first, second, queue, list, act } = await queueScene({ maxJobs: 10 });
+  expect(await list()).toMatchObject([
+    { name, status: { replicas: [{ peer: { id: second.peer.id }, role: "leader" }] } },
+  ]);
+  await act("pause");
+  const { id } = await act("add", { text: "now", headers: { tenant: "a" } });
+  await act("add", { base64: "/w==", delayMs: 3_600_000 });
+  expect(await list()).toMatchObject([{ status: { isPaused: true, counts: { waiting: 1, delayed: 1 }, usage: 0.2 } }]);
+  const seen: unknown[] = [];
+  queue.work((job) => seen.push([job.id, job.text(), job.headers.tenant]));
+  await act("resume");
+  await expect.poll(() => seen).toEqual([[id, "now", "a"]]);
+  expect(localQueues(first.peer)).toEqual([]);
+});
+
+test("failed jobs are listed in pages, retried and removed", async () => {
+  const { queue, failed, act } = await queueScene();
+  const ids = await addFailedJobs(queue, ["ann", Uint8Array.of(255), "€".repeat(1_000)], "<b>refused</b>");
+  expect(await failed("&limit=2")).toMatchObject({
+    jobs: [
+      { id: ids[0], attempts: 1, error: "<b>refused</b>", text: "ann", isCut: false },
+      { text: null, base64: "/w==" },
+    ],
+    hasMore: true,
+  });
+  expect(await failed("&offset=2")).toMatchObject({
+    jobs: [{ text: "€".repeat(341), bytes: 3_000, isCut: true }],
+    hasMore: false,
+  });
+  expect(await act("retry", { ids: [ids[0], ids[0], "typo"] })).toEqual({ status: 200, changed: 1, missing: ["typo"] });
+  expect(await act("remove", { ids: [ids[1]] })).toMatchObject({ changed: 1 });
+  expect(await queue.counts()).toEqual({ waiting: 1, delayed: 0, running: 0, failed: 1 });
+});
+
+test("queues with too few replicas or none are listed with the reason", async () => {
+  const { first, list } = await queueScene({ copies: 3 });
+  (await openQueue(first.peer, "orphan")).work(() => {});
+  expect(await list()).toMatchObject([
+    { name, status: { copies: 3, missingCopies: 2 } },
+    { name: "orphan", status: null, error: "no replica is running" },
+  ]);
+});
+
+test("a wrong name, a bad job and a full queue each have their own error", async () => {
+  const { act } = await queueScene({ maxJobs: 1 });
+  expect(await act("pause", { queue: "mial" })).toMatchObject({
+    status: 404,
+    error: { message: expect.stringContaining('"mial"') },
+  });
+  for (const body of [{}, { text: "", delay: 1 }, { text: "", attempts: 0 }, { text: "", timeoutMs: 0 }]) {
+    expect(await act("add", body), JSON.stringify(body)).toMatchObject({ status: 400 });
+  }
+  expect(await act("add", { text: "" })).toMatchObject({ status: 200 });
+  expect(await act("add", { text: "" })).toMatchObject({ status: 503, error: { code: "busy" } });
+});
+
+test("every queue route needs the token", async () => {
+  const { get, post } = await peerScene({ token: "correct-horse-battery-staple" });
+  const responses = await Promise.all(
+    queueRoutes.map(({ method, path }) => (method === "GET" ? get(path) : post(path))),
+  );
+  expect(responses.map(({ status }) => status)).toEqual(Array(7).fill(401));
+});
+
+test("a rate comes from two recent samples of the same leader", async () => {
+  const status = await (await queueScene()).queue.status();
+  const sample = (at: number, leader: string, completed: number) => ({
+    at,
+    status: { ...status, leader, totals: { ...status.totals, completed } },
+  });
+  const earlier = [
+    sample(98_000, "a", 10),
+    sample(98_000, "b", 10),
+    sample(98_000, "a", 99),
+    sample(0, "a", 10),
+    undefined,
+  ];
+  const rates = earlier.map((previous) => statusAnswerOf(sample(100_000, "a", 50), previous).completedPerS);
+  expect(rates).toEqual([20, null, null, null, null]);
+});
+
+test("only the current leader has metrics of a queue's state", async () => {
+  const [first, second] = (await linkedPeers(2)) as [Peer, Peer];
+  const [ofFirst, ofSecond] = [first, second].map((peer) => {
+    const registry = new Registry();
+    registerMetrics(peer, registry);
+    const label = `queue=${JSON.stringify(name)}`;
+    return async () => (await registry.metrics()).replaceAll(label, "Q").match(/(?<=^hearsay_queue_).*/gm) ?? [];
+  });
+  await openQueue(second, name);
+  await expect.poll(ofSecond!).toEqual(["has_leader{Q} 0"]);
+  const queue = await openQueue(first, name, { store: true, copies: 1, maxJobs: 4 });
+  await addFailedJobs(queue, ["a"], "refused");
+  await queue.add("b");
+  const state = ['jobs{Q,state="waiting"} 1', 'jobs{Q,state="failed"} 1', "missing_copies{Q} 0"];
+  const more = ["jobs_added_total{Q} 2", "jobs_failed_total{Q} 1", "usage_ratio{Q} 0.5", "file_failing{Q} 0"];
+  expect(await ofFirst!()).toEqual(expect.arrayContaining([...state, ...more]));
+  await expect.poll(ofSecond!).toEqual(["has_leader{Q} 1"]);
+  await openQueue(second, name, { store: true, copies: 1 });
+  await expect.poll(async () => (await queue.status()).replicas).toHaveLength(2);
+  await queue.close();
+  await expect.poll(ofSecond!).toEqual(expect.arrayContaining(state));
+  expect(await ofFirst!()).toEqual([]);
+});

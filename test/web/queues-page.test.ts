@@ -1,0 +1,109 @@
+/** The Queues tab, on a peer that has opened no queue itself. */
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Peer } from "../../src/index.js";
+import type { Queue } from "../../src/queue/index.js";
+import { atEnd, closedAtEnd } from "../support/cleanup.js";
+import { addFailedJobs } from "../support/queues.js";
+import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+
+const token = "correct-horse-battery-staple";
+const markup = "<img src=x>\u202e";
+const shownMarkup = "<img src=x>\\x202e";
+
+describe.skipIf(!hasBrowser())("the Queues tab", () => {
+  let browser: Browser;
+  let page: Page;
+  let complaints: string[];
+  let store: Peer;
+  let mail: Queue;
+  let openQueue: typeof import("../../src/queue/index.js").openQueue;
+  const card = (name: string) => page.getByRole("article", { name });
+  const textOf = async (name: string) => (await card(name).innerText()).replace(/\s+/g, " ");
+  const click = (queue: string, name: string) => card(queue).getByRole("button", { name, exact: true }).first().click();
+
+  beforeAll(async () => {
+    // Only the built entry has the dashboard's files.
+    const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
+    const { createPeer }: typeof import("../../src/index.js") = await built("index.js");
+    const { serveAdmin }: typeof import("../../src/admin/index.js") = await built("admin/index.js");
+    ({ openQueue } = await built("queue/index.js"));
+    const listen = { host: "127.0.0.1" };
+    const web = closedAtEnd(await createPeer({ listen, tags: { name: "web" } }));
+    store = closedAtEnd(await createPeer({ listen, tags: { name: "store" }, peers: [web.address] }));
+    store.on("handler-error", () => {});
+    browser = await launchBrowser();
+    ({ page, complaints } = await watchedPage(browser));
+    await page.goto((await serveAdmin(web, { token })).url);
+    await page.fill(".token input", token);
+    await page.keyboard.press("Enter");
+    await page.waitForSelector(".connection.live");
+    // The first request had no token.
+    complaints.length = 0;
+  });
+  afterAll(() => browser?.close());
+
+  test("starts empty, and then shows depth, the oldest job, replicas and what is wrong", async () => {
+    await page.keyboard.press("q");
+    await page.getByText("No peer stores or processes a queue").waitFor();
+    mail = await openQueue(store, "mail", { store: true, copies: 1 });
+    await addFailedJobs(
+      mail,
+      Array.from({ length: 22 }, (_, index) => `{"to":"user-${index}"}`),
+      "connection refused",
+    );
+    await Promise.all([mail.add("now"), mail.add("later", { delayMs: 3_600_000 })]);
+    await openQueue(store, "reports", { store: true });
+    (await openQueue(store, "thumbnails")).work(() => {});
+    await expect
+      .poll(() => textOf("mail"))
+      .toMatch(/No workers .* Waiting 1 Oldest \d+ s Delayed 1 Running 0 Failed 22 .* store leader, memory/);
+    expect(await textOf("reports")).toContain("Unavailable: needs 1 more replica");
+    expect(await textOf("thumbnails")).toContain("Unavailable: no replica is running");
+  });
+
+  test("pages through failed jobs, retries them, and removes one only after confirmation", async () => {
+    await click("mail", "Failed jobs");
+    await click("mail", "Next");
+    await expect.poll(() => textOf("mail")).toMatch(/21–22 of 22.* connection refused \{"to":"user-20"\}/);
+    page.once("dialog", (dialog) => void dialog.dismiss());
+    await click("mail", "Remove");
+    await click("mail", "Retry");
+    await expect.poll(() => textOf("mail")).toMatch(/Waiting 2 .* 21–21 of 21/);
+    page.once("dialog", (dialog) => void dialog.accept());
+    await click("mail", "Remove");
+    await expect.poll(() => textOf("mail")).toContain("1–20 of 20");
+    await click("mail", "Retry this page");
+    await page.getByText("No failed jobs.").waitFor();
+    expect(await mail.counts()).toMatchObject({ waiting: 22, failed: 0 });
+  });
+
+  test("pauses and resumes, and shows the throughput", async () => {
+    await click("mail", "Pause");
+    await card("mail").getByText("Paused").waitFor();
+    expect((await mail.status()).isPaused).toBe(true);
+    mail.work(() => {});
+    const timer = setInterval(() => void mail.add("tick").catch(() => {}), 50);
+    atEnd(() => clearInterval(timer));
+    await click("mail", "Resume");
+    await expect.poll(() => textOf("mail")).toMatch(/Added [1-9][\d.]*\/s Completed [1-9][\d.]*\/s/);
+  });
+
+  test("shows names, payloads and errors as text, and acts on the exact name", async () => {
+    const queue = await openQueue(store, markup, { store: true, copies: 1 });
+    await addFailedJobs(queue, [markup, "x".repeat(5_000)], markup);
+    await click(shownMarkup, "Failed jobs");
+    await expect.poll(() => textOf(shownMarkup)).toContain(`${shownMarkup} ${shownMarkup}`);
+    expect(await page.locator(".queues img").count()).toBe(0);
+    await click(shownMarkup, "Retry");
+    await expect.poll(() => queue.counts()).toMatchObject({ waiting: 1, failed: 1 });
+  });
+
+  test("fits a phone, and had no errors", async () => {
+    await page.setViewportSize({ width: 360, height: 740 });
+    await page.locator(".views button", { hasText: "Queues" }).click();
+    const widths = '[".queue-list", ".views"].map((s) => document.querySelector(s).scrollWidth)';
+    expect(await page.evaluate(widths)).toEqual([360, 360]);
+    expect(complaints).toEqual([]);
+  });
+});
