@@ -63,3 +63,14 @@ test("an owner in another container loses the file, and acknowledges no further 
   await second.close();
   expect(readFileSync(file, "utf8")).toBe("ab");
 });
+
+test("the lock of an earlier process with the same id does not block a restart", async () => {
+  const { file } = temporaryFile();
+  const disk = new DiskFile(file);
+  await disk.open();
+  const lock = JSON.parse(readFileSync(`${file}.lock`, "utf8"));
+  await disk.close();
+  writeFileSync(`${file}.lock`, JSON.stringify({ ...lock, lockedAt: Date.now() - 1_000 * (process.uptime() + 1) }));
+  await expect(disk.open()).resolves.toHaveLength(0);
+  await disk.close();
+});

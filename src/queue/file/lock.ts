@@ -18,10 +18,14 @@ function startOf(pid: number): string {
 
 function runningOwnerOf(path: string): number | undefined {
   try {
-    const { pid, host, start } = JSON.parse(readFileSync(path, "utf8"));
-    const isSinceBoot = statSync(path).mtimeMs > Date.now() - uptime() * 1_000;
+    const { pid, host, start, lockedAt } = JSON.parse(readFileSync(path, "utf8"));
+    const ageS = (Date.now() - lockedAt) / 1_000;
+    if (host !== hostname() || start !== startOf(pid)) return undefined;
+    // A restarted container reuses its process ids, and a sandbox may hide their start times.
+    if (pid === process.pid) return ageS < process.uptime() ? pid : undefined;
+    if (process.platform === "linux" && Number(start) === 0) return undefined;
     // Signal 0 only checks that the process exists.
-    return isSinceBoot && host === hostname() && start === startOf(pid) && process.kill(pid, 0) ? pid : undefined;
+    return ageS < uptime() && process.kill(pid, 0) ? pid : undefined;
   } catch {
     return undefined;
   }
@@ -39,8 +43,15 @@ export class FileLock {
     this.#path = `${file}.lock`;
     const owner = runningOwnerOf(this.#path);
     if (owner !== undefined)
-      throw new Error(`process ${owner} already uses it; give each replica of each queue its own file`);
-    const content = JSON.stringify({ pid: process.pid, host: hostname(), start: startOf(process.pid) });
+      throw new Error(
+        `process ${owner} already uses it, according to ${this.#path}; give each replica of each queue its own file`,
+      );
+    const content = JSON.stringify({
+      pid: process.pid,
+      host: hostname(),
+      start: startOf(process.pid),
+      lockedAt: Date.now(),
+    });
     rmSync(this.#path, { force: true });
     this.#descriptor = openSync(this.#path, "wx", 0o600);
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
