@@ -28,7 +28,9 @@ export class Endpoint implements GroupListener {
   static acquire(peer: Peer, hooks: ExtensionHooks, queue: string): Endpoint {
     const { byName } = registryOf<Endpoint>(peer);
     if (!byName.has(queue)) byName.set(queue, new Endpoint(peer, hooks, queue));
-    return byName.get(queue)!.retain();
+    const endpoint = byName.get(queue)!;
+    endpoint.#handles++;
+    return endpoint;
   }
 
   private constructor(peer: Peer, hooks: ExtensionHooks, queue: string) {
@@ -46,11 +48,6 @@ export class Endpoint implements GroupListener {
       hooks.onClose(() => this.#end()),
       hooks.schedule.whenEnded(() => void this.#end()),
     ];
-  }
-
-  retain(): this {
-    this.#handles++;
-    return this;
   }
 
   async release(): Promise<void> {

@@ -107,7 +107,8 @@ export class QueueHandle<Value> implements Queue<Value> {
     const isLate = !(await changes.until(() => isFinished, waitMs)) && !changes.isEnded;
     this.#isClosed = true;
     endpoint.client.abort(this);
-    if (isLate && works) endpoint.worker.abort();
+    // An active worker belongs to another handle by now.
+    if (isLate && works && !endpoint.worker.isActive) endpoint.worker.abort();
     try {
       if (this.#replica !== undefined) await endpoint.endReplica();
     } finally {

@@ -65,6 +65,10 @@ export class Worker {
     this.#group = group;
   }
 
+  get isActive(): boolean {
+    return this.#active !== undefined;
+  }
+
   get running(): number {
     return this.#attempts.size;
   }

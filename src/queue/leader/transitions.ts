@@ -75,7 +75,7 @@ export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: num
   const { attempts = defaultAttempts, backoff = defaultBackoff } = settingsOf(job.record);
   const made = job.state!.attempts;
   if (kind === "fatal" || made >= attempts) return failed(job, error, now);
-  const pauseMs = Math.ceil(Math.min(retryDelayMs(backoff, made, random), durationMaxMs));
+  const pauseMs = Math.min(retryDelayMs(backoff, made, random), durationMaxMs);
   return next(job, "waiting", { at: now + pauseMs, crashes: job.state!.crashes + Number(kind === "crash") });
 }
 
