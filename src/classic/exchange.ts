@@ -14,7 +14,9 @@ import type { Address } from "../core/address.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { DownReason, Effects, LinkId } from "../core/effects.js";
 import { backoffMs } from "../core/timing/backoff.js";
-import { lateMs } from "../core/timing/timers.js";
+
+/** After a timer this late, answers may wait unread. The classic timeouts are otherwise fixed by the protocol. */
+const lateMs = 500;
 
 /** Why an exchange failed. */
 export type Failure =

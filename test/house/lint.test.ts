@@ -18,6 +18,9 @@ const refused: readonly Planted[] = [
   ["src/unlisted/any.ts", 'import "../core/x.js";', "plugin"],
   ["src/core/links/down.ts", 'import "../directory/x.js";', "plugin"],
   ["src/core/session/down.ts", 'import "../broadcast/x.js";', "plugin"],
+  ["src/core/timing/up.ts", 'import "../links/x.js";', "plugin"],
+  ["src/core/links/load.ts", "if (io.load.isOverloaded) wait();", "plugin"],
+  ["src/net/lag.ts", "export const { lagMs } = load;", "plugin"],
   ["src/core/state/owner.ts", 'import "../peer-core.js";', "plugin"],
   ["src/core/state/out.ts", 'import "../../api/x.js";', "plugin"],
   ["src/core/session/old-calls.ts", 'import "../../legacy/api/x.js";', "plugin"],
@@ -48,6 +51,7 @@ const refused: readonly Planted[] = [
 ];
 
 const accepted = {
+  "src/core/timing/fine.ts": "if (load.isOverloaded) wait();",
   "src/core/broadcast/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
   "src/core/straight/old.ts": 'import "../../legacy/core/session/x.js";',
   "src/legacy/api/fine.ts": 'import "../../api/calls/x.js";\nimport "../../core/x.js";\nimport "../core/state/x.js";',
@@ -60,7 +64,7 @@ const folder = tempFolder();
 let complaints: readonly { readonly category: string; readonly location: { readonly path: string } }[];
 
 beforeAll(() => {
-  for (const path of ["biome.jsonc", "build/arrows.grit"]) cpSync(path, join(folder, path));
+  for (const path of ["biome.jsonc", "build/arrows.grit", "build/timing.grit"]) cpSync(path, join(folder, path));
   for (const [path, code] of [...refused, ...Object.entries(accepted)]) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), code);

@@ -198,7 +198,7 @@ export class Keepalive {
     const watched = this.#all.get(neighbor);
     if (watched === undefined) return false;
     const intervals = watched.turnAt === never && !watched.takesTurns ? busyIntervals : roundIntervals;
-    return now - watched.confirmedAt > (intervals + 2) * this.#config.probeIntervalMs;
+    return now - watched.confirmedAt > (intervals + 2) * this.#intervalMs;
   }
 
   /**
@@ -257,7 +257,8 @@ export class Keepalive {
       if (watched !== undefined && message.nonce > noncesMax && message.nonce <= 2 * noncesMax) {
         const { probeIntervalMs } = this.#config;
         watched.takesTurns = true;
-        watched.expectedAt = now + this.#roundMs + this.#io.load.scale(Math.ceil(slackShare * probeIntervalMs));
+        watched.expectedAt =
+          now + this.#roundMs + this.#io.delays.timeoutMs(neighbor.contact.id, now, slackShare * probeIntervalMs);
         this.#setTimer(now);
       }
     } else if (watched !== undefined && message.nonce === watched.nonce) this.#answered(now, watched);
@@ -295,6 +296,12 @@ export class Keepalive {
     if (nextMark !== 0) this.request(now, neighbor, nextMark);
     if (mark !== 0) this.#io.emit(now, { type: "taken", neighbor, mark });
     this.#io.emit(now, { type: "acked", neighbor, isInTime, askedAt });
+  }
+
+  /** Probes give way to the application, but less than other maintenance does: a verdict waits for them. */
+  get #intervalMs(): number {
+    const { probeIntervalMs } = this.#config;
+    return Math.min(2 * probeIntervalMs, this.#io.load.scale(probeIntervalMs));
   }
 
   get #roundMs(): number {
@@ -372,7 +379,8 @@ export class Keepalive {
 
   /** When the next probe is due: after a silence, and from time to time even if the neighbor sends messages. */
   #dueAt({ neighbor, heardAt, ackedAt, unansweredSince, sentAt, silences, expectedAt }: Watched): number {
-    const { probeIntervalMs, probeTimeoutMs } = this.#config;
+    const { probeTimeoutMs } = this.#config;
+    const probeIntervalMs = this.#intervalMs;
     const silentAt = heardAt + probeIntervalMs;
     const unreadAt = ackedAt + busyIntervals * probeIntervalMs;
     if (unansweredSince === never) return Math.min(Math.max(silentAt, expectedAt), this.#takesTurns ? never : unreadAt);

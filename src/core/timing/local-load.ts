@@ -110,7 +110,7 @@ export class LocalLoad {
 
   /** How long to collect gossip for one write: `calmMs`, or up to `maxMs` when writes are expensive. */
   batchingMs(calmMs: number, maxMs: number): number {
-    return Math.ceil(calmMs + Math.max(0, maxMs - calmMs) * Math.min(1, Math.floor(this.#score) / overloadedScore));
+    return Math.ceil(this.isOverloaded ? maxMs : this.isBusy ? (calmMs + maxMs) / 2 : calmMs);
   }
 
   /** When to run maintenance that is due at `at`. Under overload it shares wakeups, and so one write per link. */

@@ -9,7 +9,7 @@ import { LocalLoad } from "./local-load.js";
  */
 const timerNames = [
   // It comes first: it notices if this process was stopped, and then others must not be judged.
-  "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`)
+  "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`); in large networks one link in turn
 
   // membership/
   "expire-handshakes",
@@ -95,12 +95,6 @@ export type TimerName = (typeof timerNames)[number];
 
 /** Runs when a timer is due. The timer is off by then. */
 export type TimerHandler = (now: number) => void;
-
-/**
- * A timer later than this shows that this process was stopped. Answers may then wait unread, so everything overdue gets
- * this much more time.
- */
-export const lateMs = 500;
 
 /** The time of what is not due at all. */
 export const never = Number.POSITIVE_INFINITY;
