@@ -4,6 +4,7 @@ import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/identity.js";
 import type { Entry } from "../core/message.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
+import { queuePrefix } from "../queue/members.js";
 import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, Someone } from "./schemas.js";
 
 /** The shared maps of a peer. */
@@ -83,6 +84,8 @@ function* current(peer: Peer, entries: Iterable<Entry>): Iterable<Entry> {
     if (id !== undefined && (status === "alive" || status === "suspect")) epochs.set(id, epoch);
   }
   for (const entry of entries) {
+    // Queues announce their members through presence, and have their own routes.
+    if (entry.map.startsWith(queuePrefix)) continue;
     const isOver = entry.kind === "presence" && epochs.get(entry.origin) !== entry.epoch;
     if (entry.value !== undefined && !isOver) yield entry;
   }

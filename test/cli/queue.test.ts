@@ -106,3 +106,15 @@ test("a replica with a data directory keeps its jobs across a kill, whatever the
   expect(await stop("SIGTERM")).toMatchObject({ code: 0 });
   expect(readdirSync(join(workshop.folder, "data/queues"))).toContain("%2e%2e%2f%4dail.queue");
 });
+
+test("dedicated replicas serve a queue while no application is running, and one survives a kill", async () => {
+  const workshop = new Workshop();
+  const first = await workshop.listening(["queue", "replica", "mail"]);
+  const second = await workshop.listening(["queue", "replica", "mail", "--peer", `127.0.0.1:${first.port}`]);
+  await until(() => second.stderr().includes("Storing the queue"), "the replica has opened its queue", second);
+  const run = (...words: string[]) => workshop.run(["queue", ...words, "--peer", `127.0.0.1:${second.port}`]);
+  expect(await run("add", "mail", "ann").exit()).toBe(0);
+  first.child.kill("SIGKILL");
+  const status = run("status", "mail", "--json");
+  expect([await status.exit(), status.events()]).toMatchObject([0, [{ counts: { waiting: 1 }, missingCopies: 1 }]]);
+});

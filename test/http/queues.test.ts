@@ -90,6 +90,13 @@ test("a wrong name, a bad job and a full queue each have their own error", async
   expect(await act("add", { text: "" })).toMatchObject({ status: 503, error: { code: "busy" } });
 });
 
+test("a queue's own traffic is not listed among the application's maps and topics", async () => {
+  const { get, act } = await queueScene();
+  await act("pause");
+  for (const list of ["maps", "entries", "topics"])
+    expect((await json(await get(`/api/v1/${list}`)))[list]).toEqual([]);
+});
+
 test("every queue route needs the token", async () => {
   const { get, post } = await peerScene({ token: "correct-horse-battery-staple" });
   const responses = await Promise.all(

@@ -58,8 +58,8 @@ describe.skipIf(!hasBrowser())("the Queues tab", () => {
     await expect
       .poll(() => textOf("mail"))
       .toMatch(/No workers .* Waiting 1 Oldest \d+ s Delayed 1 Running 0 Failed 22 .* store leader, memory/);
-    expect(await textOf("reports")).toContain("Unavailable: needs 1 more replica");
-    expect(await textOf("thumbnails")).toContain("Unavailable: no replica is running");
+    await expect.poll(() => textOf("reports")).toContain("Unavailable: needs 1 more replica");
+    await expect.poll(() => textOf("thumbnails")).toContain("Unavailable: no replica is running");
   });
 
   test("pages through failed jobs, retries them, and removes one only after confirmation", async () => {
