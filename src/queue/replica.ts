@@ -35,6 +35,7 @@ export class Replica {
   #traits: ReplicaTraits | undefined;
   #session: Session | undefined;
   #opening: Promise<void> | undefined;
+  #terms = 0;
   #wasOnDisk = true;
   #isDraining = false;
   #isEnded = false;
@@ -66,7 +67,8 @@ export class Replica {
     if (hasNewLeader) this.#session = undefined;
     if (group.leader?.name !== group.self || this.#isEnded) this.#resign();
     else {
-      this.leader ??= new Leader(group, this.copy, this.#settings, this.#totals);
+      if (this.leader === undefined) this.#terms++;
+      this.leader ??= new Leader(group, this.copy, this.#settings, this.#totals, () => this.#release !== undefined);
       this.leader.membersChanged();
     }
   }
@@ -99,10 +101,15 @@ export class Replica {
       this.#isDraining = true;
       if (this.#traits !== undefined) this.#announce();
     }
+    // Copies in memory may have gone since an earlier release.
+    if (!this.#release?.isOnDisk) this.#release = undefined;
     for (let failures = 0; !this.#isEnded && this.#traits !== undefined; failures++) {
       const { leader } = group;
       const { added } = this.#totals;
-      if ((await group.call(leader, { op: "release", member: group.self }))?.ok) {
+      const terms = this.#terms;
+      if (this.leader !== undefined && this.copy.journal === undefined && this.#release?.added === added) return;
+      // If it has led meanwhile, it may have released the very replica that releases it now.
+      if ((await group.call(leader, { op: "release", member: group.self }))?.ok && terms === this.#terms) {
         this.#release = {
           added,
           isOnDisk: group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self),

@@ -38,8 +38,11 @@ export class Leader implements Term {
   readonly changed: () => void;
   readonly #replication: Replication;
   readonly #scheduler: Scheduler;
+  readonly #isReleased: () => boolean;
 
-  constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals) {
+  /** @param isReleased - whether this replica has handed over, and may leave at any time */
+  constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals, isReleased: () => boolean) {
+    this.#isReleased = isReleased;
     this.group = group;
     this.copy = copy;
     this.settings = settings;
@@ -234,10 +237,12 @@ export class Leader implements Term {
     // Workers that shut down together with the last replicas have nobody else to give their results to.
     const awaitsResults = (): boolean =>
       [...this.#scheduler.links.values()].some((link) => link.member.worker === "stopped" && link.attempts.size > 0);
+    // Only the leader waits for a new replica, which a supervisor may not start until an old one has exited.
+    const isKept = (): boolean => this.#isOnDisk || (member !== this.group.self && !this.#isReleased());
     const isSafe = (): boolean =>
       isMerged() &&
       replication.linkTo(member)?.member.replica.isDraining !== false &&
-      (!this.#isLast || this.copy.store.size === 0 || (this.#isOnDisk && !awaitsResults()));
+      (!this.#isLast || this.copy.store.size === 0 || (isKept() && !awaitsResults()));
     if (!(await this.changes.until(isSafe, holdMs))) return refusal;
     return { ok: (await this.changes.until(replication.handover(), handoverHoldMs)) && isSafe() };
   }
