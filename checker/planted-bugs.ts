@@ -1,4 +1,4 @@
-/** Bugs that the checker must find from random seeds. Each one reverts the fix of a bug that release 0.4 had. */
+/** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
 import type { Guarantee } from "../src/sim/checker/checks/violation.js";
 import type { Workload } from "./workloads.js";
 
@@ -8,6 +8,10 @@ export interface PlantedBug {
   /** The plans that find it. Default: `peers`. */
   readonly workload?: Workload;
   readonly edits: readonly { readonly file: string; readonly from: string; readonly to: string }[];
+}
+
+function queueBug(violates: Guarantee, file: string, from: string, to: string): PlantedBug {
+  return { violates, workload: "queues", edits: [{ file: `src/queue/${file}.ts`, from, to }] };
 }
 
 /** The bugs, by their names for `--plant`. */
@@ -58,4 +62,35 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       },
     ],
   },
+  "ack-before-replication": queueBug(
+    "no job lost",
+    "leader/leader",
+    "await replication.commit()",
+    "replication.commit()",
+  ),
+  "ack-before-sync": queueBug(
+    "no job lost",
+    "file/journal",
+    "await this.#storage.append(bytes);",
+    "this.#storage.append(bytes).catch((error) => this.#fail(error));",
+  ),
+  "no-handover": queueBug(
+    "no job lost",
+    "replica",
+    "async handOver(): Promise<void> {",
+    "async handOver(): Promise<void> { return;",
+  ),
+  "leader-overwrites": queueBug(
+    "no job lost",
+    "leader/replica-link",
+    "merge.wanted.push(record);",
+    'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
+  ),
+  "no-poison-guard": queueBug("no job lost", "leader/scheduler", "!link.isLocal || this.#mayWorkHere", "true"),
+  "unreported-attempts": queueBug("no job repeated", "worker", 'unsent.push(resultOf(state, "running"));', ";"),
+  "silent-drain": queueBug("drain reports losses", "replica", "|| isHeldElsewhere", "|| true"),
+  "short-delay": queueBug("no early start", "leader/leader", "now + record.dueAt", "now + (record.dueAt >> 1)"),
+  "extra-attempt": queueBug("attempts count", "leader/transitions", "made >= attempts", "made > attempts"),
+  "forgotten-pause": queueBug("commands take effect", "store", "yield pause;", ""),
+  "orphaned-job": queueBug("queue finishes", "leader/scheduler", "this.#fail(job, crash);", ";"),
 };

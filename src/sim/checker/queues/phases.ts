@@ -85,11 +85,13 @@ function endlessJobs({ calls }: History): Violation[] {
 function* replicasConverge(history: History): Iterable<Violation> {
   const users = usersOf(history);
   const status = statusOf(history);
+  const lastResult = history.lines.findLast(({ event }) => event === "settled");
   const replicas = users.filter(({ slot }) => slot.store).length;
   for (const { number, spawned, state } of users) {
     const wrong = (text: string): Violation =>
       violation("queue finishes", `peer ${number} ${text}`, spawned, state ?? history.last);
     if (status === undefined || state?.queue?.leader !== status.leader) yield wrong("does not know the leader");
+    else if (lastResult && isBefore(state, lastResult)) yield wrong("has not reported since the last call");
     else if (state.queue.fileError !== undefined) yield wrong("does not write its file");
     else if (state.queue.status) {
       const synced = status.replicas.filter(({ isSynced }) => isSynced).length;
@@ -103,11 +105,10 @@ function* replicasConverge(history: History): Iterable<Violation> {
 function* workIsDone(history: History): Iterable<Violation> {
   const users = usersOf(history);
   const failed = statusOf(history)?.counts.failed;
-  const lastAdd = history.lines.findLast(({ event }) => event === "settled");
   for (const { number, spawned, state } of users) {
     const { role, storedJobs, runningJobs } = state?.queue ?? {};
     const expected = role === "leader" || role === "follower" ? failed : 0;
-    if (storedJobs === expected && runningJobs === 0 && (lastAdd === undefined || isBefore(lastAdd, state))) continue;
+    if (storedJobs === expected && runningJobs === 0) continue;
     yield violation(
       "queue finishes",
       `peer ${number} stores ${storedJobs} jobs and runs ${runningJobs}, with ${failed} failed`,
