@@ -2,7 +2,7 @@
 import { HearsayError } from "../api/errors.js";
 import { abortable, type Wait } from "../api/waiting.js";
 import type { Group } from "./group.js";
-import type { LeaderRequest, Reply } from "./messages.js";
+import type { LeaderRequest, Reply, StreamPosition } from "./messages.js";
 import { waitMsOf } from "./options.js";
 import { idOf, type JobRecord, recordBytes } from "./records.js";
 import type { QueueCallOptions } from "./types.js";
@@ -34,13 +34,16 @@ export class Client {
   /** Numbers that no replica has stored. They are used again, or each would leave a hole in the completion records. */
   readonly #unused: number[] = [];
   readonly #notifySoon: () => void;
+  readonly #hasOwnCopy: (at: StreamPosition) => Promise<boolean> | false;
   #pendingBytes = 0;
   #lastSeq = 0;
   #isSending = false;
   /** Why the leader has refused the last call. */
   #reason: string | undefined;
 
-  constructor(group: Group) {
+  /** @param hasOwnCopy - see `Replica.reaches` */
+  constructor(group: Group, hasOwnCopy: (at: StreamPosition) => Promise<boolean> | false) {
+    this.#hasOwnCopy = hasOwnCopy;
     this.#group = group;
     this.#notifySoon = group.schedule.once(() => group.changes.notify());
   }
@@ -129,7 +132,13 @@ export class Client {
       const { leader } = group;
       const batch = leader === undefined ? [] : this.#nextBatch();
       const resent = batch.filter(({ isInDoubt }) => isInDoubt).map(({ job }) => job.seq);
-      const reply = await group.call(leader, { op: "add", resent, records: batch.map(({ job }) => job) });
+      let reply = await group.call(leader, {
+        op: "add",
+        resent,
+        isFirstTry: failures === 0,
+        records: batch.map(({ job }) => job),
+      });
+      if (reply?.awaits !== undefined) reply = { ...reply, ok: await this.#hasOwnCopy(reply.awaits) };
       this.#reason = reply?.ok ? undefined : reply?.reason;
       for (const pending of batch) this.#settle(pending, reply);
       if (reply?.ok) failures = 0;

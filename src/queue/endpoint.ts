@@ -40,7 +40,7 @@ export class Endpoint implements GroupListener {
     this.#peer = peer;
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self }, this);
-    this.client = new Client(this.group);
+    this.client = new Client(this.group, (at) => this.#replica?.reaches(at) ?? false);
     this.worker = new Worker(this.group);
     this.#cleanUps = [
       () => registry.byName.delete(queue),

@@ -16,8 +16,8 @@ export interface FailedCursor extends JobKey {
 
 /** From any process to the leader. */
 export type LeaderRequest =
-  /** `resent`: the numbers of the jobs that an earlier leader may have stored. */
-  | { readonly op: "add"; readonly resent: readonly number[] }
+  /** `resent`: the numbers of the jobs that an earlier leader may have stored. Only a first try gets `awaits`. */
+  | { readonly op: "add"; readonly resent: readonly number[]; readonly isFirstTry: boolean }
   | { readonly op: "retry" | "remove"; readonly key: JobKey }
   | { readonly op: "pause" | "resume" | "status" }
   | { readonly op: "failed"; readonly cursor: FailedCursor | undefined }
@@ -27,6 +27,8 @@ export type LeaderRequest =
 /** From the leader to a replica. `open` begins a session, and ends the one before. */
 export interface ReplicaRequest {
   readonly op: "open" | "list" | "fetch" | "append";
+  /** Of `append`, after the snapshot: the leader's position at the end of these records. */
+  readonly position?: number | undefined;
   readonly session: string;
   readonly now: number;
 }
@@ -36,6 +38,12 @@ export interface WorkerRequest {
   readonly op: "attach" | "run" | "dismiss";
   readonly session: string;
   readonly now: number;
+}
+
+/** A place in the stream of changes to one follower. */
+export interface StreamPosition {
+  readonly session: string;
+  readonly position: number;
 }
 
 /** Any message may have records. */
@@ -56,6 +64,8 @@ export interface Reply extends WithRecords {
   readonly reason?: string | undefined;
   /** Of `add`: the jobs that were not added, by number, with the id of their duplicate, or empty if the queue is full. */
   readonly refused?: Readonly<Record<number, string>>;
+  /** Of `add`: it has enough copies only once the producer's own replica has reached this position. */
+  readonly awaits?: StreamPosition;
   /** Whether another page follows. */
   readonly hasMore?: boolean;
   /** The queue's clock. A replica that knows of no job leaves it out. */

@@ -6,18 +6,23 @@ import { Leader } from "./leader/leader.js";
 import type { Totals } from "./leader/term.js";
 import { LocalCopy } from "./local-copy.js";
 import type { ReplicaTraits } from "./members.js";
-import { type ReplicaRequest, type Reply, refusal, type WithRecords } from "./messages.js";
+import { type ReplicaRequest, type Reply, refusal, type StreamPosition, type WithRecords } from "./messages.js";
 import type { ReplicaSettings } from "./options.js";
 import { type RecordSource, sourceOf, takePage } from "./pages.js";
 import { idOf, type QueueRecord } from "./records.js";
 import { recordsOf } from "./store.js";
 import type { ReplicaRole } from "./types.js";
 
+/** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
+const ownCopyTimeoutMs = 250;
+
 interface Session {
   readonly name: string;
   /** What is left of the reply to `open` or `fetch`. */
   listing: RecordSource;
   isFollowing: boolean;
+  /** The leader's position up to which this replica counts as a copy. */
+  position: number;
 }
 
 function summaryOf({ record: { producer, seq }, state }: StoredJob): QueueRecord[] {
@@ -74,13 +79,20 @@ export class Replica {
   }
 
   /** Answers the leader. */
-  respond({ op, session: name, now, records = [] }: ReplicaRequest & WithRecords): Reply | Promise<Reply> {
+  respond({
+    op,
+    session: name,
+    now,
+    position = -1,
+    records = [],
+  }: ReplicaRequest & WithRecords): Reply | Promise<Reply> {
     const { store } = this.copy;
     if (this.#traits === undefined || this.#isEnded) return refusal;
-    if (op === "open") this.#session = { name, listing: sourceOf(store.snapshot(summaryOf)), isFollowing: false };
+    if (op === "open")
+      this.#session = { name, listing: sourceOf(store.snapshot(summaryOf)), isFollowing: false, position: -1 };
     const session = this.#session;
     if (session?.name !== name) return refusal;
-    if (op === "append") return this.#append(session, records, now);
+    if (op === "append") return this.#append(session, records, now, position);
     if (op === "fetch") {
       const jobs = records.flatMap((key) => (key.type === "key" && store.get(key)) || []);
       session.listing = sourceOf(jobs.flatMap(recordsOf));
@@ -92,6 +104,12 @@ export class Replica {
       hasMore: session.listing.first !== undefined,
       now: store.isBlank ? undefined : this.copy.now,
     };
+  }
+
+  /** Waits until this replica has the leader's changes up to a position, on disk if it has a file. */
+  reaches({ session, position }: StreamPosition): Promise<boolean> {
+    const isReached = (): boolean => this.#session?.name === session && this.#session.position >= position;
+    return this.#group.changes.until(isReached, ownCopyTimeoutMs);
   }
 
   /** Gives up the lead, and resolves when the jobs no longer depend on this process. It keeps serving until its end. */
@@ -146,14 +164,20 @@ export class Replica {
     return this.#release?.added === this.#totals.added && (hasOthers || this.#release.isOnDisk);
   }
 
-  #append(session: Session, records: readonly QueueRecord[], now: number): Reply | Promise<Reply> {
+  #append(session: Session, records: readonly QueueRecord[], now: number, position: number): Reply | Promise<Reply> {
     const { copy } = this;
     // A request is never early, so the highest reading is the most accurate one.
     if (!session.isFollowing || now > copy.now) copy.setClock(now);
     session.isFollowing = records[0]?.type !== "clear";
     for (const record of records) copy.apply(record);
-    if (copy.journal === undefined) return { ok: true };
-    return this.#group.changes.until(copy.flush()).then((ok) => ({ ok, reason: copy.journal!.error?.message }));
+    const { changes } = this.#group;
+    const confirm = (ok: boolean): Reply => {
+      const reason = copy.journal?.error?.message;
+      session.position = ok && reason === undefined ? position : -1;
+      changes.notify();
+      return { ok, reason };
+    };
+    return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
   }
 
   #announce(): void {

@@ -21,6 +21,22 @@ test.each([0, 1])("add waits for the disk of replica %i, and a burst shares one 
   expect(runs).toEqual(numbers(100));
 });
 
+test.each([
+  [0, 100],
+  [1, 100],
+  [1, 900],
+])("a follower's own add waits for the disk of replica %i, which takes %i ms", async (slow, writeMs) => {
+  const { network, replica, counts } = await queueWorld();
+  const disks = [new TestDisk(), new TestDisk()];
+  const all = [await replica({ file: disks[0] }), await replica({ file: disks[1] })];
+  disks[slow]!.stall = () => sleep(all[slow]!.peer, writeMs);
+  await network.until(all[1]!.queue.add("hello"));
+  expect(disks.map(({ content }) => content.includes("hello"))).toEqual([true, true]);
+  expect(await counts()).toEqual({ ...empty, waiting: 1 });
+  disks[slow]!.isFull = true;
+  await expect(network.until(all[1]!.queue.add("more", { waitMs: 5_000 }))).rejects.toThrow("the disk is full");
+});
+
 test("a graceful restart of everything runs no job twice", async () => {
   const { network, replica, start, add, runs } = await queueWorld();
   const startAll = async () => [await replica({ file: "a" }), await replica({ file: "b" }), await start()];

@@ -152,3 +152,14 @@ test("closing a queue hands it over, and the peer can open it again", async () =
   await network.advance(1_000);
   expect(runs).toEqual(numbers(3));
 });
+
+test("an add takes one round trip from any replica with a copy", async () => {
+  const { network, replica } = await queueWorld({ latencyMs: [10, 10] });
+  const all = [await replica(), await replica(), await replica()];
+  for (const [index, { queue, local }] of all.entries()) {
+    await network.advance(1_000);
+    const before = network.now;
+    await network.until(queue.add("a"));
+    expect([network.now - before, local().storedJobs]).toEqual([20, index + 1]);
+  }
+});

@@ -86,7 +86,10 @@ export class Leader implements Term {
         // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
         if (this.#isLast && !this.#isOnDisk && from !== this.group.leader!.id)
           return { ok: false, reason: "all its replicas are shutting down" };
-        return this.#change(() => this.#add(request.records ?? [], new Set(request.resent)));
+        return this.#change(
+          () => this.#add(request.records ?? [], new Set(request.resent)),
+          request.isFirstTry ? from : undefined,
+        );
       case "retry":
         return this.#change(() => this.#retry(request.key));
       case "remove":
@@ -157,7 +160,8 @@ export class Leader implements Term {
     return isReady && !this.changes.isEnded ? { ok: true, ...read() } : refusal;
   }
 
-  async #change(apply: () => Change): Promise<Reply> {
+  /** @param producer - the peer that has asked, if it may confirm a copy of its own */
+  async #change(apply: () => Change, producer?: string): Promise<Reply> {
     const replication = this.#replication;
     const isReady = (): boolean => replication.isReconciled && replication.missingCopies === 0;
     // A shortage of replicas can last, and a held change would take effect after its caller has given up.
@@ -168,6 +172,9 @@ export class Leader implements Term {
     const change = apply();
     // So the start of a new job shares its write.
     this.#scheduler.run();
+    const voter = producer === undefined ? undefined : replication.soleVoter(producer);
+    const awaits = voter && (await replication.commitWith(voter));
+    if (awaits !== undefined) return { ok: true, ...change, awaits };
     if (await replication.commit()) return { ok: true, ...change };
     return { ...change, ok: false, reason: this.#whyUnready };
   }

@@ -1,8 +1,7 @@
 /** The leader's calls to one member, one at a time. After any failure, a new session reconciles from the start. */
 import { repeatDelayMs } from "../condition.js";
 import type { Member } from "../members.js";
-import type { ReplicaRequest, Reply, WorkerRequest } from "../messages.js";
-import type { QueueRecord } from "../records.js";
+import type { ReplicaRequest, Reply, WithRecords, WorkerRequest } from "../messages.js";
 import type { Term } from "./term.js";
 
 /** How long the queue waits for a member that is alive, but makes no progress in reconciling. */
@@ -49,14 +48,14 @@ export abstract class Link<Remote extends Member = Member> {
   /** Calls the member, and passes the reply on while the session is sure to be valid. @throws SessionEnded */
   protected async call(
     op: (ReplicaRequest | WorkerRequest)["op"],
-    records?: readonly QueueRecord[],
+    body: WithRecords & Pick<ReplicaRequest, "position"> = {},
     take?: (reply: Reply) => void,
   ): Promise<Reply> {
     const { group, copy } = this.term;
     if (this.#isClosed) throw new SessionEnded();
     this.isGreeted = false;
     if (this.isAwaited) this.#cancelTimeout ??= group.schedule.after(reconcileTimeoutMs, () => this.#stopAwaiting());
-    const reply = await group.call(this.member, { op, session: this.session, now: copy.now, records });
+    const reply = await group.call(this.member, { op, session: this.session, now: copy.now, ...body });
     if (!reply?.ok || this.#isClosed) throw new SessionEnded();
     this.#cancelTimeout?.();
     this.#cancelTimeout = undefined;

@@ -120,10 +120,14 @@ export class ReplicaLink extends Link<ReplicaMember> {
   ): Promise<boolean> {
     const { copy } = this.term;
     for (let isFirst = true; ; isFirst = false) {
-      const reply = await this.call(isFirst ? op : "list", isFirst ? keys : [], ({ now, records = [] }) => {
-        if (now !== undefined && copy.store.isBlank) copy.setClock(now);
-        take(records);
-      });
+      const reply = await this.call(
+        isFirst ? op : "list",
+        { records: isFirst ? keys : [] },
+        ({ now, records = [] }) => {
+          if (now !== undefined && copy.store.isBlank) copy.setClock(now);
+          take(records);
+        },
+      );
       if (!reply.hasMore) return reply.now !== undefined;
     }
   }
@@ -178,13 +182,13 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (this.duty === "drop") return;
       const page = takePage(backlog, group.pageBytes);
       for (const record of page) this.#backlogBytes -= recordBytes(record);
-      await this.#append(page);
       position += page.length;
+      await this.#append(page, position);
     }
     throw new SessionEnded();
   }
 
-  async #append(records: readonly QueueRecord[]): Promise<void> {
-    this.fileError = (await this.call("append", records)).reason;
+  async #append(records: readonly QueueRecord[], position?: number): Promise<void> {
+    this.fileError = (await this.call("append", { records, position })).reason;
   }
 }

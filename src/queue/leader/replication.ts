@@ -1,5 +1,6 @@
 /** Decides which replicas hold copies, and when a change has enough of them. */
 import { byPreference } from "../members.js";
+import type { StreamPosition } from "../messages.js";
 import type { QueueRecord } from "../records.js";
 import { ReplicaLink } from "./replica-link.js";
 import type { Term } from "./term.js";
@@ -118,6 +119,26 @@ export class Replication {
       isWritten() && this.#voters.filter((link) => link.position >= position).length >= this.#neededFollowers;
     this.flush();
     return (await this.#term.changes.until(() => isCommitted() || this.missingCopies > 0)) && isCommitted();
+  }
+
+  /** The link to this peer, if its copy and the leader's are enough to commit a change. */
+  soleVoter(id: string): ReplicaLink | undefined {
+    if (this.#term.settings.copies !== 2 || this.#neededFollowers !== 1) return undefined;
+    const voter = this.#voters.find(({ member }) => member.id === id);
+    // One that has everything gets no further request, and a snapshot tells it no position.
+    return voter !== undefined && voter.position < this.position ? voter : undefined;
+  }
+
+  /**
+   * Like {@link commit}, but leaves it to the {@link soleVoter} to wait for its own copy, which saves a round trip.
+   *
+   * @returns what the voter must wait for, or undefined if the leader's copy has failed
+   */
+  async commitWith(voter: ReplicaLink): Promise<StreamPosition | undefined> {
+    const awaits = { session: voter.session, position: this.position };
+    this.flush([voter]);
+    const isWritten = await this.#term.changes.until(this.#term.copy.flush());
+    return isWritten && this.#term.copy.journal?.error === undefined ? awaits : undefined;
   }
 
   /** A predicate: whether the replicas that stay have the changes so far, up to `copies` of them. */

@@ -86,8 +86,8 @@ export class WorkerLink extends Link {
     const replication = this.#replication;
     // A failure can be recorded only for a job that the leader has.
     await this.until(() => replication.isReconciled);
-    let reply = await this.call("attach", [], this.#take);
-    while (reply.hasMore) reply = await this.call("run", [], this.#take);
+    let reply = await this.call("attach", {}, this.#take);
+    while (reply.hasMore) reply = await this.call("run", {}, this.#take);
     this.markReconciled();
     const isFinished = (): boolean => this.slots === 0 && this.attempts.size === 0 && !this.#isDismissed;
     for (;;) {
@@ -95,7 +95,7 @@ export class WorkerLink extends Link {
       if (this.#outbox.size > 0 || this.isGreeted) await this.#sendPage();
       else {
         await this.until(replication.flush(replication.links));
-        await this.call("dismiss", [], this.#take);
+        await this.call("dismiss", {}, this.#take);
         this.#isDismissed = true;
       }
     }
@@ -119,7 +119,7 @@ export class WorkerLink extends Link {
       this.#replication.flush();
       await this.until(() => isReplicated() || this.member.worker !== "active");
     }
-    await this.call("run", this.#withoutDeleted(page), this.#take);
+    await this.call("run", { records: this.#withoutDeleted(page) }, this.#take);
   }
 
   /** Jobs may have been removed, or completed elsewhere, since they were assigned. */
