@@ -36,6 +36,7 @@ export class Group {
   isReady = false;
   members: readonly Member[] = [];
   replicas: readonly ReplicaMember[] = [];
+  readonly #peer: Peer;
   readonly #topic: string;
   readonly #presence: Presence;
   readonly #listener: GroupListener;
@@ -54,6 +55,7 @@ export class Group {
     this.pageBytes = Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
     this.#topic = queuePrefix + names.queue;
     this.#presence = peer.presence(this.#topic);
+    this.#peer = peer;
     this.#listener = listener;
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
       const request = decodeMessage<Request>(payload);
@@ -74,6 +76,13 @@ export class Group {
 
   get leader(): ReplicaMember | undefined {
     return this.replicas[0];
+  }
+
+  /** Whether a running peer is no replica, and so may be about to become one. */
+  get mayGrow(): boolean {
+    return (
+      this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }).length > this.replicas.length
+    );
   }
 
   /** A name for a session that no other one has. */

@@ -50,6 +50,15 @@ test("a graceful restart of everything runs no job twice", async () => {
   expect(runs.sort()).toEqual(numbers(30).sort());
 });
 
+test("the last replica hands over to a successor that has only just opened its own file", async () => {
+  const { network, replica, add, counts } = await queueWorld();
+  const old = await replica({ copies: 1, file: "a" });
+  await add(["a"]);
+  await openQueue(network.addPeer(), "mail", { copies: 1, file: "b" });
+  await network.until(old.peer.drain());
+  expect(await counts()).toEqual({ ...empty, waiting: 1 });
+});
+
 test("a full disk accepts nothing, loses nothing, and is used again when it has room", async () => {
   const { network, replica, add, events, runs, counts } = await queueWorld();
   const file = new TestDisk();

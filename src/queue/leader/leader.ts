@@ -17,6 +17,8 @@ import { done, retried } from "./transitions.js";
 const holdMs = 1_000;
 /** The same for the last step of a handover, which a slow link or disk must be able to finish. */
 const handoverHoldMs = 20_000;
+/** A new replica counts as ready before its announcement has spread, so the last one waits this long for it. */
+const successorMs = 2_000;
 
 type Change = Omit<Reply, "ok">;
 type FailedAt = Omit<FailedCursor, "until">;
@@ -38,6 +40,7 @@ export class Leader implements Term {
   readonly changed: () => void;
   readonly #replication: Replication;
   readonly #scheduler: Scheduler;
+  #successorWait: Promise<boolean> | undefined;
   readonly #isReleased: () => boolean;
 
   /** @param isReleased - whether this replica has handed over, and may leave at any time */
@@ -238,6 +241,12 @@ export class Leader implements Term {
 
   /** Confirms that a draining replica may leave. */
   async #release(member: string): Promise<Reply> {
+    const { size, pause } = this.copy.store;
+    if (member === this.group.self && (size > 0 || pause.isPaused)) {
+      // A successor ends this term. Without the wait, the jobs would stay behind in this replica's file.
+      this.#successorWait ??= this.changes.until(() => !this.group.mayGrow, successorMs);
+      await this.#successorWait;
+    }
     const replication = this.#replication;
     const isMerged = (): boolean =>
       this.#scheduler.isReconciled && (member === this.group.self || replication.linkTo(member)?.isReconciled === true);
