@@ -129,13 +129,12 @@ test.each([-3_600_000, 3_600_000])(
   },
 );
 
-test("the last replicas report the jobs that they could not save", async () => {
+test("if all replicas drain, the leader reports the jobs that it could not save", async () => {
   const { network, replica, add, events } = await queueWorld();
   const all = [await replica(), await replica()];
   const ids = await add(["a", "b"]);
   const errors = await network.until(Promise.all(all.map(({ peer }) => peer.drain().catch((error) => error))));
-  for (const error of errors)
-    expect([error.code, error.message]).toEqual(["storage", expect.stringMatching(/^2 jobs/)]);
+  expect(errors).toMatchObject([{ code: "storage", message: expect.stringMatching(/^2 jobs/) }, undefined]);
   expect(events[0]!.lost).toEqual({ map: "mail", keys: ids });
 });
 
