@@ -1,14 +1,15 @@
 /**
- * One replica of a small shop. Each replica takes orders over HTTP, answers requests for prices, and writes invoices for
- * all replicas. It runs until SIGTERM or Ctrl-C.
+ * One replica of a small shop. Each replica takes orders over HTTP, answers requests for prices, and writes invoices from
+ * a durable queue. It runs until SIGTERM or Ctrl-C. Orders need two running replicas, because each job is stored twice.
  *
- * Copy it into your project as `service.mts`, and start two replicas, each in its own terminal:
+ * Copy it into your project as `service.mts`, and start three replicas, each in its own terminal:
  *
  *     npm install tsx @opentelemetry/api
  *     (umask 077; npx hearsay secret > secret.txt)
  *     export HEARSAY_SECRET="$(cat secret.txt)" HEARSAY_PEERS=127.0.0.1:7946,127.0.0.1:7947
  *     NAME=one PORT=3001 HEARSAY_LISTEN=127.0.0.1:7946 node --import tsx service.mts
  *     NAME=two PORT=3002 HEARSAY_LISTEN=127.0.0.1:7947 node --import tsx service.mts
+ *     NAME=three PORT=3003 HEARSAY_LISTEN=127.0.0.1:7948 node --import tsx service.mts
  *
  *     curl -X POST 'http://127.0.0.1:3001/orders?user=ann&item=tea'
  *     curl http://127.0.0.1:3002/orders
@@ -21,6 +22,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createPeer, type Exchange, json } from "hearsay";
 import { serveAdmin } from "hearsay/admin";
 import { tracePeer } from "hearsay/otel";
+import { openQueue } from "hearsay/queue";
 
 interface Order {
   id: string;
@@ -31,7 +33,6 @@ interface Order {
 
 interface Topics {
   price: Exchange<string, { cents: number } | null>;
-  invoice: Exchange<Order, string>;
   banner: Uint8Array;
   audit: string;
   [topic: `user:${string}:ordered`]: Order;
@@ -55,12 +56,13 @@ peer.answer("price", (question) => {
   return json(cents === undefined ? null : { cents });
 });
 
-peer.work(
-  "invoice",
+// Give each replica its own QUEUE_FILE, and the jobs also survive when all replicas stop at once.
+const invoices = await openQueue<Order>(peer, "invoice", { store: true, file: process.env.QUEUE_FILE });
+invoices.work(
   async (job) => {
     await sleep(50, undefined, { signal: job.signal }); // stands for slow work
     // A job may run twice. The order's id makes both runs write the same file.
-    return `${job.json().id}.pdf, written by ${name}`;
+    console.log(`wrote ${job.json().id}.pdf`);
   },
   { concurrency: 4 },
 );
@@ -84,13 +86,14 @@ async function takeOrder(user: string, item: string): Promise<Result> {
   const price = (await peer.request("price", item, { key: item, retry: true })).json();
   if (price === null) return [404, "there is no such item"];
   const order = { id: randomUUID(), user, item, cents: price.cents };
-  const invoice = await peer.dispatch("invoice", json(order), { timeoutMs: 15_000 });
+  // Once this resolves, the invoice is written even if this process crashes.
+  await invoices.add(json(order), { timeoutMs: 15_000, waitMs: 5_000 });
   // After a minute it is no news any more, also for a replica that was cut off.
   const options = { headers: { replica: name }, expiresInMs: 60_000, allowAlone: true };
   await peer.publish(`user:${user}:ordered`, json(order), options);
   // The customer need not wait for a receipt of this. `npx hearsay subscribe audit` prints these lines.
   await peer.enqueue("audit", `${user} has ordered ${item}`);
-  return [201, invoice.text()];
+  return [201, order.id];
 }
 
 async function replaceBanner(request: IncomingMessage): Promise<Result> {
@@ -135,6 +138,6 @@ const stopped = Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]
 console.log(`shop at http://127.0.0.1:${(server.address() as AddressInfo).port}/ and dashboard at ${admin.url}`);
 
 await stopped;
-// First this replica's own orders end. Then it finishes its work for the others, and leaves.
+// First this replica's own orders end. Then it finishes its work for the others, hands the queue over, and leaves.
 await new Promise((resolve) => server.close(resolve));
 await peer.drain({ timeoutMs: 10_000 });

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { copyFile, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { beforeAll, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
@@ -64,10 +65,11 @@ async function stop({ child }: Replica): Promise<void> {
 }
 
 const hashOf = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");
+const invoicesOf = ({ lines }: Replica) => lines.flatMap((line) => /^wrote (.+)\.pdf$/.exec(line)?.[1] ?? []);
 const tracesOf = ({ lines }: Replica, span: string) =>
   lines.filter((line) => line.startsWith("span ") && line.endsWith(span)).map((line) => line.split(" ")[1]);
 
-test("three replicas of the example service share their work, and no order fails when they end", async () => {
+test("three replicas of the example service share their work, and no order or invoice is lost when two are replaced", async () => {
   const auditor = closedAtEnd(await createPeer({ secret, listen: { host: "127.0.0.1" }, observer: true }));
   const audit: string[] = [];
   const deaths: unknown[] = [];
@@ -76,7 +78,8 @@ test("three replicas of the example service share their work, and no order fails
   const start = (name: string) => startReplica(name, auditor.address);
   const [one, two, three] = await Promise.all([start("one"), start("two"), start("three")]);
 
-  expect(await order(one, "ann")).toMatch(/^201 [\w-]+\.pdf, written by \w+$/);
+  const results = [await order(one, "ann")];
+  expect(results[0]).toMatch(/^201 [\w-]{36}$/);
   expect(await order(one, "ann", "gold")).toBe("404 there is no such item");
   await expect
     .poll(async () => (await fetch(`${two.shop}orders`)).json())
@@ -89,14 +92,19 @@ test("three replicas of the example service share their work, and no order fails
   expect((await fetch(`${one.admin}readyz`)).status).toBe(200);
   expect(await (await fetch(`${one.admin}metrics`)).text()).toMatch(/^hearsay_messages_published_total [1-9]/m);
 
-  // Customers go on ordering at one replica, while the two others end.
-  const results: string[] = [];
+  // Customers go on ordering at one replica, while the two others are replaced.
   let isOpen = true;
-  const customers = Array.from({ length: 12 }, async (_, customer) => {
-    while (isOpen) results.push(await order(one, `user${customer}`, customer % 2 === 0 ? "tea" : "cake"));
+  const customers = Array.from({ length: 4 }, async (_, customer) => {
+    while (isOpen) {
+      results.push(await order(one, `user${customer}`, customer % 2 === 0 ? "tea" : "cake"));
+      // An order does not wait for its invoice, so without a pause the backlog would take minutes.
+      await sleep(40);
+    }
   });
-  const writers = () => new Set(results.map((result) => result.split(" ").at(-1)));
-  await expect.poll(writers).toEqual(new Set(["one", "two", "three"]));
+  // Without files, one replica runs no jobs.
+  await expect
+    .poll(() => [one, two, three].filter((replica) => invoicesOf(replica).length > 0).length)
+    .toBeGreaterThan(1);
 
   const banner = randomBytes(3_000_000);
   expect((await fetch(`${one.shop}banner`, { method: "PUT", body: banner })).status).toBe(204);
@@ -104,16 +112,23 @@ test("three replicas of the example service share their work, and no order fails
     .poll(async () => hashOf(new Uint8Array(await (await fetch(`${three.shop}banner`)).arrayBuffer())))
     .toBe(hashOf(banner));
 
+  const four = await start("four");
   await stop(two);
+  const five = await start("five");
   await stop(three);
   isOpen = false;
   await Promise.all(customers);
   expect(results.filter((result) => !result.startsWith("201 "))).toEqual([]);
   await stop(one);
 
-  await expect.poll(() => audit.length).toBe(1 + results.length);
-  const attempts = () => [one, two, three].flatMap((replica) => tracesOf(replica, "work invoice")).length;
-  await expect.poll(attempts).toBe(1 + results.length);
+  const replicas = [one, two, three, four, five];
+  await expect.poll(() => replicas.flatMap(invoicesOf).sort()).toEqual(results.map((result) => result.slice(4)).sort());
+  await Promise.all([four, five].map(stop));
+  await expect.poll(() => audit.length).toBe(results.length);
+  expect(tracesOf(one, "dispatch invoice")).toHaveLength(results.length);
+  await expect
+    .poll(() => replicas.flatMap((replica) => tracesOf(replica, "work invoice")).sort())
+    .toEqual(tracesOf(one, "dispatch invoice").sort());
   expect(one.lines).toContainEqual(expect.stringMatching(/^hearsay: Join -- .*name=two/));
   expect(deaths).toEqual([]);
 });

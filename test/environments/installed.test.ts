@@ -63,6 +63,7 @@ const programs = {
     import { serveAdmin } from "hearsay/admin";
     const peer = await createPeer({ listen: { host: "127.0.0.1" } });
     console.log((await serveAdmin(peer, { host: "127.0.0.1", port: 0 })).url);`,
+  "queue.mjs": await readFile(new URL("queue-program.mjs", import.meta.url), "utf8"),
   "wrong.mjs": `import { createPeer } from "hearsay"; await createPeer({ sedes: [] });`,
 };
 
@@ -141,6 +142,15 @@ describe("npm install hearsay", () => {
   test.each(["news.mjs", "news.cjs"])("is enough for Node.js to run %s", async (name) => {
     expect(await run(process.execPath, name)).toBe("hello\n");
   });
+
+  test.each(["1", "2", "3"])(
+    "brings a queue that survives a rollout and a crash of all its %s replicas",
+    async (size) => {
+      expect(await run(process.execPath, "queue.mjs", size)).toBe(
+        "after the restart\nbefore the crash\nbefore the rollout\n",
+      );
+    },
+  );
 
   test("is one copy in Node.js, whether it is imported or required", async () => {
     expect(await run(process.execPath, "one-copy.cjs")).toBe("true\n");
