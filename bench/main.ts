@@ -364,7 +364,7 @@ program
 program
   .command("queue")
   .description("a durable queue in three processes with a secret, compared with BullMQ on Redis with TLS")
-  .option("--rows <list>", "what to measure", someOf("Rows", queueParts), queueParts)
+  .option("--rows <list>", "what to measure", someOf("Rows", queueParts), [...queueParts])
   .option("--rounds <n>", "rounds for each median", integer(1, 100), 3)
   .option("--seconds <n>", "seconds of adding jobs in each round", integer(1, 60), 2)
   .option("--warm-up-seconds <n>", "seconds at full speed before the first round", integer(1, 60), 3)

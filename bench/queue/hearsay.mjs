@@ -9,8 +9,8 @@ export async function connect({ options, ports, place }) {
   let queue;
   return {
     async open({ store, file }) {
-      // Redis has no limits here either.
-      queue = await openQueue(peer, "bench", store ? { store, file, maxJobs: 10_000_000, maxBytes: 2 ** 31 } : {});
+      // Far above any backlog of the benchmark, because Redis has no limit here.
+      queue = await openQueue(peer, "bench", store ? { store, file, maxJobs: 5_000_000, maxBytes: 2 ** 30 } : {});
     },
     add: (data) => queue.add(json(data)),
     addBulk: (list) => Promise.all(list.map((data) => queue.add(json(data)))),
