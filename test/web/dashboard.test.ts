@@ -137,7 +137,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
 
   test("nothing is cut off or too small to read, on a phone neither", async () => {
     await page.setViewportSize({ width: 390, height: 844 });
-    for (const part of ["Incidents", "Overlay", "Topics", "Directory", "Timeline", "Values", "Messages"]) {
+    for (const part of ["Incidents", "Overlay", "Topics", "Queues", "Directory", "Timeline", "Values", "Messages"]) {
       await page.getByRole("navigation").getByRole("button", { name: part }).click();
       expect(await page.evaluate(misfits), part).toEqual([]);
     }
