@@ -34,8 +34,6 @@ if (contact) {
   const replicas = [];
   for (const name of files) {
     replicas.push(await start(name));
-    // A sole replica that knows of no successor leaves its jobs in its own file.
-    while ((await mail.status()).replicas.length < 2) await sleep(20);
     await drain(old.shift());
   }
   await mail.add("before the crash");
