@@ -82,13 +82,15 @@ export class Client {
       let isOpen = true;
       const repeat = async (): Promise<void> => {
         let isApplied = false;
+        let condition: { version: number } | undefined;
         for (let failures = 0; isOpen; failures++) {
           const { leader } = this.#group;
-          const reply = await this.#group.call(leader, request);
+          const reply = await this.#group.call(leader, { ...request, ...condition });
           this.#reason = reply?.reason;
           // The next leader may find that its predecessor has already made the change.
           isApplied ||= reply?.isApplied === true;
-          if (reply?.ok) resolve({ ...reply, isApplied });
+          if (reply?.version !== undefined) condition = { version: reply.version };
+          else if (reply?.ok) resolve({ ...reply, isApplied });
           else await this.#group.backOff(leader, failures);
         }
       };

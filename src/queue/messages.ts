@@ -18,7 +18,8 @@ export interface FailedCursor extends JobKey {
 export type LeaderRequest =
   /** `resent`: the numbers of the jobs that an earlier leader may have stored. Only a first try gets `awaits`. */
   | { readonly op: "add"; readonly resent: readonly number[]; readonly isFirstTry: boolean }
-  | { readonly op: "retry" | "remove"; readonly key: JobKey }
+  /** `version`: the failed state that is to be retried. Without it, the leader only replies with that version. */
+  | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly version?: number }
   | { readonly op: "pause" | "resume" | "status" }
   | { readonly op: "failed"; readonly cursor: FailedCursor | undefined }
   | { readonly op: "hello" | "release"; readonly member: string }
@@ -66,6 +67,8 @@ export interface Reply extends WithRecords {
   readonly refused?: Readonly<Record<number, string>>;
   /** Of `add`: it has enough copies only once the producer's own replica has reached this position. */
   readonly awaits?: StreamPosition;
+  /** Of `retry`: what the next request must name. */
+  readonly version?: number;
   /** Whether another page follows. */
   readonly hasMore?: boolean;
   /** The queue's clock. A replica that knows of no job leaves it out. */

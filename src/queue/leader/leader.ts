@@ -11,7 +11,7 @@ import type { QueueStatus, ReplicaStatus } from "../types.js";
 import { Replication } from "./replication.js";
 import { Scheduler } from "./scheduler.js";
 import type { Term, Totals } from "./term.js";
-import { done, retried } from "./transitions.js";
+import { done, isRetriedSince, retried } from "./transitions.js";
 
 /** How long a request waits for the leader to become ready, before its sender is told to try again. */
 const holdMs = 1_000;
@@ -94,7 +94,7 @@ export class Leader implements Term {
           request.isFirstTry ? from : undefined,
         );
       case "retry":
-        return this.#change(() => this.#retry(request.key));
+        return this.#change(() => this.#retry(request.key, request.version));
       case "remove":
         return this.#change(() => this.#remove(request.key));
       case "pause":
@@ -210,9 +210,12 @@ export class Leader implements Term {
     return { isApplied: true, refused, reason };
   }
 
-  #retry(key: JobKey): Change {
+  /** A compare-and-set, because a resent request may find that the job has failed again. */
+  #retry(key: JobKey, version: number | undefined): Change {
     const job = this.copy.store.get(key);
-    return { isApplied: job?.state?.phase === "failed" && this.write(retried(job, this.copy.now)) };
+    if (job?.state?.phase !== "failed") return { isApplied: false };
+    if (version === undefined) return { version: job.state.version };
+    return { isApplied: !isRetriedSince(job, version) && this.write(retried(job, this.copy.now)) };
   }
 
   #remove(key: JobKey): Change {

@@ -89,6 +89,11 @@ export function retried(job: StoredJob, now: number): StateRecord {
   return next(job, "waiting", { version: versionOf(job) + retryVersions, attempts: 0, crashes: 0, at: now });
 }
 
+/** Whether the job has been retried since its state had this version. */
+export function isRetriedSince(job: StoredJob, version: number): boolean {
+  return versionOf(job) >= version + retryVersions;
+}
+
 /** The job is completed or removed. */
 export function done({ producer, seq }: JobKey, now: number): DoneRecord {
   return { type: "done", producer, seq, last: seq, at: now };
