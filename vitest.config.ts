@@ -51,6 +51,7 @@ const slow = [
   ...under("classic/bridge", "classic/overlay", "classic/slow-seed"),
   ...under("core/bootstrap", "core/directory.", "core/directory-", "core/directory/partitions"),
   ...under("core/fleet-joins", "core/overlay", "core/reconcile", "core/reused-address", "core/straight/overload"),
+  ...under("sim/checker/queues"),
   ...under("sim/checker/checks", "sim/full-uplink", "sim/maps/first-copy", "sim/maps/model", "sim/max-pause"),
   ...under("sim/requests-model", "sim/scenario-", "sim/shared-maps", "sim/slow-drain", "sim/undialable"),
   ...under("sim/topics/gossip", "sim/topics/promises", "wire/classic.fuzz", "wire/native.fuzz"),
