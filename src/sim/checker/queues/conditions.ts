@@ -41,7 +41,7 @@ export function transitMs({ plan }: History): number {
  */
 export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf): boolean {
   const { copies } = history.plan.queue!;
-  const losses = replicasOf(history)
+  const losses = history.processes
     .filter((one) => isBefore(one.ending, to) && losesCopy(history, one))
     .filter(({ exited }) => isBefore(from, exited))
     .sort((one, other) => one.ending!.index - other.ending!.index);
@@ -68,6 +68,7 @@ export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf)
 function losesCopy(history: History, process: ProcessRecord): boolean {
   const { slot, ending } = process;
   if (slot.store === "file") return ending!.disk !== undefined && ending!.disk !== "power-loss";
+  if (slot.store === undefined || process.started === undefined) return false;
   return endedAbruptly(process) || heirsOf(history, process).length < history.plan.queue!.copies;
 }
 
