@@ -16,7 +16,7 @@ export type LinkId = number;
 /** The protocol of a link: Hearsay's own, or the classic texts. The side that dials chooses it. */
 export type Dialect = "native" | "classic";
 
-/** The step in which a driver reports arriving bytes: one TLS record, the least that an encrypted link hands over. */
+/** The step in which a driver reports the bytes of complete messages. */
 export const progressBytes = 16_384;
 
 /** Why a link ended or could not be made, if the core did not close it. */
@@ -63,6 +63,20 @@ export interface Effects<Message, Event> {
   isConnecting?(link: LinkId): boolean;
   /** Without these, two peers that can't be dialed get no link to each other. */
   readonly meetings?: MeetingEffects | undefined;
+  /** Without these, bulk data waits in the driver, where no frame overtakes it. */
+  readonly fragments?: FragmentEffects<Message> | undefined;
+}
+
+/** Sends frames in parts. Each part and each request is answered by one {@link Core.fragmentAcked}, in order. */
+export interface FragmentEffects<Message> {
+  /** False if nothing should wait for an ack, for example because the process may end before it comes. */
+  canAwaitAcks(link: LinkId): boolean;
+  /** Sends the part of a frame between two fractions of its size. The parts of two frames must not interleave. */
+  send(link: LinkId, message: Message, from: number, to: number): void;
+  /** Asks for an ack of all that was sent so far. */
+  requestAck(link: LinkId): void;
+  /** Reports how long a frame has waited for the uplink. To the simulator, a network with a backlog is not calm. */
+  waited?(forMs: number): void;
 }
 
 /** Connections through a relay, which joins the two that come with the same name: 32 hex digits. */
@@ -87,7 +101,9 @@ export interface Core<Message> {
   /** A link has ended, or could not be made. */
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message): void;
-  /** Another {@link progressBytes} have arrived on a link, whether or not they complete a message. A fast link skips steps. */
+  /** See {@link FragmentEffects}. */
+  fragmentAcked?(now: number, link: LinkId): void;
+  /** Bytes have arrived that complete no message, or another {@link progressBytes}. A fast link skips reports. */
   receiving?(now: number, link: LinkId): void;
   /**
    * The bytes that wait on a link have exceeded the driver's limit (true), or have fallen far enough below it (false).

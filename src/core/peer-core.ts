@@ -338,6 +338,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
+  fragmentAcked(now: number, link: LinkId): void {
+    this.#linksAt(now).fragmentAcked(now, link);
+    this.#router.drain(now);
+  }
+
   receiving(now: number, link: LinkId): void {
     this.#linksAt(now).receiving(now, link);
   }
@@ -377,7 +382,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       },
       progressed: (now, link) => {
         const neighbor = overlay.neighborOn(link);
-        if (neighbor !== undefined) keepalive.progressed(now, neighbor);
+        if (neighbor === undefined) return;
+        keepalive.progressed(now, neighbor);
+        this.#parts.serve.progressed(now, neighbor);
       },
       receiveStanding: (now, standing, message) => this.#receiveStanding(now, standing, message),
       needsCall: (id) => relaysOf(directory.table.get(id)).length > 0,

@@ -190,7 +190,7 @@ export class PeerParts {
     const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
     const fetch = new Fetch(history, io, isComing, ({ link }) => links.isTransferringOn(link));
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, io);
-    this.serve = new Serve(history, io, signatures);
+    this.serve = new Serve(history, io, signatures, links);
     const isRunning: IsRunning = ({ origin, epoch }) =>
       this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;
     this.gaps = new Gaps(config.reconcile, history, fetch, isRunning, io);

@@ -321,6 +321,11 @@ export class Driver<C extends Core<AnyMessage>, Event>
       },
       notify: (event) => this.#owner.event(event),
       isConnecting: (link) => this.#connections.get(link)?.isConnecting === true,
+      fragments: {
+        canAwaitAcks: (link) => this.#native(link)?.canAwaitAcks === true,
+        send: (link, message, from, to) => this.#native(link)?.sendFragment(message, from, to),
+        requestAck: (link) => this.#native(link)?.requestAck(),
+      },
       meetings: {
         dial: (relay, name) => this.#dialMeeting(relay, name),
         accept: (relay, name) => this.#visit(relay, name, false, (met) => met instanceof Error || this.#accept(met)),
@@ -370,6 +375,11 @@ export class Driver<C extends Core<AnyMessage>, Event>
       this.down(connection, "local");
       connection.destroy();
     }
+  }
+
+  #native(link: LinkId): NativeConnection | undefined {
+    const connection = this.#connections.get(link);
+    return connection instanceof NativeConnection ? connection : undefined;
   }
 
   #known(link: LinkId): Connection | undefined {
@@ -605,6 +615,13 @@ export class Driver<C extends Core<AnyMessage>, Event>
     // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
     if (this.writes.hasNew && last?.type === "straight") this.#settleSoon();
     else this.#settle();
+  }
+
+  fragmentsAcked(connection: NativeConnection, count: number): void {
+    if (this.#isClosed) return;
+    const at = this.#inputTime();
+    for (let i = 0; i < count && connection.isOpen; i++) this.#core.fragmentAcked?.(at, connection.link);
+    this.#settle();
   }
 
   receiving(connection: NativeConnection): void {

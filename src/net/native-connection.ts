@@ -12,7 +12,7 @@ import { type Message, sessionCapability } from "../core/message.js";
 import { fragmentAckCode } from "../wire/native/fragments.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
-import { FragmentQueue } from "./fragment-queue.js";
+import { Fragmenter } from "./fragmenter.js";
 import type { ReadSlices } from "./read-slices.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
@@ -48,7 +48,9 @@ export interface NativeOwner extends ConnectionOwner {
   readonly writes: { add(connection: NativeConnection): void };
   /** Whether the application awaits each `publish` in a loop. */
   readonly isInPublishLoop: boolean;
-  /** Another {@link progressBytes} have arrived. */
+  /** See `Core.fragmentAcked`. */
+  fragmentsAcked(connection: NativeConnection, count: number): void;
+  /** See `Core.receiving`. */
   receiving(connection: NativeConnection): void;
   /** The link has become congested, or is no longer. May be called during a flush. */
   congestionChanged(connection: NativeConnection): void;
@@ -63,10 +65,11 @@ export class NativeConnection extends Connection {
   readonly #limits: NativeLimits;
   readonly #reader: NativeReader;
   readonly #writer = new FrameWriter();
-  /** Undefined unless the other side reads fragments. */
-  #fragments: FragmentQueue | undefined;
-  /** Whether the last read has brought a fragment or an ack for one. The other side waits for what follows from it. */
-  #hasFragmentNews = false;
+  #fragmenter: Fragmenter | undefined;
+  /** What the last read has brought: a fragment, any ack for one, and the acks that the core awaits. */
+  #owesAck = false;
+  #hasReadAck = false;
+  #ackCount = 0;
   /** The batches that `#writer` has not copied. They are held until the socket no longer needs their bytes. */
   #held: Batch[] = [];
   /** Sent with the first frames. */
@@ -103,11 +106,11 @@ export class NativeConnection extends Connection {
     const fragments = {
       received: () => {
         this.#writer.addRaw(fragmentAckCode);
-        this.#hasFragmentNews = true;
+        this.#owesAck = true;
       },
       acked: () => {
-        this.#fragments?.acked(performance.now());
-        this.#hasFragmentNews = true;
+        this.#hasReadAck = true;
+        if (this.#fragmenter?.acked()) this.#ackCount++;
       },
     };
     this.#reader = new NativeReader({ maxPayloadBytes: limits.maxPayloadBytes, fragments });
@@ -119,11 +122,7 @@ export class NativeConnection extends Connection {
   }
 
   get queuedBytes(): number {
-    return this.#writer.bytes + this.#unsentBytes;
-  }
-
-  get #unsentBytes(): number {
-    return this.socket.writableLength + (this.#fragments?.bytes ?? 0);
+    return this.#writer.bytes + this.socket.writableLength;
   }
 
   /** Whether {@link isCongested} has changed since the last call. The core must be told then. */
@@ -143,9 +142,11 @@ export class NativeConnection extends Connection {
     if (!this.isOpen) return;
     const isBulk = this.#reader.heldBytes + bytes.length >= bulkReadBytes;
     const begunAt = isBulk ? performance.now() : 0;
+    this.#hasReadAck = false;
+    this.#ackCount = 0;
     const reading = this.#reader.push(bytes);
     const { messages } = reading;
-    if (this.#hasFragmentNews) this.#write();
+    if (this.#owesAck) this.#write();
     if (messages.length > 0) {
       if (!this.#isIntroduced && !this.#introduce(messages)) return;
       if (messages[0]!.type === "straight") this.#streamWrites = 0;
@@ -154,7 +155,9 @@ export class NativeConnection extends Connection {
       if (isBulk && !messages.some(isStraight)) this.#owner.reads.handled(this, begunAt);
     }
     this.#unreportedBytes += bytes.length;
-    if (this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());
+    if (this.#ackCount > 0) this.#owner.fragmentsAcked(this, this.#ackCount);
+    const isPartial = messages.length === 0 && !this.#hasReadAck && this.#isIntroduced;
+    if (isPartial || this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());
     if (reading.refusal === undefined || !this.isOpen) return;
     this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
     this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
@@ -178,7 +181,6 @@ export class NativeConnection extends Connection {
     const first = messages[0]!;
     this.#isIntroduced = true;
     this.#writer.hasNoteFields = first.type === "hello" && (first.capabilities & sessionCapability) !== 0;
-    if (this.#writer.hasNoteFields) this.#fragments = new FragmentQueue();
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {
       if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };
@@ -197,10 +199,6 @@ export class NativeConnection extends Connection {
     const writer = this.#writer;
     const bytesBefore = writer.bytes;
     try {
-      if (this.#fragments?.offer(message as Message)) {
-        this.#write();
-        return;
-      }
       writer.add(message.type === "hello" ? (this.proof?.sign(message) ?? message) : (message as Message));
     } catch (error) {
       // The core has made a message that no reader would accept. Only this message is lost.
@@ -230,6 +228,37 @@ export class NativeConnection extends Connection {
     if (writer.bytes >= flushAtBytes) this.#write();
   }
 
+  /** After `unref`, the process may end before an ack comes. */
+  get canAwaitAcks(): boolean {
+    return !this.isUnref;
+  }
+
+  /** See `FragmentEffects.send`. */
+  sendFragment(message: AnyMessage, from: number, to: number): void {
+    if (!this.isOpen) return;
+    try {
+      this.#beginFragment().write(message as Message, from, to);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      this.#owner.turned({ remote: this.remote, why: "unwritable", error });
+    }
+    // A fragment that shared a TLS record with the next one would be acknowledged only with that.
+    this.#write();
+  }
+
+  /** See `FragmentEffects.requestAck`. */
+  requestAck(): void {
+    if (!this.isOpen) return;
+    this.#beginFragment().requestAck();
+    if (!this.isAwaited) this.#owner.writes.add(this);
+    this.isAwaited = this.#isFlushDue = true;
+  }
+
+  #beginFragment(): Fragmenter {
+    this.#fragmenter ??= new Fragmenter(this.#writer);
+    return this.#fragmenter;
+  }
+
   /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
   #isUrgent({ type }: AnyMessage): boolean {
     // A second write in a row is mostly the last one, and waiting would only add a timer and its wake-up.
@@ -239,7 +268,7 @@ export class NativeConnection extends Connection {
   }
 
   end(): void {
-    this.#write(true);
+    this.#write();
     this.socket.end();
   }
 
@@ -280,19 +309,15 @@ export class NativeConnection extends Connection {
    * reset, and the other side would lose what it has not read yet.
    */
   #endSoon(): void {
-    this.#write(true);
+    this.#write();
     this.socket.end();
     this.#owner.lingers(this);
   }
 
-  /** @param isClosing - no ack of a fragment will be read any more */
-  #write(isClosing = false): void {
+  #write(): void {
     const { socket } = this;
-    const fragments = this.#fragments;
-    this.#hasFragmentNews = false;
-    // After `unref`, the process may end before an ack comes.
-    if (fragments?.bytes) fragments.writeTo(this.#writer, performance.now(), isClosing || this.isUnref);
-    const unsentBytes = this.#writer.bytes + socket.writableLength + (fragments?.bytes ?? 0);
+    this.#owesAck = false;
+    const unsentBytes = this.#writer.bytes + socket.writableLength;
     const mayCongest = this.#isCongested || unsentBytes > this.#limits.queueMaxBytes / 8;
     const pieces = this.#writer.take();
     if (!socket.writable) {
@@ -326,8 +351,8 @@ export class NativeConnection extends Connection {
   }
 
   #congest(): void {
-    if (this.#unsentBytes <= this.#limits.queueMaxBytes) return;
-    if (this.#unsentBytes > this.#limits.queueHardMaxBytes) {
+    if (this.socket.writableLength <= this.#limits.queueMaxBytes) return;
+    if (this.socket.writableLength > this.#limits.queueHardMaxBytes) {
       this.#owner.turned({ remote: this.remote, why: "does-not-read" });
       this.doom("reset");
     } else if (!this.#isCongested) {
@@ -337,7 +362,7 @@ export class NativeConnection extends Connection {
   }
 
   #written(): void {
-    if (!this.#isCongested || !this.isOpen || this.#unsentBytes >= this.#limits.queueMaxBytes / 4) return;
+    if (!this.#isCongested || !this.isOpen || this.socket.writableLength >= this.#limits.queueMaxBytes / 4) return;
     this.#isCongested = false;
     this.#owner.congestionChanged(this);
   }

@@ -8,6 +8,8 @@ import type { Queued } from "./queue.js";
 export type EventKind =
   | "message"
   | "slice"
+  | "fragment"
+  | "fragment-ack"
   | "up"
   | "ended"
   | "down"
@@ -32,12 +34,10 @@ export type Farewell = "reset" | "end";
 export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   at = 0;
   next: SimEvent<Message> | undefined = undefined;
-  /** Size of a `slice`, or of a `message` without the slices before it. Set only if bandwidth is limited. */
+  /** Size of a `slice`, or of a `message` or `fragment` without the slices before it. Set only if bandwidth is limited. */
   bytes = 0;
   /** The same, set only if work takes time. */
   frameBytes = 0;
-  /** `fragment`: a slice that urgent events may pass. `urgent`: a message of that kind, or a slice of one. */
-  rank: "plain" | "fragment" | "urgent" = "plain";
   /** Process number of a `wake`, or the number of a `machine`. */
   process = 0;
   readonly kind: EventKind;
@@ -127,8 +127,6 @@ export class LinkEnd<Message> {
   /** Its bytes in the queue of the peer's uplink, and the data that waits for room in that window. */
   uplinkBytes = 0;
   backlog: Parcel<LinkEnd<Message>, SimEvent<Message>>[] | undefined = undefined;
-  /** Whether it has ever sent fragments. Until then, no urgent event looks for any. */
-  hasFragments = false;
   /** Bytes that have arrived since the core was last told of its progress. Counted only if bandwidth is limited. */
   unreportedBytes = 0;
   /** Bytes that the core has sent and that have not left yet. Counted only if bandwidth is limited. */

@@ -55,17 +55,6 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
     this.push(parcel, this.#throughAt);
   }
 
-  /** Adds an item before the first waiting one that matches. @returns false if there is none */
-  insertBefore(parcel: Parcel<End, Event>, matches: (event: Event) => boolean): boolean {
-    // The first item is on its way.
-    for (let index = this.#first + 1; index < this.#parcels.length; index++) {
-      if (!matches(this.#parcels[index]!.event)) continue;
-      this.#parcels.splice(index, 0, parcel);
-      return true;
-    }
-    return false;
-  }
-
   /** Takes the first item, if it is through. */
   shift(now: number): Parcel<End, Event> | undefined {
     if (this.size === 0 || this.dueAt > now) return undefined;

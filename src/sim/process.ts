@@ -5,6 +5,7 @@ import {
   type Dialect,
   type DownReason,
   type Effects,
+  type FragmentEffects,
   type LinkId,
   type MeetingEffects,
   progressBytes,
@@ -247,6 +248,14 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     this.#scheduleDrain();
   }
 
+  /** Calls the kernel, in order with the messages that the process sends. */
+  socketCall(call: () => void): void {
+    if (!this.alive) return;
+    if (this.work !== undefined) this.work.socketCall(call);
+    else if (this.blocked) this.postpone(call);
+    else call();
+  }
+
   postpone(send: () => void): void {
     this.#unsent.push(send);
   }
@@ -381,7 +390,11 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       this.#world.travelled?.(event, tcp.sentAt?.get(event) ?? at);
       this.core.receive(this.now, end.id, event.message as Message);
       if (event.bytes > 0) this.#countArrived(end, event.bytes);
-    } else if (event.kind === "slice") this.#countArrived(end, event.bytes);
+    } else if (event.kind === "slice") this.core.receiving?.(this.now, end.id);
+    else if (event.kind === "fragment") {
+      this.socketCall(() => tcp.sendRaw(this, end.id, "fragment-ack"));
+      this.core.receiving?.(this.now, end.id);
+    } else if (event.kind === "fragment-ack") this.core.fragmentAcked?.(this.now, end.id);
     else if (event.kind === "up") {
       end.seen = "up";
       trace.add(at, this.#number, traceUp, end.id);
@@ -468,6 +481,20 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
     this.#onEvent = onEvent;
   }
 
+  get fragments(): FragmentEffects<Message> {
+    const [process, { tcp, recheck }] = [this.#process, this.#world];
+    return {
+      // Without a bandwidth limit, frames have no size and never queue.
+      canAwaitAcks: () => tcp.uplinks.isOn,
+      send: (link, message, from, to) => {
+        const checked = to === 1 && recheck !== undefined ? recheck(message) : message;
+        process.socketCall(() => tcp.sendPart(process, link, checked, from, to));
+      },
+      waited: (forMs) => tcp.uplinks.waited(forMs),
+      requestAck: (link) => process.socketCall(() => tcp.sendRaw(process, link, "fragment")),
+    };
+  }
+
   get meetings(): MeetingEffects {
     return {
       dial: (relay, name) => this.dial(relay, "native", name),
@@ -499,11 +526,7 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
   }
 
   end(link: LinkId): void {
-    if (!this.#process.alive) return;
-    const { tcp } = this.#world;
-    if (this.#process.work !== undefined) this.#process.work.socketCall(() => tcp.end(this.#process, link));
-    else if (this.#process.blocked) this.#process.postpone(() => tcp.end(this.#process, link));
-    else tcp.end(this.#process, link);
+    this.#process.socketCall(() => this.#world.tcp.end(this.#process, link));
   }
 
   close(link: LinkId): void {

@@ -6,8 +6,8 @@
  * `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 import { type Address, joinAddress } from "../core/address.js";
-import { type Dialect, type LinkId, progressBytes } from "../core/effects.js";
-import { fragmentedAboveBytes, passesFragments } from "../wire/native/fragments.js";
+import type { Dialect, LinkId } from "../core/effects.js";
+import { frameHeadBytes } from "../wire/native/byte-writer.js";
 import { Alarms } from "./alarms.js";
 import { SimulationError } from "./errors.js";
 import { type Endpoint, type Farewell, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
@@ -84,21 +84,39 @@ export class Tcp<Message> {
     const event = new SimEvent("message", end.there!, end.other, message);
     event.frameBytes = frameBytes;
     this.sentAt?.set(event, this.queue.now);
-    if (this.uplinks.isOn) this.#count(end, event);
-    if (event.bytes > progressBytes) this.#sendSlices(end, event);
-    this.#transmit(end, event);
+    if (this.uplinks.isOn) this.#sendBytes(end, event, frameBytes || this.#measure(message));
+    else this.#transmit(end, event);
   }
 
-  /** Sends most of the bytes of a large message ahead of it, so that the other side sees them arrive. */
-  #sendSlices(end: LinkEnd<Message>, event: SimEvent<Message>): void {
-    const isFragmented = event.bytes > fragmentedAboveBytes && event.rank !== "urgent";
-    end.hasFragments ||= isFragmented;
-    for (; event.bytes > progressBytes; event.bytes -= progressBytes) {
+  /** See `FragmentEffects.send`. The message arrives with its last part. */
+  sendPart(owner: Endpoint<Message>, link: LinkId, message: Message, from: number, to: number): void {
+    const bytes = Math.ceil((to - from) * this.#measure(message));
+    if (to === 1) this.send(owner, link, message, bytes);
+    this.sendRaw(owner, link, "fragment", frameHeadBytes + (to === 1 ? 0 : bytes));
+  }
+
+  /** Sends bytes that are not a message. */
+  sendRaw(
+    owner: Endpoint<Message>,
+    link: LinkId,
+    kind: "slice" | "fragment" | "fragment-ack",
+    bytes = frameHeadBytes,
+  ): void {
+    const end = this.#find(owner, link);
+    if (end?.socket === "open" && !end.hasEnded) this.#sendBytes(end, new SimEvent(kind, end.there!, end.other), bytes);
+  }
+
+  /** Sends most of the bytes of a large event ahead of it, so that the other side sees them arrive. */
+  #sendBytes(end: LinkEnd<Message>, event: SimEvent<Message>, bytes: number): void {
+    const stepBytes = this.uplinks.stepBytes(end);
+    event.bytes = bytes;
+    this.#count(end, event);
+    for (; event.bytes > stepBytes; event.bytes -= stepBytes) {
       const slice = new SimEvent<Message>("slice", end.there!, end.other);
-      slice.bytes = progressBytes;
-      slice.rank = isFragmented ? "fragment" : event.rank;
+      slice.bytes = stepBytes;
       this.#transmit(end, slice);
     }
+    this.#transmit(end, event);
   }
 
   /** Sends a flight of a TLS handshake. */
@@ -182,6 +200,8 @@ export class Tcp<Message> {
     switch (event.kind) {
       case "message":
       case "slice":
+      case "fragment":
+      case "fragment-ack":
       case "up":
       case "ended":
       case "down":
@@ -337,8 +357,6 @@ export class Tcp<Message> {
 
   /** Counts data that waits on a link. Much data makes the link congested, far too much breaks it. */
   #count(end: LinkEnd<Message>, event: SimEvent<Message>): void {
-    event.bytes = event.frameBytes || this.#measure(event.message as Message);
-    if (passesFragments(Object(event.message).type)) event.rank = "urgent";
     const before = end.waitingBytes;
     end.waitingBytes += event.bytes;
     const { now } = this.queue;

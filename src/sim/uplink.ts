@@ -6,9 +6,6 @@
  * Downloads are not limited. Only the bytes of messages count, without the headers of TCP and IP, and without SYN, FIN
  * and RST.
  *
- * Calls pass the waiting slices of a large broadcast, as they pass its fragments in the real driver. The window of those
- * is not modelled: there, a call waits behind about 100 ms of them.
- *
  * The buffer is bounded as in the real driver: from {@link queueMaxBytes} on, a link is congested until a quarter is
  * left. Far above that, it breaks.
  */
@@ -32,18 +29,12 @@ export const queueMaxBytes = 1_048_576;
 export const queueHardMaxBytes = 16 * queueMaxBytes + 1_048_576;
 /** A link adds to the queue of the uplink while it has less than this there. */
 const windowBytes = progressBytes;
+const packetBytes = 1_460;
+const stepMs = 50;
 /** If packets wait longer than this, the network does not count as calm. */
 const lateMs = 500;
 
 type LinkPipe<Message> = Pipe<LinkEnd<Message>, SimEvent<Message>>;
-
-function mayPass<Message>({ hasFragments }: LinkEnd<Message>, { rank }: SimEvent<Message>): boolean {
-  return hasFragments && rank === "urgent";
-}
-
-function isFragment<Message>({ rank }: SimEvent<Message>): boolean {
-  return rank === "fragment";
-}
 
 /** All bandwidth limits of a network. */
 export class Uplinks<Message> {
@@ -95,11 +86,21 @@ export class Uplinks<Message> {
     }
   }
 
-  /** Sends an event after all earlier ones of this side, but an urgent one before fragments. */
+  /** Data has waited for bandwidth inside its process. */
+  waited(forMs: number): void {
+    if (forMs > lateMs) this.lateAt = this.#queue.now;
+  }
+
+  /** The step in which a link's bytes arrive: single packets on a slow link, and fewer events on a fast one. */
+  stepBytes(end: LinkEnd<Message>): number {
+    const bytes = Math.floor(stepMs * Math.min(this.#linkPace(end), this.#peerPace(end)));
+    return Math.max(packetBytes, Math.min(progressBytes, bytes));
+  }
+
+  /** Sends an event after all earlier ones of this side. */
   send(end: LinkEnd<Message>, event: SimEvent<Message>): void {
     const pace = this.#linkPace(end);
     end.pipe ??= new Pipe();
-    if (mayPass(end, event) && end.pipe.insertBefore({ event, end, since: this.#queue.now }, isFragment)) return;
     if (pace === Number.POSITIVE_INFINITY && end.pipe.size === 0) this.#sendOn(end, event);
     else this.#push(end.pipe, pace, end, event);
   }
@@ -159,9 +160,7 @@ export class Uplinks<Message> {
   #sendOn(end: LinkEnd<Message>, event: SimEvent<Message>): void {
     if (end.uplinkBytes >= windowBytes) {
       end.backlog ??= [];
-      const { backlog } = end;
-      const index = mayPass(end, event) ? backlog.findIndex((one) => isFragment(one.event)) : -1;
-      backlog.splice(index < 0 ? backlog.length : index, 0, { event, end, since: this.#queue.now });
+      end.backlog.push({ event, end, since: this.#queue.now });
       return;
     }
     const { address } = end.owner;

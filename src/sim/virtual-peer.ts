@@ -106,6 +106,7 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
     notify: (event) => effects.notify(event),
     isConnecting: (link) => effects.isConnecting!(link),
     meetings: effects.meetings,
+    fragments: effects.fragments,
     arrived(batch, _round, arrivedAt) {
       inbox.arrived(batch, arrivedAt);
       onActivity();

@@ -3,8 +3,9 @@ import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
 import { NewBatch } from "../../src/core/batch.js";
 import { helloOf } from "../../src/core/links/handshake.js";
+import { SendQueue } from "../../src/core/links/send-queue.js";
 import { sessionCapability } from "../../src/core/message.js";
-import { FragmentQueue } from "../../src/net/fragment-queue.js";
+import { UplinkWindow } from "../../src/core/timing/uplink-window.js";
 import { NativeConnection } from "../../src/net/native-connection.js";
 import { addressOf, idOf } from "../support/numbered.js";
 
@@ -27,6 +28,10 @@ function side() {
   });
   const owner = {
     writes: { add() {} },
+    fragmentsAcked(_from, count) {
+      for (let i = 0; i < count; i++) queue.acked(0);
+      connection.flush(0);
+    },
     reads: { handled: () => bulk.reads++ },
     received: (_from, messages) => got.push(...messages),
     turned: ({ why, nativeRefusal }) => events.push(why ?? nativeRefusal.message),
@@ -36,11 +41,19 @@ function side() {
   };
   const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1_500_000, queueHardMaxBytes: 5_000_000 };
   const connection = new NativeConnection(owner, limits, socket, 1, contact.address, false);
+  const queue = new SendQueue(1, {
+    send: (_link, message) => connection.send(message),
+    fragments: {
+      canAwaitAcks: () => connection.canAwaitAcks,
+      send: (_link, ...part) => connection.sendFragment(...part),
+      requestAck: () => connection.requestAck(),
+    },
+  });
   const send = (...messages) => {
-    for (const message of messages) connection.send(message);
+    for (const message of messages) queue.send(0, message);
     connection.flush(0);
   };
-  return { connection, written, got, events, bulk, send };
+  return { connection, queue, written, got, events, bulk, send };
 }
 
 function linked(capabilities = sessionCapability) {
@@ -57,6 +70,7 @@ function linked(capabilities = sessionCapability) {
   };
   for (const one of [sender, reader]) one.send(helloOf({ contact, epoch: 1, network: "test", capabilities }));
   carryAll();
+  if (capabilities !== 0) sender.queue.pace(new UplinkWindow({ lagMs: 0 }));
   const types = () => reader.got.slice(1).map(({ type }) => type);
   return { sender, reader, carry, carryAll, types };
 }
@@ -91,47 +105,55 @@ test("an older release gets whole frames", () => {
   expect([types(), reader.written]).toEqual([["repair", "receipt"], []]);
 });
 
-test("a link that closes sends the waiting fragments without their acks", () => {
+test("a peer that leaves sends the waiting fragments without their acks", () => {
   const { sender, reader, carry, types } = linked();
-  sender.send(large, { type: "disconnect" });
+  sender.send(large);
+  sender.queue.flush(0);
+  sender.send({ type: "disconnect" });
   sender.connection.close();
   carry(sender, reader);
   expect(types()).toEqual(["repair", "disconnect"]);
 });
 
-test("waiting fragments congest a link, and far too many break it", async () => {
+test("waiting fragments congest a link, and far too many go to the socket, which has its own limit", () => {
   const { sender, carryAll } = linked();
-  sender.send(large, large);
-  expect(sender.connection.isCongested).toBe(true);
+  const gossip = { type: "gossip", tree: contact.id, round: 1, batch: large.batch };
+  sender.send(gossip, gossip);
+  expect(sender.queue.isCongested).toBe(true);
   carryAll();
-  await expect.poll(() => sender.connection.isCongested).toBe(false);
-  sender.send(...Array(10).fill(large));
-  expect(sender.events).toEqual(["does-not-read"]);
+  expect(sender.queue.isCongested).toBe(false);
+  sender.send(...Array(25).fill(gossip));
+  expect(Buffer.concat(sender.written).length).toBeGreaterThan(16_000_000);
+});
+
+test("control frames and announcements pass a backlog of medium batches", () => {
+  const { sender, carryAll, types } = linked();
+  const batch = new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, 50_000) }]);
+  sender.send(...Array(20).fill({ type: "gossip", tree: contact.id, round: 1, batch }));
+  sender.send({ type: "probe", nonce: 1 }, { type: "ihave", entries: [] }, { type: "ack", nonce: 1 });
+  carryAll();
+  expect(types()).toEqual([...Array(3).fill("gossip"), "ihave", "ack", ...Array(17).fill("gossip"), "probe"]);
+});
+
+test("a frame ends on its own channel after another has passed it, and a closed channel's backlog is dropped", () => {
+  const { sender, reader, carryAll } = linked();
+  sender.queue.send(0, large, 1);
+  sender.queue.send(0, { type: "gossip", tree: contact.id, round: 1, batch: large.batch }, 3);
+  sender.queue.send(0, { type: "disconnect" }, 3);
+  sender.queue.dropChannel(3);
+  carryAll();
+  expect(reader.got.slice(1).map(({ type, number }) => number ?? type)).toEqual([1, 3, "disconnect", 1, "repair"]);
+});
+
+test("a batch that is on its way is not repaired", () => {
+  const { sender, carryAll, types } = linked();
+  sender.send({ type: "gossip", tree: contact.id, round: 1, batch: large.batch }, large);
+  carryAll();
+  expect(types()).toEqual(["gossip"]);
 });
 
 test("a fragment that holds no frames is refused", () => {
   const { reader } = linked();
   reader.connection.take(Uint8Array.of(0, 0, 0, 5, 139, 0, 0, 0, 0, 127));
   expect(reader.events).toEqual(["in a fragment: a frame of type 127"]);
-});
-
-test.each([30_000, 250_000, 2_500_000])("at %i bytes a second, fragments fill the link but not its queue", (rate) => {
-  const [queue, acksAt] = [new FragmentQueue(), []];
-  let [now, freeAt, sentBytes, waitMaxMs] = [0, 0, 0, 0];
-  const wire = {
-    addRaw(_code, { length }) {
-      freeAt = Math.max(freeAt, now) + (1_000 * length) / rate;
-      // Slow start overshoots once.
-      if (sentBytes > 65_536) waitMaxMs = Math.max(waitMaxMs, freeAt - now);
-      sentBytes += length;
-      acksAt.push(freeAt + 20);
-    },
-  };
-  for (let i = 0; i < 5; i++) queue.offer(large);
-  const wholeMs = (1_000 * queue.bytes) / rate;
-  for (queue.writeTo(wire, now); acksAt.length > 0; queue.writeTo(wire, now)) {
-    now = acksAt.shift();
-    queue.acked(now);
-  }
-  expect([queue.bytes, waitMaxMs < 300, now < wholeMs + 200]).toEqual([0, true, true]);
 });

@@ -23,6 +23,17 @@ test("a change of neighbors does not send the backlog again", () => {
   expect(duplicates).toBeLessThan(delivered / 100);
 });
 
+test("six peers lose nothing while their neighbors change", () => {
+  const { trouble, violations } = run({ peers: 6 });
+  expect([...violations, ...trouble]).toEqual([]);
+});
+
+seededRuns("neighbors change at 150 kB per second, and nothing is lost", 2, (randomSeed) => {
+  const network = { ...overfull.network, bandwidth: { peerBytesPerS: 150_000 } };
+  const { trouble, violations } = run({ randomSeed, network, steps: overfull.steps.slice(0, 3), forMs: 12_000 });
+  expect([...violations, ...trouble]).toEqual([]);
+});
+
 seededRuns("readers stay neighbors, and wait for repairs that are a minute late", 18, (randomSeed) => {
   const network = { ...overfull.network, bandwidth: { peerBytesPerS: 150_000 } };
   const { trouble, violations } = run({ randomSeed, network, steps: [], forMs: 12_000 });

@@ -108,6 +108,20 @@ seededRuns("small requests and a trickling stream pass a stream of small pieces"
   expect((await world.until(rows)).payload.length).toBe(600_000);
 });
 
+for (const callers of [6, 12]) {
+  seededRuns(`${callers} parallel downloads at 256 kbit/s arrive, and nobody is suspected`, 3, async (randomSeed) => {
+    const { world, store, others, trouble } = await withNarrowUplink(randomSeed, callers + 1, 32_000);
+    store.answer("file", () => new Uint8Array(600_000 / callers));
+    store.answer("ping", () => "pong");
+    await world.run(3_000);
+    const files = Promise.all(others.map((peer) => peer.request("file", "", { timeoutMs: 30_000 })));
+    await world.run(5_000);
+    await world.until(others[0].request("ping", "", { timeoutMs: 2_000 }));
+    await world.until(files);
+    expect(trouble).toEqual([]);
+  });
+}
+
 const uploads = {
   request: (from, _to, payload) => from.request("upload", payload),
   ask: (from, to, payload) => from.ask("upload", payload, { to: to.id }),

@@ -40,6 +40,8 @@ interface Source {
   /** When to ask the neighbor. After the request: when its time is over. */
   dueAt: number;
   askedAt: number | undefined;
+  /** Whether the neighbor has sent later batches first. With a full uplink, it leaves second copies to other peers. */
+  isSkipped?: boolean;
 }
 
 interface Missing extends EpochId {
@@ -158,7 +160,17 @@ export class Fetch {
       this.#latenessMs = Math.max(now - (askedAt ?? knownSince), this.#latenessMs * (63 / 64));
     }
     this.#tidy(missing);
+    if (askedAt !== undefined) this.#noteSkipped(missing, from, seq, askedAt);
     return { tree, knownSince, holders: sources.map(({ neighbor }) => neighbor), isAsked };
+  }
+
+  /** A neighbor serves in ascending order, so it won't send what it was asked for by then and lies below `seq`. */
+  #noteSkipped({ origin, epoch, sources }: Missing, from: Neighbor, seq: number, askedAt: number): void {
+    const seen = this.#history.seen(origin, epoch);
+    for (const source of sources) {
+      if (source.neighbor !== from || source.askedAt === undefined || source.askedAt > askedAt) continue;
+      source.isSkipped ||= subtract(source.seqs, seen)[0]! < seq;
+    }
   }
 
   /** This peer will leave, so it no longer waits for slow trees. */
@@ -214,6 +226,7 @@ export class Fetch {
     this.#tidy(missing);
     this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;
+      if (source.isSkipped) return false;
       const sentAt = this.#isTransferring(source.neighbor) ? now : this.#asked.get(source.neighbor)!.sentAt;
       source.dueAt = Math.min(Math.max(source.askedAt, sentAt) + answerMs, source.askedAt + patience * answerMs);
       return source.dueAt > now;

@@ -1,13 +1,14 @@
 /**
  * Sends neighbors the batches that they ask for, a little at a time and in turns.
  *
- * A window limits the bytes under way to each neighbor. Without it, a large repair would fill a slow link for many
- * seconds. Acks and new messages would then wait behind the repair.
+ * The uplink window paces them. A second window for each neighbor limits the signatures that it must verify at once,
+ * and the bytes for releases up to 0.3, which acknowledge no fragments.
  */
 
 import { type Batch, lastOfBatch } from "../batch.js";
 import { intersect, noRanges, subtract, union } from "../collections/ranges.js";
 import type { Neighbor } from "../identity.js";
+import type { StandingLinks } from "../links/standing-links.js";
 import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../message.js";
 import type { PartIo } from "../part.js";
 import { noSignatures, type Signatures } from "../signatures.js";
@@ -20,6 +21,8 @@ export type ServeEvent =
   | { readonly type: "served"; readonly neighbor: Neighbor; readonly batch: Batch }
   /** Many bytes are under way to a neighbor. It must be probed, and {@link Serve.confirmed} told of the ack. */
   | { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
+
+type ServedLinks = Pick<StandingLinks, "backlogOn" | "isSpareCopy">;
 
 interface Asker {
   /** What to send, by epoch. Only kept messages are added, which limits the size. */
@@ -69,11 +72,13 @@ export class Serve {
   /** The neighbor that was served last comes last. */
   readonly #askers = new Map<Neighbor, Asker>();
   readonly #signatures: Signatures;
+  readonly #links: ServedLinks | undefined;
   readonly #verified = new WeakSet<Batch>();
   #at = 0;
   #sentBytes = 0;
 
-  constructor(history: History, io: PartIo<ServeEvent>, signatures: Signatures = noSignatures) {
+  constructor(history: History, io: PartIo<ServeEvent>, signatures: Signatures = noSignatures, links?: ServedLinks) {
+    this.#links = links;
     this.#signatures = signatures;
     this.#history = history;
     this.#io = io;
@@ -135,7 +140,7 @@ export class Serve {
     }
   }
 
-  /** Sends as much as this millisecond allows. A congested neighbor gets nothing: call it again when that ends. */
+  /** Sends as much as this millisecond allows. Call it again when a congestion ends. */
   timeout(now: number): void {
     if (now > this.#at) this.#sentBytes = 0;
     this.#at = now;
@@ -143,7 +148,7 @@ export class Serve {
     for (let isDone = false; !isDone; ) {
       isDone = true;
       for (const [neighbor, asker] of [...this.#askers]) {
-        if (asker.wants.size === 0 || neighbor.isCongested || asker.openBytes >= asker.windowBytes) continue;
+        if (asker.wants.size === 0 || !this.#hasRoom(neighbor, asker)) continue;
         if (this.#sentBytes >= sentMaxBytes) {
           this.#timer.set(now + 1);
           return;
@@ -156,20 +161,37 @@ export class Serve {
     }
   }
 
+  /** Data has left on a neighbor's link. */
+  progressed(now: number, neighbor: Neighbor): void {
+    const asker = this.#askers.get(neighbor);
+    if (asker !== undefined && asker.wants.size > 0 && this.#hasRoom(neighbor, asker)) this.#timer.setBy(now);
+  }
+
+  /** Behind a backlog, repairs take turns with broadcasts. The probes that open the window would wait for all of it. */
+  #hasRoom({ link, isCongested }: Neighbor, { openBytes, windowBytes }: Asker): boolean {
+    const backlog = this.#links?.backlogOn(link) ?? "none";
+    return backlog === "none" ? !isCongested && openBytes < windowBytes : backlog === "broadcasts";
+  }
+
   /** Sends a part of the neighbor's first request. */
   #serve(now: number, neighbor: Neighbor, asker: Asker): void {
     const [first] = asker.wants;
     const [key, want] = first!;
     const { origin, epoch } = want;
     let left: Ranges = want.seqs;
+    let spare = noRanges;
     for (let bytes = 0; left.length > 0 && bytes < turnBytes && this.#sentBytes < sentMaxBytes; ) {
       const [seq, last] = left as [number, number];
       const retained = this.#history.next(origin, epoch, seq);
       const isWanted = retained !== undefined && retained.batch.seq <= last;
       left = subtract(left, [seq, isWanted ? lastOfBatch(retained.batch) : last]);
-      if (isWanted && this.#isGenuine(now, retained)) bytes += this.#send(now, neighbor, asker, retained);
+      if (!isWanted) continue;
+      // The neighbor gets it from another peer, or asks again.
+      if (this.#links?.isSpareCopy(neighbor.link, retained.batch))
+        spare = union(spare, [seq, lastOfBatch(retained.batch)]);
+      else if (this.#isGenuine(now, retained)) bytes += this.#send(now, neighbor, asker, retained);
     }
-    const sent = subtract(want.seqs, left);
+    const sent = subtract(want.seqs, union(left, spare));
     asker.sent.set(key, union(asker.sent.get(key) ?? noRanges, sent));
     if (left.length === 0) asker.wants.delete(key);
     else asker.wants.set(key, { ...want, seqs: left });

@@ -12,6 +12,7 @@
  */
 
 import type { Address } from "../address.js";
+import type { Batch } from "../batch.js";
 import type { Core, DownReason, Effects, LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
 import {
@@ -22,12 +23,14 @@ import {
   type Receipt,
   type RelayMessage,
   type StraightMessage,
+  sessionCapability,
   straightCapability,
   undialableBit,
 } from "../message.js";
 import type { Timer } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";
 import type { HelloSelf } from "./handshake.js";
+import { type Backlog, SendQueue } from "./send-queue.js";
 
 /** A connection to a peer that knows channels, as other parts see it. */
 export interface StandingLink
@@ -63,7 +66,7 @@ interface Target {
   readonly id: PeerId | undefined;
 }
 
-type LinkEffects = Pick<Effects<Message, never>, "dial" | "send" | "close" | "isConnecting" | "meetings">;
+type LinkEffects = Pick<Effects<Message, never>, "dial" | "send" | "close" | "isConnecting" | "meetings" | "fragments">;
 
 class Connection {
   /** The driver's id. Later connections have higher ones. */
@@ -78,7 +81,10 @@ class Connection {
   hello: Hello | undefined = undefined;
   hasGreeted = false;
   isStanding = false;
-  isCongested = false;
+  readonly queue: SendQueue;
+  isDriverCongested = false;
+  /** The congestion that its users know of. */
+  wasCongested = false;
   /** Something went unanswered, and nothing has arrived since. */
   isDoubted = false;
   /** When its last frame came. */
@@ -93,17 +99,21 @@ class Connection {
   reportedAt = Number.NEGATIVE_INFINITY;
   /** It gets no new users, and ends with its last channel. */
   isRetired = false;
-  /** The channels that frames belong to at the moment, in each direction. */
+  /** The channel that arriving frames belong to at the moment. */
   reading = 0;
-  writing = 0;
   /** The side that dialed opens odd channels, the other side even ones. */
   nextNumber: number;
 
-  constructor(link: LinkId, remote: Address, isDialed: boolean) {
+  constructor(link: LinkId, remote: Address, isDialed: boolean, effects: LinkEffects) {
+    this.queue = new SendQueue(link, effects);
     this.link = link;
     this.remote = remote;
     this.isDialed = isDialed;
     this.nextNumber = isDialed ? 1 : 2;
+  }
+
+  get isCongested(): boolean {
+    return this.isDriverCongested || this.queue.isCongested;
   }
 
   /** Whether this is a meeting at that relay. */
@@ -208,7 +218,7 @@ export class StandingLinks {
     const link = this.#effects.meetings?.dial(relay, name);
     if (link === undefined) return undefined;
     this.dialCount++;
-    this.#add(new Connection(link, relay, true), link);
+    this.#add(new Connection(link, relay, true, this.#effects), link);
     return link;
   }
 
@@ -227,11 +237,8 @@ export class StandingLinks {
     const place = this.#places.get(link);
     if (place === undefined) return;
     const { connection, number } = place;
-    if (message.type !== "hello") {
-      if (connection.writing !== number) this.#say(connection, "use", number);
-      connection.writing = number;
-      this.#write(connection, message);
-    } else if (number === 0) {
+    if (message.type !== "hello") this.#write(connection, message, number);
+    else if (number === 0) {
       connection.hasGreeted = true;
       const { contact, capabilities: own = 0 } = this.#self;
       const capabilities = message.capabilities | own | (this.isUndialable ? undialableBit : 0);
@@ -280,6 +287,19 @@ export class StandingLinks {
   isTransferringOn(link: LinkId): boolean {
     const connection = this.#places.get(link)?.connection;
     return connection !== undefined && isTransferring(this.now, connection);
+  }
+
+  backlogOn(link: LinkId): Backlog {
+    return this.#places.get(link)?.connection.queue.backlog ?? "none";
+  }
+
+  /** Whether a batch on this link would be a second copy on a full uplink, while the first is still spreading. */
+  isSpareCopy(link: LinkId, batch: Batch): boolean {
+    const own = this.#places.get(link)?.connection;
+    if (!own?.queue.isCompeting(this.now)) return false;
+    for (const other of this.#connections.values())
+      if (other !== own && other.queue.isSpreading(this.now, batch)) return true;
+    return false;
   }
 
   /** See {@link Effects.isConnecting}. False for a channel. */
@@ -384,13 +404,15 @@ export class StandingLinks {
   /** From now on, each connection ends with its last channel. */
   leave(): void {
     this.#hasLeft = true;
+    for (const { queue } of this.#connections.values()) queue.flush(this.now);
     for (const connection of this.#connections.values()) if (connection.channels.size === 0) this.#close(connection);
   }
 
   // For the driver
 
   linkUp(now: number, link: LinkId, remote: Address): void {
-    const connection = this.#connections.get(link) ?? this.#add(new Connection(link, remote, false), link);
+    const connection =
+      this.#connections.get(link) ?? this.#add(new Connection(link, remote, false, this.#effects), link);
     connection.remote = remote;
     connection.dialedFor = undefined;
     this.owner.linkUp(now, connection.channels.get(0)!, remote);
@@ -417,10 +439,8 @@ export class StandingLinks {
     this.#heard(now, connection);
     if (connection.isStanding && this.owner.receiveStanding(now, connection as StandingLink, message)) return true;
     if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
-    else if (connection.isStanding && message.type === "progress") {
-      this.progressAt = connection.progressAt = now;
-      this.#tellProgress(now, connection);
-    } else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
+    else if (connection.isStanding && message.type === "progress") this.#uploaded(now, connection);
+    else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
     else {
       const user = connection.channels.get(connection.reading);
       if (user !== undefined && !this.#opening.has(user)) this.owner.receive(now, user, message);
@@ -443,6 +463,21 @@ export class StandingLinks {
     this.#write(connection, { type: "progress" });
   }
 
+  fragmentAcked(now: number, link: LinkId): void {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return;
+    this.#tellCongestion(now, connection);
+    if (!connection.queue.acked(now)) return;
+    this.#heard(now, connection);
+    this.#uploaded(now, connection);
+    this.#tellCongestion(now, connection);
+  }
+
+  #uploaded(now: number, connection: Connection): void {
+    this.progressAt = connection.progressAt = now;
+    this.#tellProgress(now, connection);
+  }
+
   #heard(now: number, connection: Connection): void {
     connection.isDoubted = false;
     connection.heardAt = now;
@@ -456,7 +491,14 @@ export class StandingLinks {
   congested(now: number, link: LinkId, isCongested: boolean): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
-    connection.isCongested = isCongested;
+    connection.isDriverCongested = isCongested;
+    this.#tellCongestion(now, connection);
+  }
+
+  #tellCongestion(now: number, connection: Connection): void {
+    const { isCongested, wasCongested } = connection;
+    if (isCongested === wasCongested) return;
+    connection.wasCongested = isCongested;
     for (const user of [...connection.channels.values()]) this.owner.congested(now, user, isCongested);
     if (connection.isStanding && !isCongested) this.owner.standingChanged(now, connection as StandingLink);
   }
@@ -475,7 +517,7 @@ export class StandingLinks {
     return [...connection.channels.values()];
   }
 
-  /** Dials for channels that were not accepted in time, and tells the users of closed connections. */
+  /** Dials for channels that were not accepted in time, and tells the users of closed or congested connections. */
   #tend(now: number): void {
     for (const [link, target] of this.#opening) {
       if (target.deadline > now) this.#tendTimer.setBy(target.deadline);
@@ -486,11 +528,14 @@ export class StandingLinks {
         this.#connect(target, link);
       }
     }
+    for (const connection of this.#connections.values()) this.#tellCongestion(now, connection);
     for (const connection of this.#closed.splice(0)) this.#tellDown(now, connection, "closed");
   }
 
   #hello(now: number, connection: Connection, hello: Hello): void {
     connection.hello = hello;
+    if ((hello.capabilities & sessionCapability) !== 0 && !this.#hasLeft)
+      connection.queue.pace(this.#timing.admission.uplink);
     // The side that dialed has greeted before. The other side does so while it reads this hello.
     this.#stand(connection, hello);
     this.owner.receive(now, connection.channels.get(0)!, hello);
@@ -610,7 +655,7 @@ export class StandingLinks {
     }
     this.dialCount++;
     const link = this.#effects.dial(address, "native");
-    this.#add(new Connection(link, address, true), user ?? link).dialedFor = id;
+    this.#add(new Connection(link, address, true, this.#effects), user ?? link).dialedFor = id;
     return link;
   }
 
@@ -631,6 +676,7 @@ export class StandingLinks {
 
   #remove(connection: Connection): void {
     this.#connections.delete(connection.link);
+    connection.queue.close();
     if (!connection.isStanding) return;
     const { id } = connection.hello!.self;
     const others = this.#byPeer.get(id)!.filter((other) => other !== connection);
@@ -647,6 +693,7 @@ export class StandingLinks {
     const place = this.#places.get(link);
     this.#places.delete(link);
     place?.connection.channels.delete(place.number);
+    place?.connection.queue.dropChannel(place.number);
     return place;
   }
 
@@ -654,7 +701,11 @@ export class StandingLinks {
     this.#write(connection, { type: "channel", action, number });
   }
 
-  #write({ link }: Pick<StandingLink, "link">, message: Message): void {
-    if (this.#connections.has(link)) this.#effects.send(link, message);
+  #write({ link }: Pick<StandingLink, "link">, message: Message, channel?: number): void {
+    const connection = this.#connections.get(link);
+    if (connection === undefined) return;
+    connection.queue.send(this.now, message, channel);
+    // A part is running, so the users are told later.
+    if (connection.isCongested !== connection.wasCongested) this.#tendTimer.setBy(this.now);
   }
 }

@@ -19,9 +19,10 @@ import { type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
+import type { Flow } from "../timing/uplink-window.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
-import { SliceJoiner, SliceWindow, sliceOf } from "./slicer.js";
+import { SliceJoiner, sliceOf } from "./slicer.js";
 
 /**
  * A frame never overtakes an earlier one with the same key:
@@ -123,7 +124,7 @@ export class ReliableLane {
   /** Large entries that wait for room in the window of slices, and what must not pass them. */
   readonly #bulk = new Queue<Entry>();
   readonly #lastOfKey = new Map<OrderingKey, Entry>();
-  readonly #slices = new SliceWindow(limits.windowBytes);
+  readonly #slices: Flow;
   /** The numbers of refused messages that their sender may still hold. */
   readonly #refused = new Queue<number>();
   #writtenOn: Route | undefined;
@@ -141,6 +142,7 @@ export class ReliableLane {
   constructor(remote: RemoteProcess, context: LaneContext) {
     this.#remote = remote;
     this.#context = context;
+    this.#slices = context.io.admission.uplink.open(limits.windowBytes);
   }
 
   get isActive(): boolean {
@@ -231,7 +233,7 @@ export class ReliableLane {
       const { bytes, slicedAt } = queue.first;
       this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / rateMs);
       this.#ackedAt = now;
-      if (slicedAt !== never) this.#slices.measured(now, bytes, now - slicedAt, this.#context.io.load.lagMs);
+      if (slicedAt !== never) this.#slices.measured(now, bytes, slicedAt);
       if (slicedAt !== never) this.#context.links.progressAt = now;
       this.#tell(now, this.#release(queue.shift()));
     }
@@ -369,7 +371,7 @@ export class ReliableLane {
   }
 
   #release(entry: Entry): Entry {
-    if (entry.slicedAt !== never) this.#slices.usedBytes -= entry.bytes;
+    if (entry.slicedAt !== never) this.#slices.release(entry.bytes);
     return this.#count(entry, -1);
   }
 
@@ -399,7 +401,7 @@ export class ReliableLane {
         const entry = rest.bytes > sliceBytes ? cut(rest, sliceBytes) : this.#shiftBulk();
         this.#queue.push(entry);
         entry.slicedAt = now;
-        this.#slices.usedBytes += entry.bytes;
+        this.#slices.take(entry.bytes);
       }
     }
   }

@@ -1,10 +1,12 @@
 /** Decides when work may start, so that a timeout never adds unbounded work and messages go before maintenance. */
+
 import { smallNetworkMax } from "../members.js";
 import { DialQueue } from "./dial-queue.js";
 import type { LocalLoad } from "./local-load.js";
 import type { PeerDelays } from "./peer-delays.js";
 import { TokenBucket } from "./rate-limits.js";
 import { never, type Timers } from "./timers.js";
+import { UplinkWindow } from "./uplink-window.js";
 
 /**
  * Work that a peer can do without. Its owner asks again at its next regular turn.
@@ -34,6 +36,7 @@ const unpacedBurst = 8;
 /** The permits of one peer. */
 export class Admission {
   readonly dials: DialQueue;
+  readonly uplink: UplinkWindow;
   readonly #load: LocalLoad;
   readonly #delays: PeerDelays;
   readonly #peerCount: () => number;
@@ -43,6 +46,7 @@ export class Admission {
 
   constructor(timers: Timers, delays: PeerDelays, peerCount: () => number) {
     this.#load = timers.load;
+    this.uplink = new UplinkWindow(timers.load);
     this.#delays = delays;
     this.#peerCount = peerCount;
     this.dials = new DialQueue(timers, delays, peerCount);

@@ -128,6 +128,7 @@ export class Life {
       address,
       (effects, coreRandom, work) => {
         this.#effects = effects;
+        const fragments = effects.fragments!;
         const signatures = chargedSignatures(simulatedSignatures, work);
         const core = new PeerCore({ ...self, signatures }, config, virtualClassicSide, coreRandom, {
           dial: (to, dialect) => effects.dial(to, dialect),
@@ -151,6 +152,11 @@ export class Life {
           notify: (event) => effects.notify(event),
           isConnecting: (link) => effects.isConnecting!(link),
           meetings: effects.meetings,
+          fragments: {
+            ...fragments,
+            // A silent relay's frames must pass the filter in `send`.
+            canAwaitAcks: (link) => this.misdeed !== "silent-relay" && fragments.canAwaitAcks(link),
+          },
           brokenInvariant: (invariant) => {
             this.brokenInvariant ??= invariant;
           },

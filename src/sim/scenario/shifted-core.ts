@@ -57,6 +57,10 @@ export class ShiftedCore implements Core<AnyMessage> {
     else this.core.receive(now + this.aheadMs, link, message);
   }
 
+  fragmentAcked(now: number, link: LinkId): void {
+    this.core.fragmentAcked(now + this.aheadMs, link);
+  }
+
   receiving(now: number, link: LinkId): void {
     if (!this.#others?.owns(link)) this.core.receiving(now + this.aheadMs, link);
   }

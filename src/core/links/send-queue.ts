@@ -1,0 +1,235 @@
+/**
+ * The frames that one connection sends. Broadcasts and repairs wait here for the uplink window, and not in the kernel,
+ * so control frames, announcements and calls overtake them. The reliable lane takes its own permits.
+ *
+ * The receiver acknowledges each fragment. Frames that travel whole are followed by an empty one now and then.
+ */
+import type { Batch } from "../batch.js";
+import { Queue } from "../collections/queue.js";
+import type { Effects, LinkId } from "../effects.js";
+import type { Message } from "../message.js";
+import { burstBytes, type Flow, type UplinkWindow } from "../timing/uplink-window.js";
+
+/** Unacknowledged bytes: 1 Gbit/s at a round trip of 30 ms. */
+const flowMaxBytes = 4_194_304;
+/** From this size on a queue is congested, until a quarter is left. Drivers treat their buffers likewise. */
+const congestedBytes = 1_048_576;
+/** Beyond this size the frames go to the driver, which closes a connection that is not read. */
+const queueMaxBytes = 16 * congestedBytes;
+/** The approximate size of a frame without its payload. */
+const overheadBytes = 100;
+/** Whole frames count as delivered after this time, unless they add up to an ack. So light traffic causes no acks. */
+const trickleMs = 2_000;
+
+/** A neighbor has passed a batch on within this time after it got it. */
+const spreadMs = 3_000;
+
+/** `broadcasts`: frames wait, but a repair would overtake them all. */
+export type Backlog = "none" | "broadcasts" | "repairs";
+
+interface Entry {
+  readonly message: Message;
+  /** Undefined for a frame that needs no channel. */
+  readonly channel: number | undefined;
+  /** Held while the entry is queued. */
+  readonly batch: Batch | undefined;
+  readonly bytes: number;
+  readonly queuedAt: number;
+}
+
+/** One connection's outgoing frames. */
+export class SendQueue {
+  /** Read-only outside. */
+  isCongested = false;
+  readonly #link: LinkId;
+  readonly #effects: Pick<Effects<Message, never>, "send" | "fragments">;
+  /** Undefined while all frames are written at once. */
+  #flow: Flow | undefined;
+  readonly #waiting = new Queue<Entry>();
+  #waitingBytes = 0;
+  /** The number of entries at the front that a repair must not overtake: earlier repairs, and a frame that has begun. */
+  #urgentCount = 0;
+  /** How much of the first entry is written. */
+  #offset = 0;
+  readonly #unacked = new Queue<{ readonly bytes: number; readonly sentAt: number; readonly ends?: Entry }>();
+  /** The entries of batches that wait, or whose last fragment has no ack. */
+  #pending: Map<Batch, Entry> | undefined;
+  /** When batches that have queued were written to the end. */
+  #writtenAt: WeakMap<Batch, number> | undefined;
+  /** Whole frames since the last request for an ack. */
+  #untrackedBytes = 0;
+  #untrackedSince = 0;
+  /** The channel and the interest version that the receiver was last told. */
+  #channel = 0;
+  #version = 0;
+
+  constructor(link: LinkId, effects: Pick<Effects<Message, never>, "send" | "fragments">) {
+    this.#link = link;
+    this.#effects = effects;
+  }
+
+  /** The receiver acknowledges fragments, so the window applies from now on. */
+  pace(uplink: UplinkWindow): void {
+    if (this.#effects.fragments !== undefined) this.#flow = uplink.open(flowMaxBytes);
+  }
+
+  send(now: number, message: Message, channel?: number): void {
+    const flow = this.#flow;
+    const { type } = message;
+    const batch = type === "straight" || type === "gossip" || type === "repair" ? message.batch : undefined;
+    const isEmpty = this.#waiting.size === 0;
+    if (flow === undefined || (batch === undefined && (isEmpty || !this.#followsBatches(message)))) {
+      this.#write(message, channel);
+      return;
+    }
+    // An announcement has overtaken this batch, and the receiver has asked for it.
+    if (type === "repair" && this.#pending?.has(message.batch)) return;
+    const bytes = (batch?.payloadBytes ?? 0) + overheadBytes;
+    if (isEmpty && fitsWhole(flow, bytes)) {
+      this.#write(message, channel);
+      this.#count(now, flow, bytes);
+      return;
+    }
+    const entry = { message, channel, batch, bytes, queuedAt: now };
+    this.#pending ??= new Map();
+    if (batch !== undefined) this.#pending.set(batch, entry);
+    batch?.hold?.();
+    // The receiver can't deliver new batches before the old ones that it lacks.
+    if (type === "repair" && message.ageMs > 0) {
+      const place = Math.max(this.#urgentCount, Math.sign(this.#offset));
+      for (const one of this.#waiting.takeAll().toSpliced(place, 0, entry)) this.#waiting.push(one);
+      this.#urgentCount = place + 1;
+    } else this.#waiting.push(entry);
+    this.#waitingBytes += bytes;
+    this.#drain(now, flow, this.#waitingBytes - bytes > queueMaxBytes);
+  }
+
+  /** The receiver has acknowledged the oldest fragment. @returns false if there is none */
+  acked(now: number): boolean {
+    const [flow, fragment] = [this.#flow, this.#unacked.shift()];
+    if (flow === undefined || fragment === undefined) return false;
+    flow.measured(now, fragment.bytes, fragment.sentAt);
+    flow.release(fragment.bytes);
+    if (fragment.ends !== undefined) this.#forget(fragment.ends);
+    this.#drain(now, flow, false);
+    return true;
+  }
+
+  /** What waits for the window. */
+  get backlog(): Backlog {
+    return this.#waiting.size === 0 ? "none" : this.#urgentCount > 0 ? "repairs" : "broadcasts";
+  }
+
+  /** See {@link Flow.isCompeting}. */
+  isCompeting(now: number): boolean {
+    return this.#flow?.isCompeting(now) === true;
+  }
+
+  /** Whether a batch has queued here, and the receiver has yet to get it or to pass it on. */
+  isSpreading(now: number, batch: Batch): boolean {
+    return (
+      this.#pending?.has(batch) === true || now - (this.#writtenAt?.get(batch) ?? Number.NEGATIVE_INFINITY) < spreadMs
+    );
+  }
+
+  /** Drops the frames of a closed channel, which the receiver would ignore. One that is partly written must end. */
+  dropChannel(channel: number): void {
+    for (const entry of this.#pending?.values() ?? []) if (entry.channel === channel) this.#forget(entry);
+    const urgentCount = this.#urgentCount;
+    for (const [index, entry] of this.#waiting.takeAll().entries()) {
+      if (entry.channel !== channel || (index === 0 && this.#offset > 0)) this.#waiting.push(entry);
+      else {
+        this.#release(entry);
+        if (index < urgentCount) this.#urgentCount--;
+      }
+    }
+  }
+
+  /** Writes all frames without permits, also later ones, because this peer will read no more acks. */
+  flush(now: number): void {
+    if (this.#flow !== undefined) this.#drain(now, this.#flow, true);
+    this.close();
+  }
+
+  /** Drops what waits, and returns the permits. Sessions and repairs send it again on another connection. */
+  close(): void {
+    for (const entry of this.#waiting.takeAll()) this.#release(entry);
+    this.#flow?.release(this.#flow.usedBytes);
+    this.#flow = this.#pending = undefined;
+  }
+
+  /** Whether a frame, or the reply to it, says something about the batches before it. */
+  #followsBatches(message: Message): boolean {
+    if (message.type === "straight-receipt") return message.wants === "receipt" || message.version !== this.#version;
+    return message.type === "probe" || message.type === "dropped" || message.type === "spread";
+  }
+
+  #drain(now: number, flow: Flow, isForced: boolean): void {
+    const fragments = this.#effects.fragments!;
+    const isUnpaced = isForced || !fragments.canAwaitAcks(this.#link);
+    for (let entry = this.#waiting.first; entry !== undefined; entry = this.#waiting.first) {
+      const { message, channel, batch, bytes } = entry;
+      if (this.#offset === 0 && (isUnpaced || batch === undefined || fitsWhole(flow, bytes))) {
+        this.#write(message, channel);
+        this.#count(now, flow, bytes);
+        this.#forget(entry);
+      } else if (isUnpaced || flow.hasRoom) {
+        const start = this.#offset;
+        const end = isUnpaced ? bytes : Math.min(bytes, start + flow.sliceBytes);
+        this.#use(channel);
+        fragments.send(this.#link, message, start / bytes, end / bytes);
+        flow.take(end - start);
+        this.#unacked.push({ bytes: end - start, sentAt: now, ...(end === bytes && { ends: entry }) });
+        this.#offset = end % bytes;
+        if (end < bytes) continue;
+      } else break;
+      fragments.waited?.(now - entry.queuedAt);
+      this.#writtenAt ??= new WeakMap();
+      if (batch !== undefined) this.#writtenAt.set(batch, now);
+      this.#release(this.#waiting.shift()!);
+      if (this.#urgentCount > 0) this.#urgentCount--;
+    }
+    this.isCongested = this.#waitingBytes - this.#offset > congestedBytes / (this.isCongested ? 4 : 1);
+  }
+
+  /** Counts a whole frame, and asks for an ack when such frames add up. */
+  #count(now: number, flow: Flow, bytes: number): void {
+    if (now - this.#untrackedSince > trickleMs) this.#untrackedBytes = 0;
+    if (this.#untrackedBytes === 0) this.#untrackedSince = now;
+    this.#untrackedBytes += bytes;
+    if ((flow.mayBurst && this.#untrackedBytes < burstBytes / 4) || this.#untrackedBytes < flow.sliceBytes) return;
+    const fragments = this.#effects.fragments!;
+    if (fragments.canAwaitAcks(this.#link)) {
+      fragments.requestAck(this.#link);
+      flow.take(this.#untrackedBytes);
+      this.#unacked.push({ bytes: this.#untrackedBytes, sentAt: now });
+    }
+    this.#untrackedBytes = 0;
+  }
+
+  #release({ batch, bytes }: Entry): void {
+    this.#waitingBytes -= bytes;
+    batch?.release?.();
+  }
+
+  #forget(entry: Entry): void {
+    if (entry.batch !== undefined && this.#pending?.get(entry.batch) === entry) this.#pending.delete(entry.batch);
+  }
+
+  #write(message: Message, channel: number | undefined): void {
+    if (message.type === "straight-receipt") this.#version = message.version;
+    this.#use(channel);
+    this.#effects.send(this.#link, message);
+  }
+
+  #use(channel: number | undefined): void {
+    if (channel === undefined || channel === this.#channel) return;
+    this.#channel = channel;
+    this.#effects.send(this.#link, { type: "channel", action: "use", number: channel });
+  }
+}
+
+function fitsWhole(flow: Flow, bytes: number): boolean {
+  if (flow.mayBurst && bytes <= burstBytes) return flow.usedBytes < burstBytes || flow.hasRoom;
+  return flow.hasRoom && bytes <= flow.sliceBytes;
+}

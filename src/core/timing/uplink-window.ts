@@ -1,0 +1,175 @@
+/**
+ * Admits bulk data to the uplink.
+ *
+ * What is written can't be overtaken, and kernels and modems buffer many seconds of a slow link. So the unacknowledged
+ * bytes of all flows share one window, which follows the queueing delay as in LEDBAT (RFC 6817). Each active flow gets
+ * an equal share, and waits only for its own acks. A frozen receiver therefore blocks nobody else.
+ *
+ * A delay that only one flow sees is on its own path, and lowers only that flow's cap.
+ */
+import type { LocalLoad } from "./local-load.js";
+
+/** Slow start begins with about the initial window of TCP (RFC 6928). */
+const firstWindowBytes = 16_384;
+/** Half a second at 128 kbit/s, which control frames on the same uplink can wait. */
+const windowMinBytes = 8_192;
+/** The last slice may exceed a share, so it must be a small part of it. */
+const slicesPerShare = 4;
+/** Smaller slices would be mostly headers. */
+const sliceMinBytes = 512;
+/** Control frames wait about this long behind bulk data, as in LEDBAT. More would overflow the queues of usual routers. */
+const targetDelayMs = 100;
+/** A round trip over a satellite. It limits the base delay, because on a slow link even the first slice queues. */
+const baseDelayMaxMs = 600;
+/** A window that fills its link shrinks at least this often. */
+const lastingMs = 2_000;
+/** A queue counts as standing for this long after its last sign. */
+const standingMs = 10_000;
+/** Acks within this time count as one arrival. */
+const bunchMs = 50;
+
+/** Until a path has proved slow, whole frames may exceed their share up to this size, so that bursts need no slow start. */
+export const burstBytes = 131_072;
+
+/** The window that all flows of one peer share. Only its flows change it. */
+export class UplinkWindow {
+  bytes = firstWindowBytes;
+  usedBytes = 0;
+  /** The number of flows with unacknowledged bytes. */
+  activeCount = 0;
+  /** The last flow whose ack has shown no queue, and the time of that ack. */
+  promptFlow: Flow | undefined;
+  promptAt = Number.NEGATIVE_INFINITY;
+  /** Whether acks have shown a long or lasting queue, and have not proved room for bursts since. */
+  isSlow = false;
+  /** When the window last had to shrink, and since when it has had to again and again. */
+  queuedSince = 0;
+  queuedAt = Number.NEGATIVE_INFINITY;
+  readonly load: Pick<LocalLoad, "lagMs">;
+
+  constructor(load: Pick<LocalLoad, "lagMs">) {
+    this.load = load;
+  }
+
+  /** Opens a flow to one receiver. It needs no closing once its bytes are released. */
+  open(maxBytes: number): Flow {
+    return new Flow(this, maxBytes);
+  }
+}
+
+/** The bulk data of one sender to one receiver, which acknowledges it in order. */
+export class Flow {
+  /** Unacknowledged bytes. Read-only outside. */
+  usedBytes = 0;
+  readonly #uplink: UplinkWindow;
+  readonly #maxBytes: number;
+  #capBytes = firstWindowBytes;
+  #isPathSlow = false;
+  #queuedAt = Number.NEGATIVE_INFINITY;
+  #baseDelayMs = baseDelayMaxMs;
+  #baseMeasuredAt = Number.NEGATIVE_INFINITY;
+  /** Whether the oldest unacknowledged slice has found the uplink idle. */
+  #isUnqueued = false;
+  /** The last two arrivals of acks. */
+  #ackedAt = Number.NEGATIVE_INFINITY;
+  #ackedBeforeAt = Number.NEGATIVE_INFINITY;
+
+  constructor(uplink: UplinkWindow, maxBytes: number) {
+    this.#uplink = uplink;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** The size of the next slice. */
+  get sliceBytes(): number {
+    return Math.max(sliceMinBytes, Math.floor(this.#limitBytes / slicesPerShare));
+  }
+
+  /** Whether a slice may be written. If not, ask again after this flow's next ack. */
+  get hasRoom(): boolean {
+    return this.usedBytes < this.#limitBytes;
+  }
+
+  /** See {@link burstBytes}. */
+  get mayBurst(): boolean {
+    return !this.#isPathSlow && !this.#uplink.isSlow;
+  }
+
+  /** Whether this flow's bytes have queued on a full uplink lately, and so delay those of other flows. */
+  isCompeting(now: number): boolean {
+    return this.#uplink.isSlow && now - this.#queuedAt < standingMs;
+  }
+
+  /** Counts bytes that are written. */
+  take(bytes: number): void {
+    const before = this.usedBytes;
+    if (before === 0) this.#isUnqueued = this.#uplink.usedBytes === 0 && bytes <= this.sliceBytes;
+    this.usedBytes += bytes;
+    this.#uplink.usedBytes += bytes;
+    this.#uplink.activeCount += Math.sign(this.usedBytes) - Math.sign(before);
+  }
+
+  /** Bytes are acknowledged or given up. */
+  release(bytes: number): void {
+    this.take(-bytes);
+  }
+
+  /** Records an ack, before its {@link release}. In a round trip the window meets the target, but at most doubles. */
+  measured(now: number, bytes: number, sentAt: number): void {
+    const uplink = this.#uplink;
+    const delayMs = Math.max(1, now - sentAt);
+    // An old base is measured again, because the path may have become longer.
+    if (delayMs <= this.#baseDelayMs || (this.#isUnqueued && now - this.#baseMeasuredAt > standingMs)) {
+      this.#baseDelayMs = Math.min(baseDelayMaxMs, delayMs);
+      this.#baseMeasuredAt = now;
+    }
+    this.#isUnqueued = false;
+    if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
+    // A slice and its ack wait for four turns of busy event loops. That is not a delay of the link.
+    const queuedMs = delayMs - this.#baseDelayMs - 4 * uplink.load.lagMs;
+    const isSlowStart = queuedMs < targetDelayMs / 4 && now - uplink.queuedAt > lastingMs;
+    const gain = isSlowStart ? 1 : Math.min(1, (targetDelayMs - queuedMs) / delayMs);
+    if (gain >= 0) {
+      uplink.promptFlow = this;
+      uplink.promptAt = now;
+      this.#grow(now, bytes * gain);
+    }
+    // A slow link spaces its acks. If a whole window has them at once, it has waited for a busy receiver.
+    else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
+    // Small shares of a full uplink look the same.
+    else if (!uplink.isSlow || now - uplink.queuedAt >= standingMs) this.#grow(now, bytes);
+    else if (uplink.promptAt < sentAt) uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
+  }
+
+  get #shareBytes(): number {
+    const { bytes, activeCount } = this.#uplink;
+    return bytes / (this.usedBytes > 0 ? activeCount : activeCount + 1);
+  }
+
+  get #limitBytes(): number {
+    return Math.min(this.#capBytes, this.#shareBytes);
+  }
+
+  #grow(now: number, bytes: number): void {
+    const uplink = this.#uplink;
+    // A window that is not used proves nothing (RFC 7661).
+    if (2 * this.usedBytes >= this.#shareBytes) uplink.bytes += bytes;
+    if (2 * this.usedBytes >= this.#capBytes) this.#capBytes = Math.min(this.#maxBytes, this.#capBytes + bytes);
+    uplink.isSlow &&= uplink.bytes < burstBytes * uplink.activeCount || now - uplink.queuedAt < standingMs;
+    this.#isPathSlow &&= this.#capBytes < burstBytes;
+  }
+
+  #shrink(now: number, bytes: number, sentAt: number, queuedMs: number): void {
+    const uplink = this.#uplink;
+    // Jitter and retransmissions stay below this. Beyond it, the unused part of a window is out of date.
+    const isLong = queuedMs > baseDelayMaxMs;
+    const shrunk = (windowBytes: number, usedBytes: number): number =>
+      Math.max(windowMinBytes, (isLong ? Math.min(windowBytes, usedBytes) : windowBytes) - bytes);
+    this.#capBytes = shrunk(this.#capBytes, this.usedBytes);
+    this.#isPathSlow ||= isLong;
+    if (uplink.promptFlow !== this && uplink.promptAt > sentAt + queuedMs / 2) return;
+    uplink.bytes = shrunk(uplink.bytes, uplink.usedBytes);
+    if (now - uplink.queuedAt > lastingMs) uplink.queuedSince = now;
+    uplink.isSlow ||= isLong || now - uplink.queuedSince > 2 * lastingMs;
+    uplink.queuedAt = this.#queuedAt = now;
+  }
+}
