@@ -7,6 +7,7 @@
  * ends with the handling of their events.
  */
 
+import { questionAckDelayMs } from "./session/reliable-lane.js";
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import type { PublishRequest } from "./broadcast/publisher.js";
@@ -248,6 +249,16 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** See `Admission.permits`. */
   permits(work: SheddableWork): boolean {
     return this.#parts.timing.admission.permits(work);
+  }
+
+  /** Bounds for the round trip to a process without queueing, if it is known. */
+  rttTo(now: number, id: PeerId, epoch: number): { readonly minMs: number; readonly maxMs: number } | undefined {
+    const { timing, sessions } = this.#parts;
+    const probedMs = timing.delays.baseRttMs(id);
+    if (probedMs !== undefined) return { minMs: probedMs, maxMs: probedMs };
+    const calledMs = sessions.table.find(id, epoch)?.reliable.distance.rttMs(now);
+    // The ack of a question may have waited for its answer, and a slow handler must not look like a long path.
+    return calledMs === undefined ? undefined : { minMs: Math.max(0, calledMs - questionAckDelayMs), maxMs: calledMs };
   }
 
   /** Whether messages reach a peer without a handshake. */

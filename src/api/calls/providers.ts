@@ -25,6 +25,9 @@ export class Provider {
   peer: NativePeerState;
   /** Requests that it has not answered yet. */
   busy = 0;
+  /** How long its last answer took, and when it last answered or became busy, by the machine's clock. */
+  answerMs = Number.POSITIVE_INFINITY;
+  progressAt = 0;
   /** When it last got a job, as a count of {@link Providers.turns}. */
   turn = 0;
   /** Whether it has refused a demand, as a worker of release 0.3 does. */

@@ -1,8 +1,9 @@
 /**
  * Sends each request to one responder: the less busy of two at random (Mitzenmacher, *The power of two choices*, 2001),
- * or the owner of its key.
+ * near ones first, or the owner of its key.
  */
 
+import { nearest } from "./locality.js";
 import type { Random } from "../../core/random.js";
 import type { PeerState } from "../../core/record.js";
 import { HearsayError } from "../errors.js";
@@ -48,6 +49,7 @@ export class Request extends Call<Answer | AnswerStream> {
   #check: "due" | "running" | "done" = "due";
   /** Whether it has waited for a handshake in vain. */
   #needsLink = false;
+  #sentAt = 0;
   readonly #deadline: number;
 
   constructor(request: RequestArguments, sources: CallSources) {
@@ -73,7 +75,8 @@ export class Request extends Call<Answer | AnswerStream> {
       return;
     }
     if (provider !== undefined) {
-      provider.busy++;
+      this.#sentAt = this.sources.schedule.clockMs();
+      if (provider.busy++ === 0) provider.progressAt = this.#sentAt;
       provider.failures.chosen(topic, now);
       this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) }, "none");
       if (this.request.key === undefined) this.#watchHandshake(provider);
@@ -99,6 +102,8 @@ export class Request extends Call<Answer | AnswerStream> {
     const { peer, failures } = this.provider!;
     failures.succeeded(this.request.topic);
     this.provider!.isOverloaded = false;
+    this.provider!.progressAt = this.sources.schedule.clockMs();
+    this.provider!.answerMs = this.provider!.progressAt - this.#sentAt;
     if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
     else {
       const stream = new AnswerStream(this.request, this.sources, peer, payload, note);
@@ -200,8 +205,8 @@ export class Request extends Call<Answer | AnswerStream> {
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
     if (this.#refusals > 0) choices = preferred(choices, ({ isOverloaded }) => !isOverloaded);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
-    choices = this.sources.schedule.runner.call((core, at) =>
-      !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices,
+    choices = this.sources.schedule.runner.call((core, at, clockMs) =>
+nearest(core, at, clockMs, !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices),
     );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);

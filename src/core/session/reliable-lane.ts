@@ -11,6 +11,7 @@
  * message until its sender has dropped it. Releases up to 0.4 ignore the reply, and fail the message at the goodbye.
  */
 
+import { Distance } from "../timing/distance.js";
 import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
@@ -80,7 +81,7 @@ const slowBytesPerMs = 250;
 /** A payload up to one TLS record waits for no larger one with another ordering key. */
 export const smallMaxBytes = 16_384;
 /** The ack of a question waits to be piggybacked on the answer. */
-const questionAckDelayMs = 50;
+export const questionAckDelayMs = 50;
 /** The ack of a reply waits for the next question, but briefly: a closing responder waits for that ack. */
 const replyAckDelayMs = 5;
 
@@ -118,6 +119,9 @@ export class ReliableLane {
   /** Whether it holds only failures for an absent asker. These cause no dials. */
   isParked = false;
   readonly joiner = new SliceJoiner();
+  readonly distance = new Distance();
+  /** When the oldest unacknowledged frame was written, if it measures the distance. */
+  #timedAt = never;
   readonly #remote: RemoteProcess;
   readonly #context: LaneContext;
   readonly #queue = new Lane<Entry>();
@@ -214,6 +218,7 @@ export class ReliableLane {
       const { kind, about } = queue.next.messages;
       const batch = queue.next.batch ?? this.#number(queue.next);
       if (batch === undefined) return;
+      if (queue.writtenCount === 0) this.#timedAt = kind === "question" && queue.next.slicedAt === never ? now : never;
       queue.advance();
       this.#ackAt = never;
       this.#unackedBytes = 0;
@@ -238,6 +243,8 @@ export class ReliableLane {
       this.#tell(now, this.#release(queue.shift()));
     }
     if (queue.size === before) return;
+    if (this.#timedAt !== never) this.distance.measured(now, now - this.#timedAt);
+    this.#timedAt = never;
     if (this.#bulk.size > 0) this.#slice(now);
     if (this.#writtenOn !== undefined && this.#writtenOn === this.#remote.ownRoute) this.#remote.prove(now);
     if (queue.size > 0) this.#restart(now);

@@ -1,0 +1,28 @@
+/** Keeps requests at near responders until waiting there would take longer than the way to a far one. */
+import type { PeerRequests } from "../runner.js";
+import type { Provider } from "./providers.js";
+
+/** Round trips within a region differ by less than this. */
+const sameRegionMs = 20;
+const ownRtt = { minMs: 0, maxMs: 0 };
+
+/** The responders to choose from. One whose distance is unknown counts as near, so that it gets measured. */
+export function nearest(core: PeerRequests, now: number, clockMs: number, all: readonly Provider[]): readonly Provider[] {
+  const rtts = all.map(({ peer }) => (peer.isSelf ? ownRtt : core.rttTo(now, peer.id, peer.epoch)));
+  let leastMs = Number.POSITIVE_INFINITY;
+  for (const rtt of rtts) leastMs = Math.min(leastMs, rtt?.maxMs ?? leastMs);
+  const nearMaxMs = leastMs + Math.max(sameRegionMs, leastMs / 2);
+  let farMs = Number.POSITIVE_INFINITY;
+  for (const rtt of rtts) if (rtt !== undefined && rtt.minMs > nearMaxMs) farMs = Math.min(farMs, rtt.maxMs);
+  if (farMs === Number.POSITIVE_INFINITY) return all;
+  const near = all.filter((one, index) => {
+    const rttMs = rtts[index]?.minMs ?? leastMs;
+    return rttMs <= nearMaxMs && rttMs + waitMsAt(one, clockMs, rttMs) < farMs;
+  });
+  return near.length > 0 ? near : all;
+}
+
+/** How long a request would wait if the responder ran one at a time. Its silence counts too, as it may be frozen. */
+function waitMsAt({ busy, answerMs, progressAt }: Provider, clockMs: number, rttMs: number): number {
+  return busy === 0 ? 0 : busy * Math.max(1, answerMs - rttMs, clockMs - progressAt - rttMs);
+}
