@@ -118,7 +118,7 @@ export class LastWork {
     // The later parts of a message wait in front of its sender's core, so no ack covers them.
     const begun = parts.incomplete();
     const isMoving = (): boolean =>
-      begun.some(({ origin, isOpen }) => isOpen() && runner.call((core) => core.isTransferringWith(origin)));
+      begun.some(({ origin, isOpen }) => isOpen() && runner.call((core) => core.hasBacklogWith(origin)));
     if (begun.length > 0) await this.#settle(() => !isMoving(), Number.POSITIVE_INFINITY);
     return !schedule.isEnded && isMoving();
   }

@@ -267,9 +267,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** Whether a message to or from a peer may have to wait behind bulk data, or behind the backlog of the trees. */
-  isTransferringWith(id: PeerId): boolean {
+  hasBacklogWith(id: PeerId): boolean {
     const { links, timing, neighbors } = this.#parts;
-    if (links.isTransferringWith(id)) return true;
+    if (links.now < links.lastProgressWith(id) + transferPauseMs) return true;
     return neighbors.some(({ contact }) => contact.id === id) && timing.delays.hasLongQueues;
   }
 

@@ -188,7 +188,7 @@ export class PeerParts {
     this.keepalive = new Keepalive(config.links, io, isLarge);
     const { history, sequencer, keepalive, own } = this;
     const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
-    const fetch = new Fetch(history, io, isComing, ({ link }) => links.isTransferringOn(link));
+    const fetch = new Fetch(history, io, isComing, (id) => links.lastDownloadFrom(id));
     this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, io);
     this.serve = new Serve(history, io, signatures, links);
     const isRunning: IsRunning = ({ origin, epoch }) =>

@@ -225,7 +225,7 @@ function linked(core: PeerRequests, now: number, all: readonly Provider[], rando
   const ready = all.filter(({ peer }) => core.isLinkedTo(peer.id));
   if (ready.length === 0) return preferred(all, ({ busy }) => busy > 0);
   // A neighbor's link also carries the trees, whose backlog can take seconds to read.
-  const free = ready.filter(({ peer }) => !core.isTransferringWith(peer.id));
+  const free = ready.filter(({ peer }) => !core.hasBacklogWith(peer.id));
   if (ready.length < all.length && ready.every(({ busy }) => busy > 0)) {
     const others = all.filter((provider) => !ready.includes(provider));
     core.prepareLink(now, others[random.below(others.length)]!.peer.id, free.length === 0);

@@ -50,7 +50,7 @@ export interface CheckerSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly stillness: Stillness;
-  readonly links: Pick<StandingLinks, "now" | "isConnecting" | "isStandingTo" | "isTransferringWith" | "wasHeardSince">;
+  readonly links: Pick<StandingLinks, "now" | "isConnecting" | "isStandingTo" | "lastProgressWith" | "wasHeardSince">;
 }
 
 interface Check extends Conversation {
@@ -302,8 +302,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   protected override deadlineOf(check: Check): number {
-    const { record, progressAt, timeoutMs, begunAt, isFirstHand } = check;
+    const { record, timeoutMs, begunAt, isFirstHand } = check;
     const { links } = this.#sources;
+    const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
     const isLinked = links.isStandingTo(record.id);
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
     // Load must not hide a frozen peer from those whose links to it are silent. Others know only of a slow handshake.
@@ -416,9 +417,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (isGone && this.io.neighbors.length === 0) this.hurry(now);
     // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
     const wasHeard = links.wasHeardSince(id, begunAt);
-    const isExcused = keepalive.isIsolated || links.isTransferringWith(id);
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
-    else if (suspicion.credibility.mayAccuse(now) && !isExcused) {
+    else if (suspicion.credibility.mayAccuse(now) && !keepalive.isIsolated) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
       const isUndialed = maxPauseMsOf(current) > 0 ? isUnreachable : hasSpoken && state === "dialing";

@@ -3,6 +3,7 @@
  * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
  */
 
+import { transferPauseMs } from "../links/standing-links.js";
 import type { Batch, EpochId, MessageId } from "../batch.js";
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
 import type { Neighbor, PeerId } from "../identity.js";
@@ -23,7 +24,7 @@ const retryMs = 400;
 /** Upper limit for {@link retryMs} when batches come late. */
 const retryMaxMs = 5_000;
 /** A neighbor that sends other requested batches meanwhile may take this many times as long. */
-const patience = 10;
+const extensionsMax = 10;
 /** Limit for remembered ranges. Later comparisons bring back what was left out. */
 const rangesHeldMax = 100_000;
 
@@ -80,21 +81,21 @@ export class Fetch {
   readonly #missing = new Map<string, Missing>();
   readonly #asked = new Map<Neighbor, Asked>();
   readonly #isComing: IsComing;
-  readonly #isTransferring: (neighbor: Neighbor) => boolean;
+  readonly #downloadedAt: (id: PeerId) => number;
   #rangesHeld = 0;
   /** The longest recent delay of a batch after its announcement or request. */
   #latenessMs = 0;
   #isHurried = false;
 
-  /** @param isTransferring - whether bulk data moves on the link to a neighbor */
+  /** @param downloadedAt - when bulk data last arrived from a peer */
   constructor(
     history: History,
     timing: Timing,
     isComing: IsComing = () => false,
-    isTransferring: (neighbor: Neighbor) => boolean = () => false,
+    downloadedAt: (id: PeerId) => number = () => Number.NEGATIVE_INFINITY,
   ) {
     this.#isComing = isComing;
-    this.#isTransferring = isTransferring;
+    this.#downloadedAt = downloadedAt;
     this.#history = history;
     this.#timing = timing;
     this.#timer = timing.timers.get("fetch-missing");
@@ -227,8 +228,10 @@ export class Fetch {
     this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;
       if (source.isSkipped) return false;
-      const sentAt = this.#isTransferring(source.neighbor) ? now : this.#asked.get(source.neighbor)!.sentAt;
-      source.dueAt = Math.min(Math.max(source.askedAt, sentAt) + answerMs, source.askedAt + patience * answerMs);
+      const { neighbor, askedAt } = source;
+      const answerDueAt = Math.max(askedAt, this.#asked.get(neighbor)!.sentAt) + answerMs;
+      const bytesDueAt = this.#downloadedAt(neighbor.contact.id) + transferPauseMs;
+      source.dueAt = Math.min(Math.max(answerDueAt, bytesDueAt), askedAt + extensionsMax * answerMs);
       return source.dueAt > now;
     });
     let open = this.#history.seen(origin, epoch);

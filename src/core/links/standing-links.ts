@@ -146,9 +146,9 @@ const progressIntervalMs = 500;
 /** A transfer counts as under way for this long after its last sign. At 8 kB/s, a TLS record takes so long. */
 export const transferPauseMs = 2_000;
 
-/** Whether bulk data moves on a link, in either direction. Answers wait behind it, and a new link would begin anew. */
-export function isTransferring(now: number, { progressAt, receivingAt }: StandingLink | Connection): boolean {
-  return now - Math.max(progressAt, receivingAt) < transferPauseMs;
+/** When bulk data last moved on a link, in either direction. Deadlines for answers run from then. */
+export function lastProgressAt({ progressAt, receivingAt }: StandingLink | Connection): number {
+  return Math.max(progressAt, receivingAt);
 }
 
 /** Whether a part's link was opened as a channel of a standing link, and not as a connection of its own. */
@@ -278,15 +278,22 @@ export class StandingLinks {
     return this.#byPeer.get(id)?.some(({ heardAt }) => heardAt >= since) ?? false;
   }
 
-  /** See {@link isTransferring}: on any standing link to a peer. */
-  isTransferringWith(id: PeerId): boolean {
-    return this.#byPeer.get(id)?.some((connection) => isTransferring(this.now, connection)) ?? false;
+  /** See {@link lastProgressAt}: on any standing link to a peer. */
+  lastProgressWith(id: PeerId): number {
+    return Math.max(...(this.#byPeer.get(id) ?? []).map(lastProgressAt));
   }
 
-  /** See {@link isTransferring}: on the connection that carries a part's link. */
-  isTransferringOn(link: LinkId): boolean {
+  /** See {@link lastProgressAt}: on the connection that carries a part's link. */
+  lastProgressOn(link: LinkId): number {
     const connection = this.#places.get(link)?.connection;
-    return connection !== undefined && isTransferring(this.now, connection);
+    return connection === undefined ? Number.NEGATIVE_INFINITY : lastProgressAt(connection);
+  }
+
+  /** When bulk data last arrived from a peer, also from one without standing links. */
+  lastDownloadFrom(id: PeerId): number {
+    let at = Number.NEGATIVE_INFINITY;
+    for (const { hello, receivingAt } of this.#connections.values()) if (hello?.self.id === id) at = Math.max(at, receivingAt);
+    return at;
   }
 
   backlogOn(link: LinkId): Backlog {
@@ -520,8 +527,9 @@ export class StandingLinks {
   /** Dials for channels that were not accepted in time, and tells the users of closed or congested connections. */
   #tend(now: number): void {
     for (const [link, target] of this.#opening) {
-      if (target.deadline > now) this.#tendTimer.setBy(target.deadline);
-      else if (this.isTransferringOn(link) || !this.#timing.admission.takeHedge(now))
+      const deadline = Math.max(target.deadline, this.lastProgressOn(link) + transferPauseMs);
+      if (deadline > now) this.#tendTimer.setBy(deadline);
+      else if (!this.#timing.admission.takeHedge(now))
         this.#tendTimer.setBy(now + acceptMs);
       else {
         this.close(link);
@@ -626,7 +634,7 @@ export class StandingLinks {
     if (all.length <= (this.#self.contact.id < id ? 1 : sparesMax)) return;
     const best = this.#usable(id);
     for (const other of all) {
-      if (other !== best && other.channels.size === 0 && !isTransferring(this.now, other)) this.#close(other);
+      if (other !== best && other.channels.size === 0 && this.now >= lastProgressAt(other) + transferPauseMs) this.#close(other);
     }
   }
 

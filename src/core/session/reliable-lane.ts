@@ -302,8 +302,11 @@ export class ReliableLane {
 
   timeout(now: number): void {
     if (this.isActive && this.#retryAt <= now) {
-      if (this.#remote.isTransferring(now)) this.#restart(now);
-      else if (this.#context.io.load.after(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now)
+      const { progressAt } = this.#remote;
+      if (progressAt + limits.timeoutMs > this.#expiresAt) this.#setDeadlines(progressAt);
+    }
+    if (this.isActive && this.#retryAt <= now) {
+      if (this.#context.io.load.after(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now)
         this.#expire(now);
       else this.#retry(now);
     }
@@ -449,10 +452,14 @@ export class ReliableLane {
   /** Something has moved, so all deadlines begin again. */
   #restart(now: number): void {
     this.isParked = false;
-    this.#retries = 0;
-    this.#expiresAt = now + limits.timeoutMs;
-    this.#retryLater(now);
+    this.#setDeadlines(now);
     this.write(now);
+  }
+
+  #setDeadlines(progressAt: number): void {
+    this.#retries = 0;
+    this.#expiresAt = progressAt + limits.timeoutMs;
+    this.#retryLater(progressAt);
   }
 
   #retryLater(now: number): void {

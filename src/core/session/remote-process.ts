@@ -11,7 +11,7 @@ import type { OwnInterest } from "../../legacy/core/session/interest.js";
 import type { Directory } from "../directory/directory.js";
 import type { LinkId } from "../effects.js";
 import type { Contact, Neighbor, PeerId } from "../identity.js";
-import { isTransferring, type StandingLink, type StandingLinks } from "../links/standing-links.js";
+import { lastProgressAt, type StandingLink, type StandingLinks } from "../links/standing-links.js";
 import { type Direct, epochKey, type Receipt, sessionCapability } from "../message.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { DirectFailure } from "../peer-events.js";
@@ -134,11 +134,11 @@ export abstract class RemoteProcess {
     return this.isDialing || this.ownRoute !== undefined;
   }
 
-  /** Whether bulk data moves on the own route. A frame or its ack is behind that, and a copy would wait there too. */
-  isTransferring(now: number): boolean {
+  /** When bulk data last moved on the own route. A frame or its ack is behind that, and a copy would wait there too. */
+  get progressAt(): number {
     const route = this.ownRoute;
-    if (route === undefined) return false;
-    return typeof route === "number" ? this.#context.links.isTransferringOn(route) : isTransferring(now, route);
+    if (route === undefined) return -never;
+    return typeof route === "number" ? this.#context.links.lastProgressOn(route) : lastProgressAt(route);
   }
 
   /** The route for the next frames of the reliable lane. Without an own route, this starts a dial. */

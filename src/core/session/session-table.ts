@@ -1,6 +1,6 @@
 /** Finds the session of a process, knows which processes are present, and forgets those that have ended. */
 import { isCapable, type PeerId } from "../identity.js";
-import { isTransferring, type StandingLink } from "../links/standing-links.js";
+import { lastProgressAt, type StandingLink, transferPauseMs } from "../links/standing-links.js";
 import { straightCapability } from "../message.js";
 import { never } from "../timing/timers.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
@@ -75,7 +75,7 @@ export class SessionTable {
     }
     if (session.reach === "legacy") session.reach = "fine";
     const { link } = session;
-    if (link === undefined || (link.link < standing.link && !isTransferring(now, link))) session.attach(now, standing);
+    if (link === undefined || (link.link < standing.link && now >= lastProgressAt(link) + transferPauseMs)) session.attach(now, standing);
     return session;
   }
 

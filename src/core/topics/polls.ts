@@ -5,6 +5,7 @@
  * these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
  */
 
+import { type StandingLinks, transferPauseMs } from "../links/standing-links.js";
 import { setRecent } from "../collections/recent.js";
 import type { DirectoryTable } from "../directory/table.js";
 import type { Neighbor, PeerId } from "../identity.js";
@@ -44,7 +45,7 @@ export interface PollSources {
   writeChanges(now: number): void;
   /** A peer drains. @returns a function that says whether the direct messages sent to it so far have arrived */
   flushTo(now: number, id: PeerId): () => boolean;
-  readonly links: { isTransferringWith(id: PeerId): boolean };
+  readonly links: Pick<StandingLinks, "now" | "lastProgressWith">;
   /** The time in which gossip reaches all peers, if none is stopped. */
   spreadMs(): number;
   /** How long a peer may hold a change back, unless a poll asks for it. */
@@ -212,7 +213,8 @@ export class Polls {
     const awaitsSuspects = kind === "write" && this.#io.neighbors.length > 0;
     for (const id of ids) {
       if (!isTarget(id)) continue;
-      if (awaitsSuspects || members.statusOf(id) === "alive" || (kind === "drain" && links.isTransferringWith(id)))
+      if (awaitsSuspects || members.statusOf(id) === "alive") return true;
+ if (kind === "drain" && links.now < links.lastProgressWith(id) + transferPauseMs)
         return true;
     }
     return false;

@@ -53,7 +53,7 @@ function scene() {
       now: 1_000,
       wasHeardSince: () => links.wasHeard,
       isConnecting: () => false,
-      isTransferringWith: () => false,
+      lastProgressWith: () => Number.NEGATIVE_INFINITY,
     },
   } as unknown as CheckerSources;
   const part = partIo<CheckerEvent>();

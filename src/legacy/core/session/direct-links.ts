@@ -66,9 +66,8 @@ export class DirectLinks extends Conversations<DirectLink> {
     else this.fail(now, one, "closed");
   }
 
-  override timeout(now: number): void {
-    for (const one of this.all) if (this.#links.isTransferringOn(one.links[0]!)) this.wait(now, one);
-    super.timeout(now);
+  protected override deadlineOf(one: DirectLink): number {
+    return Math.max(super.deadlineOf(one), this.#links.lastProgressOn(one.links[0]!) + idleMs);
   }
 
   protected failed(now: number, { process }: DirectLink): void {
