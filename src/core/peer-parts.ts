@@ -193,7 +193,7 @@ export class PeerParts {
     this.serve = new Serve(history, io, signatures, links);
     const isRunning: IsRunning = ({ origin, epoch }) =>
       this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;
-    this.gaps = new Gaps(config.reconcile, history, fetch, isRunning, io);
+    this.gaps = new Gaps(config, history, fetch, isRunning, io);
     const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
     const past = { history, fetch, gaps: this.gaps, sequencer, isSearching, isCaughtUp: () => this.catchUp.isDone };
     this.inventory = new Inventory(past, io);

@@ -16,7 +16,7 @@ import { type CatchingUp, epochKey, historyCapability, type InventoryList, type 
 import type { PartIo } from "../part.js";
 import type { PeerEventOf } from "../peer-events.js";
 import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
-import { type HistoryParts, patience } from "./gaps.js";
+import type { HistoryParts } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
 import type { Sequencer } from "./sequencer.js";
 
@@ -119,8 +119,8 @@ export class CatchUp extends InitialSync {
     this.#stalledMs += checkMs;
     if (this.#stalledMs % askMs === 0) {
       const past = [...this.#past.values()];
-      const isOffered = past.some((one) => gaps.expected(one).length > 0);
-      if (this.#stalledMs >= this.#config.holeAfterMs * (isOffered ? patience : 1)) this.#reportMissing(now);
+      const mayCome = (one: Past): boolean => gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
+      if (this.#stalledMs >= this.#config.holeAfterMs && !past.some(mayCome)) this.#reportMissing(now);
       else gaps.askAbout(past);
       for (const neighbor of this.sources.keys()) if (!isCapable(neighbor, historyCapability)) this.tell(neighbor);
     }

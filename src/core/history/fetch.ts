@@ -124,6 +124,12 @@ export class Fetch {
     return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), coming);
   }
 
+  /** When bulk data last arrived from the publisher of an epoch, or from a neighbor that offers missing batches of it. */
+  progressAt(id: EpochId): number {
+    const holders = new Set(this.#missing.get(epochKey(id))?.sources.map(({ neighbor }) => neighbor.contact.id));
+    return Math.max(...[id.origin, ...holders].map(this.#downloadedAt));
+  }
+
   /**
    * A neighbor has these numbers of an epoch. This peer has seen none of them.
    *

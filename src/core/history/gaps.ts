@@ -4,8 +4,8 @@
  * Only holes are given up: missing numbers below one that has arrived. So a neighbor that claims to have a billion more
  * messages can't make this peer skip them. When a hole is a second old, all neighbors are asked what they have.
  * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once.
- * - **Lost**: no neighbor knows the message. It is given up after `holeAfterMs` (30 s), or after four times as long if
- *   its publisher runs, or a neighbor claims to keep it. That time begins anew whenever a part of the hole arrives.
+ * - **Lost**: nothing has moved for `holeAfterMs` (30 s). That time begins anew whenever a part of the hole arrives, or
+ *   bulk data from a peer that should have it.
  * - **No room**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
  *   history must forget an epoch, all its holes are given up.
  *
@@ -16,7 +16,7 @@
 
 import type { EpochId, MessageId } from "../batch.js";
 import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../collections/ranges.js";
-import type { ReconcileConfig } from "../config.js";
+import type { PeerConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -61,8 +61,6 @@ interface Hole {
 
 /** Answers of neighbors are valid for this long. Then the neighbors are asked again. */
 const toldMs = 5_000;
-/** A hole may last this many times longer if some peer should have the messages. */
-export const patience = 4;
 /** Limit for epochs with settled numbers. Beyond it, a loss may be reported twice. */
 const settledMax = 20_000;
 
@@ -70,7 +68,7 @@ const settledMax = 20_000;
 export class Gaps {
   /** Whether this peer wants no past messages, and does not know yet where the past ends. Read-only outside. */
   isNew: boolean;
-  readonly #config: ReconcileConfig;
+  readonly #config: PeerConfig;
   readonly #history: History;
   readonly #fetch: Fetch;
   readonly #isRunning: IsRunning;
@@ -80,13 +78,13 @@ export class Gaps {
   /** By epoch: numbers that were not given up, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
 
-  constructor(config: ReconcileConfig, history: History, fetch: Fetch, isRunning: IsRunning, io: PartIo<GapsEvent>) {
+  constructor(config: PeerConfig, history: History, fetch: Fetch, isRunning: IsRunning, io: PartIo<GapsEvent>) {
     this.#config = config;
     this.#history = history;
     this.#fetch = fetch;
     this.#isRunning = isRunning;
     this.#io = io;
-    this.isNew = config.history === "none";
+    this.isNew = config.reconcile.history === "none";
     this.#timer = io.timers.add("give-up-holes", (now) => this.timeout(now));
   }
 
@@ -116,11 +114,17 @@ export class Gaps {
     }
   }
 
-  /** Numbers of an epoch that may still come. Over a narrow uplink, even the publisher's offer can be a minute late. */
+  /** Numbers of an epoch that may still come. */
   expected(id: EpochId): Ranges {
     const offered = this.#fetch.known(id.origin, id.epoch);
     // Only for a hole does the wait end when its messages have expired.
     return this.#isRunning(id) ? union(offered, holesOf(this.#history.seen(id.origin, id.epoch))) : offered;
+  }
+
+  /** Whether missing messages may be behind data that still arrives. After the retention time, nobody has them. */
+  isProgressing(now: number, id: EpochId, waitedMs: number): boolean {
+    const { reconcile, history } = this.#config;
+    return waitedMs < history.retainedMaxAgeMs && now < this.#io.load.after(this.#fetch.progressAt(id), reconcile.holeAfterMs);
   }
 
   /** Numbers of an epoch that were reported or excused. */
@@ -187,7 +191,7 @@ export class Gaps {
 
   /** Gives up lost messages. @returns the neighbors that must still tell what they have */
   #look(now: number, log: EpochView): readonly Neighbor[] {
-    const { holeAfterMs } = this.#config;
+    const { holeAfterMs } = this.#config.reconcile;
     // Under overload, batches on different paths overtake each other by seconds.
     if (now < log.holedAt + Math.max(this.#io.load.scale(holeLookMs), this.#fetch.backlogMs)) return [];
     const holes = holesOf(log.seen.bounds);
@@ -203,9 +207,8 @@ export class Gaps {
     if (subtract(hole.holes, lasting).length > 0) {
       hole.since = now;
       hole.holes = lasting.length > 0 ? lasting : holes;
-    } else if (now >= hole.since + holeAfterMs) {
-      const isPatient = now < hole.since + patience * holeAfterMs;
-      const fetchable = isPatient ? this.expected(log) : noRanges;
+    } else if (now >= this.#io.load.after(hole.since, holeAfterMs)) {
+      const fetchable = this.isProgressing(now, log, now - hole.since) ? this.expected(log) : noRanges;
       this.giveUp(now, log, subtract(lasting, fetchable));
       hole.holes = intersect(lasting, fetchable);
       if (hole.holes.length === 0) {

@@ -17,7 +17,7 @@ import type { PartIo } from "../part.js";
 import type { PeerSelf } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
 import { Absence } from "./absence.js";
-import { type HistoryParts, patience } from "./gaps.js";
+import type { HistoryParts } from "./gaps.js";
 import type { Retained } from "./history.js";
 
 /** Watermarks remembered. Far more than a neighbor is told, so that a forgotten one does not come back as news. */
@@ -120,14 +120,15 @@ export class Watermarks {
       for (let i = 0; i < keys.length; i += listMax) this.#send(now, neighbor, keys.slice(i, i + listMax));
     }
     const { history, fetch, gaps } = this.#parts;
-    const looksMax = (patience * this.#config.reconcile.holeAfterMs) / lookMs;
+    const looksMax = this.#config.reconcile.holeAfterMs / lookMs;
     const unasked: Mark[] = [];
     for (const [key, looks] of this.#missing) {
       const mark = this.#marks.get(key)!;
       const { origin, epoch, last } = mark;
       // Missing numbers below this one are holes, which `Gaps` finds by itself.
       const first = lastOf(history.seen(origin, epoch)) + 1;
-      const mayCome = looks < looksMin || (looks < looksMax && lastOf(fetch.known(origin, epoch)) >= first);
+      const isInTime = looks < looksMax || gaps.isProgressing(now, mark, looks * lookMs);
+      const mayCome = looks < looksMin || (isInTime && lastOf(fetch.known(origin, epoch)) >= first);
       if (first <= last && mayCome) {
         if (looks === 0) unasked.push(mark);
         this.#missing.set(key, looks + 1);
