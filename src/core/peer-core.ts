@@ -7,7 +7,6 @@
  * ends with the handling of their events.
  */
 
-import { questionAckDelayMs } from "./session/reliable-lane.js";
 import type { Address } from "./address.js";
 import type { Batch } from "./batch.js";
 import type { PublishRequest } from "./broadcast/publisher.js";
@@ -34,6 +33,7 @@ import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
 import type { PeerProfile, PeerState } from "./record.js";
 import type { Questions } from "./session/questions.js";
+import { questionAckDelayMs } from "./session/reliable-lane.js";
 import type { DirectRequest, Sessions } from "./session/sessions.js";
 import { feedNonceMin } from "./state/feed.js";
 import type { EntryRequest } from "./state/replica.js";

@@ -58,6 +58,8 @@ const keepAliveMs = 20_000;
 const roundedUpMs = 20;
 /** Longer stalls are reported to operators. No deadline depends on this. */
 const reportedStallMs = 500;
+/** The least time between two looks for incomplete TLS records. */
+const recordPollMs = 250;
 
 /** One core on real sockets. */
 export class Driver<C extends Core<AnyMessage>, Event>
@@ -95,6 +97,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
   /** Answers TLS handshakes; undefined without a secret or certificate. */
   readonly #tlsAcceptor: TlsAcceptor | undefined;
   readonly #handshakes = new TlsHandshakes();
+  #polledAt = 0;
   readonly #meetings = new Meetings();
   /** Dials that are on their way to a meeting, and that the core has not closed. */
   readonly #visiting = new Set<LinkId>();
@@ -777,7 +780,17 @@ export class Driver<C extends Core<AnyMessage>, Event>
     this.#timerAt = Number.POSITIVE_INFINITY;
     if (this.#core.nextWake <= at) this.#core.wake(at);
     if (this.#deadlineAt <= at) this.#expire(at);
+    if (this.#options.security !== undefined && at - this.#polledAt >= recordPollMs) this.#pollRecords(at);
   };
+
+  /** It needs no timer of its own, because the core wakes several times before it gives up on a silent peer. */
+  #pollRecords(at: number): void {
+    this.#polledAt = at;
+    for (const connection of this.#connections.values()) {
+      if (connection instanceof NativeConnection && connection.pollPartialRecord())
+        this.#core.receiving?.(at, connection.link);
+    }
+  }
 
   #expire(at: number): void {
     for (const connection of this.#settling.takeDue(at)) connection.quiet();

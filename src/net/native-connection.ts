@@ -29,6 +29,8 @@ const streamPauseMaxMs = 2;
 
 const isStraight = ({ type }: Message): boolean => type === "straight";
 
+type TlsInternals = { readonly _handle?: { readonly _parent?: { readonly bytesRead?: number } } };
+
 /** Limits of one native link. */
 export interface NativeLimits {
   /** Largest payload in bytes; larger ones are refused. Undefined: the default of the wire format. */
@@ -84,6 +86,8 @@ export class NativeConnection extends Connection {
   /** When the last new batch was sent, by the clock of the core. */
   #batchAt = Number.NEGATIVE_INFINITY;
   #unreportedBytes = 0;
+  #encryptedBytes = 0;
+  #hasReadSincePoll = false;
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
   isAwaited = false;
@@ -142,6 +146,7 @@ export class NativeConnection extends Connection {
     if (!this.isOpen) return;
     const isBulk = this.#reader.heldBytes + bytes.length >= bulkReadBytes;
     const begunAt = isBulk ? performance.now() : 0;
+    this.#hasReadSincePoll = true;
     this.#hasReadAck = false;
     this.#ackCount = 0;
     const reading = this.#reader.push(bytes);
@@ -162,6 +167,16 @@ export class NativeConnection extends Connection {
     this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
     this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
     this.#endSoon();
+  }
+
+  /** TLS hands over only whole records, which take seconds on a slow link. @returns whether one is arriving */
+  pollPartialRecord(): boolean {
+    // Node.js has no public count of encrypted bytes. Without this one, progress is seen record by record.
+    const bytes = (this.socket as TlsInternals)._handle?._parent?.bytesRead ?? 0;
+    const isArriving = bytes > this.#encryptedBytes && !this.#hasReadSincePoll;
+    this.#encryptedBytes = bytes;
+    this.#hasReadSincePoll = false;
+    return isArriving && this.#isIntroduced && this.isOpen && !this.socket.isPaused();
   }
 
   #reportProgress(at: number): void {

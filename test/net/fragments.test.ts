@@ -17,7 +17,7 @@ const large = { type: "repair", ageMs: 0, round: 1, batch: new NewBatch(head, [{
 
 function side() {
   const [written, got, events] = [[], [], []];
-  const bulk = { reads: 0 };
+  const bulk = { reads: 0, reports: 0 };
   // Like a kernel with a large buffer, it takes everything at once.
   const socket = new Duplex({
     read() {},
@@ -32,12 +32,11 @@ function side() {
       for (let i = 0; i < count; i++) queue.acked(0);
       connection.flush(0);
     },
+    receiving: () => bulk.reports++,
     reads: { handled: () => bulk.reads++ },
     received: (_from, messages) => got.push(...messages),
     turned: ({ why, nativeRefusal }) => events.push(why ?? nativeRefusal.message),
-    ...Object.fromEntries(
-      ["receiving", "congestionChanged", "lingers", "closed", "down"].map((name) => [name, () => {}]),
-    ),
+    ...Object.fromEntries(["congestionChanged", "lingers", "closed", "down"].map((name) => [name, () => {}])),
   };
   const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1_500_000, queueHardMaxBytes: 5_000_000 };
   const connection = new NativeConnection(owner, limits, socket, 1, contact.address, false);
@@ -96,6 +95,13 @@ test("repairs count toward a slice of bulk reads, and straight batches do not", 
   sender.send({ ...large, batch });
   carryAll();
   expect(reader.bulk.reads).toBe(1);
+});
+
+test("a single byte of an incomplete frame counts as progress", () => {
+  const { reader } = linked();
+  expect(reader.bulk.reports).toBe(0);
+  reader.connection.take(Uint8Array.of(0));
+  expect(reader.bulk.reports).toBe(1);
 });
 
 test("an older release gets whole frames", () => {

@@ -7,7 +7,12 @@ const sameRegionMs = 20;
 const ownRtt = { minMs: 0, maxMs: 0 };
 
 /** The responders to choose from. One whose distance is unknown counts as near, so that it gets measured. */
-export function nearest(core: PeerRequests, now: number, clockMs: number, all: readonly Provider[]): readonly Provider[] {
+export function nearest(
+  core: PeerRequests,
+  now: number,
+  clockMs: number,
+  all: readonly Provider[],
+): readonly Provider[] {
   const rtts = all.map(({ peer }) => (peer.isSelf ? ownRtt : core.rttTo(now, peer.id, peer.epoch)));
   let leastMs = Number.POSITIVE_INFINITY;
   for (const rtt of rtts) leastMs = Math.min(leastMs, rtt?.maxMs ?? leastMs);

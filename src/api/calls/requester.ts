@@ -3,7 +3,6 @@
  * near ones first, or the owner of its key.
  */
 
-import { nearest } from "./locality.js";
 import type { Random } from "../../core/random.js";
 import type { PeerState } from "../../core/record.js";
 import { HearsayError } from "../errors.js";
@@ -14,6 +13,7 @@ import { Answer, type Miss } from "../requests.js";
 import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
 import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
+import { nearest } from "./locality.js";
 import type { Provider } from "./providers.js";
 
 /** A request, checked. */
@@ -206,7 +206,12 @@ export class Request extends Call<Answer | AnswerStream> {
     if (this.#refusals > 0) choices = preferred(choices, ({ isOverloaded }) => !isOverloaded);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
     choices = this.sources.schedule.runner.call((core, at, clockMs) =>
-nearest(core, at, clockMs, !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices),
+      nearest(
+        core,
+        at,
+        clockMs,
+        !core.permits("optional") || this.#needsLink ? linked(core, at, choices, random) : choices,
+      ),
     );
     if (choices.length === 1) return choices[0];
     const first = random.below(choices.length);

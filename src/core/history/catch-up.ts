@@ -119,7 +119,8 @@ export class CatchUp extends InitialSync {
     this.#stalledMs += checkMs;
     if (this.#stalledMs % askMs === 0) {
       const past = [...this.#past.values()];
-      const mayCome = (one: Past): boolean => gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
+      const mayCome = (one: Past): boolean =>
+        gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
       if (this.#stalledMs >= this.#config.holeAfterMs && !past.some(mayCome)) this.#reportMissing(now);
       else gaps.askAbout(past);
       for (const neighbor of this.sources.keys()) if (!isCapable(neighbor, historyCapability)) this.tell(neighbor);

@@ -124,7 +124,10 @@ export class Gaps {
   /** Whether missing messages may be behind data that still arrives. After the retention time, nobody has them. */
   isProgressing(now: number, id: EpochId, waitedMs: number): boolean {
     const { reconcile, history } = this.#config;
-    return waitedMs < history.retainedMaxAgeMs && now < this.#io.load.after(this.#fetch.progressAt(id), reconcile.holeAfterMs);
+    return (
+      waitedMs < history.retainedMaxAgeMs &&
+      now < this.#io.load.after(this.#fetch.progressAt(id), reconcile.holeAfterMs)
+    );
   }
 
   /** Numbers of an epoch that were reported or excused. */

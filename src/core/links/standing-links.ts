@@ -292,7 +292,8 @@ export class StandingLinks {
   /** When bulk data last arrived from a peer, also from one without standing links. */
   lastDownloadFrom(id: PeerId): number {
     let at = Number.NEGATIVE_INFINITY;
-    for (const { hello, receivingAt } of this.#connections.values()) if (hello?.self.id === id) at = Math.max(at, receivingAt);
+    for (const { hello, receivingAt } of this.#connections.values())
+      if (hello?.self.id === id) at = Math.max(at, receivingAt);
     return at;
   }
 
@@ -529,8 +530,7 @@ export class StandingLinks {
     for (const [link, target] of this.#opening) {
       const deadline = Math.max(target.deadline, this.lastProgressOn(link) + transferPauseMs);
       if (deadline > now) this.#tendTimer.setBy(deadline);
-      else if (!this.#timing.admission.takeHedge(now))
-        this.#tendTimer.setBy(now + acceptMs);
+      else if (!this.#timing.admission.takeHedge(now)) this.#tendTimer.setBy(now + acceptMs);
       else {
         this.close(link);
         this.#connect(target, link);
@@ -634,7 +634,8 @@ export class StandingLinks {
     if (all.length <= (this.#self.contact.id < id ? 1 : sparesMax)) return;
     const best = this.#usable(id);
     for (const other of all) {
-      if (other !== best && other.channels.size === 0 && this.now >= lastProgressAt(other) + transferPauseMs) this.#close(other);
+      if (other !== best && other.channels.size === 0 && this.now >= lastProgressAt(other) + transferPauseMs)
+        this.#close(other);
     }
   }
 

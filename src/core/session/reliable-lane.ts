@@ -11,7 +11,6 @@
  * message until its sender has dropped it. Releases up to 0.4 ignore the reply, and fail the message at the goodbye.
  */
 
-import { Distance } from "../timing/distance.js";
 import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
@@ -19,6 +18,7 @@ import { broken } from "../invariant.js";
 import { type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { backoffMs } from "../timing/backoff.js";
+import { Distance } from "../timing/distance.js";
 import { never } from "../timing/timers.js";
 import type { Flow } from "../timing/uplink-window.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
@@ -306,8 +306,7 @@ export class ReliableLane {
       if (progressAt + limits.timeoutMs > this.#expiresAt) this.#setDeadlines(progressAt);
     }
     if (this.isActive && this.#retryAt <= now) {
-      if (this.#context.io.load.after(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now)
-        this.#expire(now);
+      if (this.#context.io.load.after(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now) this.#expire(now);
       else this.#retry(now);
     }
     this.sendAckBy(now);

@@ -75,7 +75,8 @@ export class SessionTable {
     }
     if (session.reach === "legacy") session.reach = "fine";
     const { link } = session;
-    if (link === undefined || (link.link < standing.link && now >= lastProgressAt(link) + transferPauseMs)) session.attach(now, standing);
+    if (link === undefined || (link.link < standing.link && now >= lastProgressAt(link) + transferPauseMs))
+      session.attach(now, standing);
     return session;
   }
 

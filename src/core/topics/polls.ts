@@ -5,10 +5,10 @@
  * these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
  */
 
-import { type StandingLinks, transferPauseMs } from "../links/standing-links.js";
 import { setRecent } from "../collections/recent.js";
 import type { DirectoryTable } from "../directory/table.js";
 import type { Neighbor, PeerId } from "../identity.js";
+import { type StandingLinks, transferPauseMs } from "../links/standing-links.js";
 import type { Poll, PollAck, PollKind, TopicHead } from "../message.js";
 import type { PartIo } from "../part.js";
 import { backoffMs } from "../timing/backoff.js";
@@ -214,8 +214,7 @@ export class Polls {
     for (const id of ids) {
       if (!isTarget(id)) continue;
       if (awaitsSuspects || members.statusOf(id) === "alive") return true;
- if (kind === "drain" && links.now < links.lastProgressWith(id) + transferPauseMs)
-        return true;
+      if (kind === "drain" && links.now < links.lastProgressWith(id) + transferPauseMs) return true;
     }
     return false;
   }
