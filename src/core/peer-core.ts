@@ -557,12 +557,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         parts.broadcast.receive(now, neighbor, message);
         break;
       case "want":
-        parts.serve.wanted(now, neighbor, message);
+        parts.serve.wanted(now, neighbor, parts.straight.unqueued(neighbor, message));
         break;
       case "inventory":
         if (parts.inventory.told(now, neighbor, message)) {
           parts.catchUp.told(now, neighbor, message);
           parts.serve.told(neighbor, message);
+          parts.straight.told(neighbor, message);
         } else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":

@@ -7,7 +7,7 @@
 import type { Batch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import type { Effects, LinkId } from "../effects.js";
-import type { Message } from "../message.js";
+import type { Message, Straight } from "../message.js";
 import { burstBytes, type Flow, type UplinkWindow } from "../timing/uplink-window.js";
 
 /** Unacknowledged bytes: 1 Gbit/s at a round trip of 30 ms. */
@@ -132,13 +132,25 @@ export class SendQueue {
     );
   }
 
-  /** Drops the frames of a closed channel, which the receiver would ignore. One that is partly written must end. */
+  /** Drops the frames of a closed channel, which the receiver would ignore. */
   dropChannel(channel: number): void {
     for (const entry of this.#pending?.values() ?? []) if (entry.channel === channel) this.#forget(entry);
+    this.#drop((entry) => entry.channel === channel);
+  }
+
+  /** Drops direct copies that the receiver no longer needs. The last one stays, because its ack covers the others. */
+  dropCopies(isSpare: (frame: Straight) => boolean): void {
+    const last = this.#waiting.toArray().findLast(({ message }) => message.type === "straight");
+    this.#drop((entry) => entry !== last && entry.message.type === "straight" && isSpare(entry.message));
+  }
+
+  /** A frame that is partly written must end. */
+  #drop(matches: (entry: Entry) => boolean): void {
     const urgentCount = this.#urgentCount;
     for (const [index, entry] of this.#waiting.takeAll().entries()) {
-      if (entry.channel !== channel || (index === 0 && this.#offset > 0)) this.#waiting.push(entry);
+      if (!matches(entry) || (index === 0 && this.#offset > 0)) this.#waiting.push(entry);
       else {
+        this.#forget(entry);
         this.#release(entry);
         if (index < urgentCount) this.#urgentCount--;
       }

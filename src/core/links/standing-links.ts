@@ -37,6 +37,7 @@ export interface StandingLink
   extends Readonly<Pick<Connection, "link" | "remote" | "isCongested" | "progressAt" | "receivingAt" | "isDialed">> {
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;
+  readonly queue: Pick<SendQueue, "backlog" | "dropCopies">;
   /** The links of parts that it carries, by channel. */
   readonly channels: ReadonlyMap<number, LinkId>;
 }

@@ -7,9 +7,10 @@
 
 import { InterestExchange } from "../../legacy/core/session/interest-exchange.js";
 import { type Batch, lastOfBatch, NewBatch, unretainedSeqMin } from "../batch.js";
+import { includes, subtract } from "../collections/ranges.js";
 import { broken } from "../invariant.js";
 import { smallNetworkMax } from "../members.js";
-import type { Direct, Dropped, Straight, StraightMessage, StraightReceipt } from "../message.js";
+import type { Direct, Dropped, Ranges, Straight, StraightMessage, StraightReceipt } from "../message.js";
 import type { Gap } from "../peer-events.js";
 import { never } from "../timing/timers.js";
 import type { TopicSet } from "../topics/topic-set.js";
@@ -263,6 +264,24 @@ export class BroadcastLane {
       const isShared = ageMs === 0 && heard === 0 && !wantsReceipt;
       this.#context.links.sendStraight(link, isShared ? frame : { ...frame, heard, ageMs, wantsReceipt });
     }
+  }
+
+  /** The reader has these retained messages of this process. Behind a backlog, other peers may have been quicker. */
+  dropSeen(seen: Ranges): void {
+    const { link } = this.remote;
+    if (link === undefined || link.queue.backlog === "none") return;
+    const unconfirmed = new Set(this.queue.toArray().flatMap(({ isAcked, frame }) => (isAcked ? [] : frame.number)));
+    const isSpare = ({ isRetained, forward, batch, number }: Straight): boolean =>
+      isRetained && forward === undefined && !unconfirmed.has(number) && includes(seen, batch.seq);
+    this.#discard(isSpare);
+    link.queue.dropCopies(isSpare);
+  }
+
+  /** Removes the numbers that wait here for a backlog. Offers overtake that, so the reader asks for them. */
+  withoutWaiting(seqs: Ranges): Ranges {
+    if (this.remote.link === undefined || this.remote.link.queue.backlog === "none") return seqs;
+    const waiting = this.queue.toArray().slice(this.queue.writtenCount);
+    return waiting.reduce((left, { frame: { batch } }) => subtract(left, [batch.seq, lastOfBatch(batch)]), seqs);
   }
 
   /** Sends the loss reports that are due: on the link, or through a neighbor once dials have failed. */

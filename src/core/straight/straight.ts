@@ -5,16 +5,24 @@
  *
  * Gossip is the safety net. If a reader stops acknowledging, the others announce what it lacks, and then trees take over.
  */
-import { type Batch, lastOfBatch, type MessageId, unretainedSeqMin } from "../batch.js";
+import { type Batch, type EpochId, lastOfBatch, type MessageId, unretainedSeqMin } from "../batch.js";
 import type { PeerConfig } from "../config.js";
 import { isObserver } from "../directory/observer.js";
-import type { PeerId } from "../identity.js";
+import type { Neighbor, PeerId } from "../identity.js";
 import type { StandingLink } from "../links/standing-links.js";
 import { smallNetworkMax } from "../members.js";
-import { type Direct, type Forward, type Hello, listMax, type StraightMessage } from "../message.js";
+import {
+  type Direct,
+  type Forward,
+  type Hello,
+  type InventoryList,
+  listMax,
+  type StraightMessage,
+  type Want,
+} from "../message.js";
 import type { PartIo } from "../part.js";
 import type { Gap } from "../peer-events.js";
-import { ackDelayMs, parcelBytesOf } from "../session/broadcast-lane.js";
+import { ackDelayMs, type BroadcastLane, parcelBytesOf } from "../session/broadcast-lane.js";
 import { lossReportNumber } from "../session/loss-report.js";
 import { fingerprintOf } from "../session/remote-process.js";
 import type { Session, SessionContext } from "../session/session.js";
@@ -234,6 +242,23 @@ export class StraightWay {
       if (session.link === undefined || session.broadcast.queue.next !== undefined) this.#spread(now, session);
     }
     this.#hasLeft = true;
+  }
+
+  /** A neighbor has told what it has. */
+  told(neighbor: Neighbor, { epochs }: InventoryList): void {
+    for (const item of epochs) this.#laneOf(neighbor, item)?.dropSeen(item.seen);
+  }
+
+  /** The part of a neighbor's request that its session won't bring anyway. */
+  unqueued(neighbor: Neighbor, want: Want): Want {
+    return { ...want, seqs: this.#laneOf(neighbor, want)?.withoutWaiting(want.seqs) ?? want.seqs };
+  }
+
+  /** The lane that carries an epoch to a neighbor, if that epoch is this process. */
+  #laneOf(neighbor: Neighbor, { origin, epoch }: EpochId): BroadcastLane | undefined {
+    const { self } = this.#context;
+    if (origin !== self.contact.id || epoch !== self.epoch) return undefined;
+    return this.#table.find(neighbor.contact.id, neighbor.epoch)?.broadcast;
   }
 
   // Reading
