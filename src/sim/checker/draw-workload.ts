@@ -71,6 +71,17 @@ function overload(dice: Dice, slots: number, startMs: number): Step[] {
   });
 }
 
+/** All processes download at once, also from one whose uplink is slow. */
+export function parallelDownloads(dice: Dice, slots: number): Step[] {
+  const [atMs, slow] = [dice.between(3_000, 10_000), dice.between(0, slots - 1)];
+  const bytesPerS = dice.pick([16_000, 32_000]);
+  const stages = [[{ kind: "ask", resultBytes: Math.floor((15 * bytesPerS) / slots), timeoutMs: 30_000 }]] as const;
+  return [
+    { atMs, slot: slow, do: "bandwidth", bytesPerS, forMs: 20_000 },
+    ...Array.from({ length: slots }, (_none, slot): Step => ({ atMs: atMs + 100, slot, do: "calls", stages })),
+  ];
+}
+
 /** All replicas keep requesting a service that does not exist. */
 function missingService(slots: number, atMs: number): Step[] {
   const stages = [[{ kind: "poll", key: "request", waitMs: 6_000 }]] as const;

@@ -10,7 +10,7 @@ export const gossipMs = 3_000;
  * Whether an outage may have had an effect between two times. Retransmissions and redials back off exponentially, so
  * recovery takes up to as long again as the series of outages before it.
  */
-export function hadOutage({ outages }: History, fromMs: number, toMs: number): boolean {
+export function hadOutage({ outages }: Pick<History, "outages">, fromMs: number, toMs: number): boolean {
   let [startMs, endMs] = [0, Number.NEGATIVE_INFINITY];
   for (const { at, outage } of outages) {
     if (at > toMs) break;
@@ -37,8 +37,13 @@ export function hadEnding(
 }
 
 /** Whether running processes may have been unable to reach each other. Those behind a NAT depend on a relay. */
-export function wasDisconnected(history: History, fromMs: number, toMs: number): boolean {
-  if (hadOutage(history, fromMs, toMs)) return true;
+export function wasDisconnected(
+  history: History,
+  fromMs: number,
+  toMs: number,
+  outages: History["outages"] = history.outages,
+): boolean {
+  if (hadOutage({ outages }, fromMs, toMs)) return true;
   const { plan, processes } = history;
   if (!plan.slots.some(({ isBehindNat }) => isBehindNat)) return false;
   return (

@@ -3,13 +3,16 @@ import { type History, isBefore } from "../history.js";
 import { areCurrent, computedMs, detectionMs, listedSince, wasDisconnected } from "./conditions.js";
 import { type Violation, violation } from "./violation.js";
 
-/** A healthy process is never declared dead, however long its handlers compute in total. */
+/** A healthy process is never declared dead, however long its handlers compute in total, and however slow its link is. */
 export function* aliveMeansAlive(history: History): Iterable<Violation> {
+  const outages = history.outages.filter(
+    ({ outage }) => outage.do !== "bandwidth" || !areCurrent(...history.processes),
+  );
   for (const line of history.processes.flatMap(({ memberEvents }) => memberEvents)) {
     const subject = history.byName.get(line.subject);
     if (subject === undefined || line.event === "join" || line.event === "alive" || isBefore(subject.ending, line))
       continue;
-    if (line.event === "dead" && wasDisconnected(history, line.at, line.at)) continue;
+    if (line.event === "dead" && wasDisconnected(history, line.at, line.at, outages)) continue;
     const message = `peer ${line.peer} has the event ${line.event} for the healthy peer ${subject.number}`;
     yield violation("alive means alive", message, subject.started!, line);
   }
