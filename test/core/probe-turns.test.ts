@@ -26,3 +26,13 @@ test("a frozen peer is dead within 4.6 s, whoever's turn it is", async () => {
     await world.run(15_570);
   }
 });
+
+test("a killed peer costs each other peer few checks", async () => {
+  const world = await idle();
+  const [victim, ...peers] = world.peers;
+  const checks = () => peers.reduce((sum, peer) => sum + peer.counters().checks, 0);
+  const before = checks();
+  world.of(victim).process.crash();
+  await world.run(4_000);
+  expect((checks() - before) / peers.length).toBeLessThan(4);
+});

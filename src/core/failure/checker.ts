@@ -412,6 +412,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#isUntested(now, id)) return;
+    // Every peer verifies a refusal. If each one became a witness, all would gossip, sweep and report to the seeds.
+    if (!check.isFirstHand && suspicion.isSaidGone(id)) return;
     // Without a neighbor no news comes, so only the sweep can find further deaths.
     const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
     if (isGone && this.io.neighbors.length === 0) this.hurry(now);

@@ -122,6 +122,11 @@ export class Suspicion {
     this.#timer = io.timers.add("judge-suspects", (now) => this.timeout(now));
   }
 
+  /** Whether enough observers say that a peer's process is gone. */
+  isSaidGone(id: PeerId): boolean {
+    return (this.#cases.get(id)?.goneAt ?? never) !== never;
+  }
+
   /** Whether enough observers accuse a peer. */
   hasEnoughAccusers(id: PeerId): boolean {
     const one = this.#cases.get(id);
@@ -144,7 +149,9 @@ export class Suspicion {
 
   /** A peer has answered this one. Its accusations are dropped, and count again only if others repeat them. */
   found(now: number, record: PeerRecord): void {
-    if (this.#cases.get(record.id)?.incarnation !== record.incarnation) return;
+    const one = this.#cases.get(record.id);
+    if (one?.incarnation !== record.incarnation) return;
+    if (one.goneAt !== never) this.credibility.refuted(now, record.id, true);
     this.#cases.delete(record.id);
     this.#io.emit(now, { type: "cleared", record });
   }
@@ -240,9 +247,24 @@ export class Suspicion {
     if (this.#isAgreed(one.accusations)) {
       one.agreedAt = now;
       one.firstAgreedAt = Math.min(one.firstAgreedAt, now);
-      if (this.#isGone(one.accusations)) one.goneAt = Math.min(one.goneAt, now);
+      if (one.goneAt === never && this.#isGone(one.accusations)) {
+        one.goneAt = now;
+        this.#verifyRefusal(now, one);
+      }
     }
     this.#timer.setBy(Math.max(now, Math.min(this.#deadlineOf(now, one), one.checkAt)));
+  }
+
+  /**
+   * One lost packet can delay a refutation beyond the short grace period. A dial to a closed port costs no handshake,
+   * so each observer looks for itself meanwhile.
+   */
+  #verifyRefusal(now: number, { accusations }: Case): void {
+    const record = this.#sources.members.get(accusations[0]!.subject)!;
+    const isHearsay = accusations.every(
+      ({ accuser, evidence }) => evidence === "refused" && accuser !== this.#self.contact.id,
+    );
+    if (isHearsay && !isUndialable(record)) this.#io.emit(now, { type: "unclear", record });
   }
 
   /** When a suspect is dead unless it refutes. */

@@ -44,6 +44,7 @@ function scene() {
       credibility: new Credibility(),
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
       found: (_now: number, one: PeerRecord) => void found.push(one),
+      isSaidGone: () => false,
       hasEnoughAccusers: () => false,
     },
     keepalive: { isUnresponsive: () => false },

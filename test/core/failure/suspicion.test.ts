@@ -181,9 +181,20 @@ describe("an accused peer", () => {
     scene.suspicion.renewed(0, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     const suspects = [10, 11, 12, 13, 14].map(idOf);
     for (const id of suspects) accuse(id);
+    scene.told.length = 0;
     scene.run(10 * refusedGraceMs - 1);
     const checked = scene.told.flatMap((event) => (event.type === "unclear" ? [event.record.id] : []));
     expect([new Set(checked), scene.died]).toEqual([new Set(suspects), []]);
+  });
+
+  test.each<[Evidence, number]>([
+    ["refused", 1],
+    ["replaced", 0],
+  ])("that others have found %s is dialed %i times within the grace", (evidence, dials) => {
+    const scene = new Scene(200);
+    for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
+    scene.run(refusedGraceMs);
+    expect(scene.told.filter(({ type }) => type === "unclear")).toHaveLength(dials);
   });
 
   test("that answers this peer is suspected no longer", () => {
