@@ -15,7 +15,7 @@ import { Latest, type MapSource, Presence } from "./maps/views.js";
 import { PayloadCopies } from "./payload.js";
 import type { PeerRequests, SavedMap, Snapshot } from "./runner.js";
 import type { Schedule } from "./schedule.js";
-import { checkTopic, isBroad, isWantedTopic } from "./topic.js";
+import { checkTopic, isBroad, isInternal, isWantedTopic } from "./topic.js";
 
 export type { Change } from "./maps/changes.js";
 export type { Present, SharedValue } from "./maps/values.js";
@@ -113,7 +113,7 @@ export class SharedMaps implements MapSource, StateWatcher {
     const { store, owners } = this.#state.replica;
     const values: SharedValue[] = [];
     for (const map of isBroad(name) ? store.names(kind) : [name]) {
-      if (!isWantedTopic(name, map)) continue;
+      if (!isWantedTopic(name, map) || (name === "*" && isInternal(map))) continue;
       for (const held of store.of(kind, map)) {
         const owner = kind === "presence" ? owners.of(held.entry) : undefined;
         const value = owner?.isPresent === false ? undefined : viewOf(held, owner?.peer);

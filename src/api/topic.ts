@@ -38,3 +38,8 @@ export function isWantedTopic(wanted: string | undefined, topic: string): boolea
 function badTopic(message: string): HearsayError {
   return new HearsayError("bad-topic", message);
 }
+
+/** Whether a topic or map belongs to Hearsay's own protocols. An application's `*` does not match it. */
+export function isInternal(name: string): boolean {
+  return name.startsWith("\u0001hearsay/");
+}

@@ -9,7 +9,7 @@ import { OwnOffers } from "../../legacy/api/own-offers.js";
 import { RoomTickets } from "../../legacy/api/room-tickets.js";
 import { HearsayError } from "../errors.js";
 import { json } from "../payload.js";
-import { isBroad } from "../topic.js";
+import { isBroad, isInternal } from "../topic.js";
 import type { TopicState } from "../topic-counts.js";
 import { pausedDispatcherMs } from "./absent-callers.js";
 import type { CallContext } from "./context.js";
@@ -344,6 +344,7 @@ export class Server {
   /** The responder of exactly this topic, or else the one with the longest matching beginning. */
   #responderOf(topic: string): Handler | undefined {
     let responder = this.#responders.get(topic);
+    if (isInternal(topic)) return responder;
     for (let length = topic.length; responder === undefined && length >= 0; length--) {
       responder = this.#responders.get(`${topic.slice(0, length)}*`);
     }

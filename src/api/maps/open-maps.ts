@@ -1,7 +1,7 @@
 /** The maps of one kind that an application uses, and the readers of their changes. */
 import { HearsayError } from "../errors.js";
 import type { Schedule } from "../schedule.js";
-import { checkTopic, isBroad } from "../topic.js";
+import { checkTopic, isBroad, isInternal } from "../topic.js";
 import { Changes } from "./changes.js";
 import type { SharedValue } from "./values.js";
 
@@ -64,6 +64,6 @@ export class OpenMaps<View extends object> {
   #namesFor(map: string): string[] {
     const names = [map];
     for (const length of this.#prefixLengths) if (length <= map.length) names.push(`${map.slice(0, length)}*`);
-    return names;
+    return isInternal(map) ? names.filter((name) => name !== "*") : names;
   }
 }
