@@ -96,7 +96,7 @@ test("on SIGTERM a replica hands its jobs over, and the last one reports what it
 
 test("a replica with a data directory keeps its jobs across a kill, whatever the queue's name", async () => {
   const { peer, replica, workshop } = await service();
-  const words = ["../Mail", "--data-dir", "data/queues"];
+  const words = ["é".repeat(100), "../Mail", "--data-dir", "data/queues"];
   const kill = await replica(...words);
   const queue = await openQueue(peer, "../Mail");
   await queue.add("ann");

@@ -1,4 +1,5 @@
 /** `hearsay queue replica`: stores the jobs of some queues until it is stopped, and then hands them over. */
+import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { journalOf } from "../../../observe/peer-journal.js";
@@ -15,6 +16,9 @@ import { tellSecurity } from "../../options/security.js";
 import { takeTerminal } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
 import { type OutputOptions, withProgress } from "../../terminal/output.js";
+
+/** A file name has at most 255 bytes, including suffixes such as `.queue.damaged.2`. */
+const stemMax = 200;
 
 /** The options of `hearsay queue replica`. */
 export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
@@ -88,5 +92,7 @@ async function createDirectory(path: string): Promise<void> {
 /** Percent-encodes a name, so that it stays inside the directory and is unique where file names ignore case. */
 function fileNameOf(name: string): string {
   const escaped = name.replace(/[^a-z0-9_-]+/g, (text) => Buffer.from(text).toString("hex").replace(/../g, "%$&"));
-  return `${escaped}.queue`;
+  if (escaped.length <= stemMax) return `${escaped}.queue`;
+  const hash = createHash("sha256").update(name).digest("hex");
+  return `${escaped.slice(0, stemMax - hash.length - 1)}.${hash}.queue`;
 }
