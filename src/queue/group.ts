@@ -30,8 +30,10 @@ export class Group {
   readonly schedule: Schedule;
   /** Notified when the members change. It ends when the queue is closed. */
   readonly changes: Condition;
-  readonly jobMaxBytes: number;
-  readonly pageBytes: number;
+  /** The largest job that this peer can send. */
+  readonly ownJobMaxBytes: number;
+  /** The largest job that every member can receive. A larger one would block all that follow it. */
+  jobMaxBytes: number;
   /** Whether the members from before this peer's start are known. */
   isReady = false;
   members: readonly Member[] = [];
@@ -51,8 +53,7 @@ export class Group {
     this.hooks = hooks;
     this.schedule = hooks.schedule;
     this.changes = new Condition(hooks.schedule);
-    this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
-    this.pageBytes = Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
+    this.ownJobMaxBytes = this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
     this.#topic = queuePrefix + names.queue;
     this.#presence = peer.presence(this.#topic);
     this.#peer = peer;
@@ -78,6 +79,10 @@ export class Group {
     return this.replicas[0];
   }
 
+  get pageBytes(): number {
+    return Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
+  }
+
   /** Whether a running peer is no replica, and so may be about to become one. */
   get mayGrow(): boolean {
     return (
@@ -93,9 +98,13 @@ export class Group {
   /** Changes this process's presence entry. */
   announce(change: Omit<Announcement, "name">): void {
     if (this.changes.isEnded) return;
-    this.#announcement = { ...this.#announcement, ...change, name: this.self };
-    this.#presence.track(presenceKey, json(this.#announcement));
-    this.#refresh();
+    this.#announcement = {
+      ...this.#announcement,
+      ...change,
+      name: this.self,
+      maxPayloadBytes: this.hooks.maxPayloadBytes,
+    };
+    this.#track(0);
   }
 
   /** @returns undefined if there is no reply, so that the outcome is unknown */
@@ -127,7 +136,7 @@ export class Group {
 
   /** For people: why a call has not succeeded. `reason`: what the leader has said last. */
   explain(reason: string | undefined): string {
-    const advice = "with store: true, or use copies: 1 for development";
+    const advice = "with store: true, or in one with store: true and copies: 1 for development";
     if (this.leader === undefined)
       return `it has no replica, so all copies are missing. Open it in two processes ${advice}`;
     const { copies } = this.leader.replica;
@@ -142,6 +151,22 @@ export class Group {
     if (this.#announcement !== undefined && !this.schedule.isEnded) this.#presence.untrack(presenceKey);
   }
 
+  /** Full shared maps refuse the entry, and most callers have nobody to throw that to. */
+  #track(earlierFailures: number): void {
+    const announcement = this.#announcement;
+    try {
+      this.#presence.track(presenceKey, json(announcement));
+    } catch (error) {
+      if (this.schedule.isEnded) return;
+      const message = `cannot join the queue ${JSON.stringify(this.queue)} yet: ${(error as Error).message}`;
+      if (earlierFailures === 0) this.hooks.emit({ type: "storage", path: "", message });
+      this.schedule.after(repeatDelayMs(earlierFailures), () => {
+        if (!this.changes.isEnded && announcement === this.#announcement) this.#track(earlierFailures + 1);
+      });
+    }
+    this.#refresh();
+  }
+
   async #watch(updates: AsyncIterable<unknown>): Promise<void> {
     this.isReady = true;
     this.#refresh();
@@ -153,6 +178,8 @@ export class Group {
     const before = this.leader?.name;
     this.members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
     this.replicas = replicasOf(this.members);
+    const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
+    this.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
     const hasNewLeader = this.leader?.name !== before;
     // The loops that start here must not inherit the async context of whoever has called the queue.
     this.schedule.runner.isolated(() => this.#listener.membersChanged(hasNewLeader));

@@ -18,10 +18,11 @@ export class LocalCopy {
 
   /** @param progressed - is called when the journal has written something, or has failed */
   constructor(group: Group, storage: QueueStorage | undefined, progressed: () => void) {
-    const { queue: name, schedule, hooks } = group;
+    const { queue: name, schedule, hooks, ownJobMaxBytes: jobMaxBytes } = group;
     const report = (message: string): void => hooks.emit({ type: "storage", path: storage!.path, message });
     this.#group = group;
-    this.journal = storage && new Journal(storage, { name, store: this.store, schedule, progressed, report });
+    this.journal =
+      storage && new Journal(storage, { name, jobMaxBytes, store: this.store, schedule, progressed, report });
   }
 
   /** The queue's clock. Followers set it by their leader's, so delays keep their length when the leader changes. */

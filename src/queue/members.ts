@@ -18,6 +18,8 @@ export interface ReplicaTraits {
 export interface Announcement {
   /** Unique for each time that a process opens the queue. */
   readonly name: string;
+  /** The limit of its peer. */
+  readonly maxPayloadBytes?: number | undefined;
   readonly replica?: ReplicaTraits | undefined;
   /** A stopped worker may still have jobs and results. */
   readonly worker?: "active" | "stopped" | undefined;
@@ -35,9 +37,9 @@ export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
 /** @returns undefined if the entry is no announcement */
 export function memberOf(entry: Present): Member | undefined {
   try {
-    const { name, replica, worker } = entry.json<Announcement>();
+    const { name, maxPayloadBytes, replica, worker } = entry.json<Announcement>();
     if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
-    return { name, replica, worker, id: entry.peer.id!, address: entry.peer.address };
+    return { name, maxPayloadBytes, replica, worker, id: entry.peer.id!, address: entry.peer.address };
   } catch {
     return undefined;
   }

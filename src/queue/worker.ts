@@ -41,7 +41,10 @@ function resultOf(
 
 function messageOf(error: unknown): string {
   try {
-    return String((error as Partial<Error> | undefined)?.message || error).slice(0, errorCharactersMax);
+    const { message, errors } = Object(error) as Partial<AggregateError>;
+    // A refused connection to a host with several addresses is an AggregateError without a message.
+    const text = String(message || (errors?.[0] instanceof Error ? errors.join("; ") : error));
+    return (text === "[object Object]" ? JSON.stringify(error) : text).slice(0, errorCharactersMax);
   } catch {
     return "the handler threw a value that can't be converted to a string";
   }

@@ -6,7 +6,7 @@ import { backoffMs } from "../../core/timing/backoff.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { asBuffer } from "../codec.js";
 import { pageMaxBytes, sourceOf, takePage } from "../pages.js";
-import type { QueueRecord } from "../records.js";
+import { contentBytes, type QueueRecord } from "../records.js";
 import type { Store } from "../store.js";
 import type { QueueStorage } from "../types.js";
 import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "./format.js";
@@ -21,6 +21,7 @@ const retryMaxMs = 10_000;
 /** What a journal needs of its replica. */
 export interface JournalOwner {
   readonly name: string;
+  readonly jobMaxBytes: number;
   readonly store: Store;
   readonly schedule: Schedule;
   /** `position` or `error` has changed. */
@@ -60,7 +61,7 @@ export class Journal {
       await this.#restore(asBuffer(content));
       await this.#rewrite().catch((error) => {
         // Working off the backlog may be what frees the disk.
-        if (error?.code !== "ENOSPC") throw error;
+        if (error?.code !== "ENOSPC" && error?.code !== "EDQUOT") throw error;
         this.#fail(error);
       });
     } catch (error) {
@@ -103,7 +104,7 @@ export class Journal {
   }
 
   async #restore(file: Buffer): Promise<void> {
-    const { name, store, schedule, report } = this.#owner;
+    const { name, jobMaxBytes, store, schedule, report } = this.#owner;
     const { path } = this.#storage;
     const why = whyForeign(file, name);
     if (why !== undefined) throw new Error(why);
@@ -116,6 +117,9 @@ export class Journal {
       }
       await schedule.slices.turnIfOver();
     }
+    const largest = store.jobs().reduce((most, { record }) => Math.max(most, contentBytes(record)), 0);
+    if (largest > jobMaxBytes)
+      throw new Error(`it has a job of ${largest} bytes: raise maxPayloadBytes by ${largest - jobMaxBytes} or more`);
     if (block.value === "torn") report(`${path} ends with an incomplete write, which was discarded`);
     if (block.value !== "damaged") return;
     store.markIncomplete();

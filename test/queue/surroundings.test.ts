@@ -1,0 +1,70 @@
+/** Queues beside an application's own wildcards, limits and errors. */
+import { expect, test, vi } from "vitest";
+import { createPeer, HearsayError } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
+import { queuePrefix } from "../../src/queue/members.js";
+import { empty, hooksOf, numbers, queueWorld, TestDisk } from "./world.js";
+
+const small = { maxPayloadBytes: 32_768 };
+
+test("an application's wildcards match nothing of a queue", async () => {
+  const { network, replica } = await queueWorld();
+  const application = network.peers[0]!;
+  const everyone = application.presence("*");
+  const change = everyone.changes().next();
+  const { peer, queue } = await replica({ copies: 1 });
+  peer.presence("room").track("ann");
+  expect((await network.until(change)).value).toMatchObject({ map: "room" });
+  expect(everyone.list()).toMatchObject([{ map: "room" }]);
+
+  peer.answer("*", () => "from the application");
+  await network.until(queue.close());
+  const lateCall = hooksOf(application).ask(peer.id, `${queuePrefix}mail`, Buffer.of(1), 1_000);
+  expect(await network.until(lateCall)).toBeUndefined();
+});
+
+test("a replica reports full shared maps, and joins when they have room", async () => {
+  const { network, start, events, counts } = await queueWorld();
+  const { peer } = await start();
+  const track = vi.spyOn(peer.presence(`${queuePrefix}mail`), "track").mockImplementation(() => {
+    throw new HearsayError("busy", "too many keys");
+  });
+  await openQueue(peer, "mail", { store: true, copies: 1 });
+  await network.advance(3_000);
+  expect(events).toMatchObject([{ message: expect.stringContaining("too many keys") }]);
+  track.mockRestore();
+  expect(await counts()).toEqual(empty);
+});
+
+test("pages and new jobs fit the member with the lowest payload limit", async () => {
+  const place = { listen: "127.0.0.1:0", network: "queue-limits" };
+  await using first = await createPeer(place);
+  await using second = await createPeer({ ...place, peers: [first.address], config: small });
+  const queue = await openQueue(first, "mail", { file: new TestDisk() });
+  await openQueue(second, "mail", { file: new TestDisk() });
+  await Promise.all(numbers(100).map(() => queue.add("x".repeat(1_000))));
+  await expect(queue.add("x".repeat(40_000))).rejects.toMatchObject({ code: "too-large" });
+});
+
+test("a file with a job above a lowered payload limit is refused, and stays as it is", async () => {
+  const file = new TestDisk();
+  const before = await queueWorld();
+  await before.replica({ copies: 1, file });
+  await before.add(["x".repeat(40_000)]);
+  const { content } = file;
+  const after = await queueWorld({ config: small });
+  await expect(after.replica({ copies: 1, file })).rejects.toThrow("raise maxPayloadBytes by 15424");
+  expect(file.content).toBe(content);
+});
+
+test.each([
+  [null, "null"],
+  [{ status: 503 }, '{"status":503}'],
+  [new AggregateError([new Error("no IPv6"), new Error("no IPv4")]), "Error: no IPv6; Error: no IPv4"],
+])("a thrown value without a message is described (%#)", async (thrown, error) => {
+  const { network, replica, add, failed } = await queueWorld();
+  (await replica({ copies: 1 })).queue.work(() => Promise.reject(thrown));
+  await add(["job"], { attempts: 1 });
+  await network.advance(100);
+  expect(await failed()).toMatchObject([{ error }]);
+});
