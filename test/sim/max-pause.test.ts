@@ -136,3 +136,17 @@ seededRuns("a peer that may pause is back soon after each of three partitions", 
     expect(statuses()).toEqual(["alive"]);
   }
 });
+
+test("an observer's own stall does not use up an announced pause", async () => {
+  const { network, others, busy, statuses } = await started(1, 1);
+  const deaths = [];
+  others[0].on("dead", (event) => deaths.push(event.peer.address));
+  network.freeze(busy);
+  await network.advance(6_000);
+  network.freeze(others[0]);
+  await network.advance(maxPauseMs);
+  network.thaw(others[0]);
+  network.thaw(busy);
+  await network.advance(5_000);
+  expect([statuses(), deaths]).toEqual([["alive"], []]);
+});

@@ -271,7 +271,7 @@ export class Suspicion {
   #deadlineOf(now: number, one: Case): number {
     const { since, agreedAt, firstAgreedAt, goneAt, maxPauseMs, accusations } = one;
     const { delays, load } = this.#io;
-    const pauseEndsAt = this.#isAgreed(decisive(one)) ? since : since + maxPauseMs;
+    const pauseEndsAt = this.#isAgreed(decisive(one)) ? since : load.after(since, maxPauseMs);
     if (agreedAt === undefined) {
       // Checks get their time after an overload, and after this peer was cut off.
       const timeoutMs = load.scale(this.#unconfirmedMs(one), now - suspicionMaxMs / 2);
@@ -292,7 +292,8 @@ export class Suspicion {
   #unconfirmedMs({ accusations }: Case): number {
     const { silentGraceMs } = this.#config;
     const share = Math.log(accusations.length) / Math.log(silentAccusersMin);
-    return Math.max(silentGraceMs, Math.round(suspicionMaxMs - (suspicionMaxMs - silentGraceMs) * share));
+    const spanMs = Math.max(0, suspicionMaxMs - silentGraceMs);
+    return silentGraceMs + Math.round(spanMs * Math.max(0, 1 - share));
   }
 
   /**

@@ -32,7 +32,7 @@ class Scene {
   isDirectoryKnown = true;
   #now = 0;
 
-  constructor(observers = 100, hears = true) {
+  constructor(observers = 100, hears = true, config = peerDefaults.directory) {
     const isPresent = (one: PeerId) => !this.died.some(([dead]) => dead === one);
     const members: Members = {
       observers,
@@ -52,7 +52,7 @@ class Scene {
       signatures: noSignatures,
     };
     const sources = { members, keepalive: this.keepalive, isDirectoryKnown: () => this.isDirectoryKnown };
-    this.suspicion = new Suspicion(self, peerDefaults.directory, sources, this.#io.io);
+    this.suspicion = new Suspicion(self, config, sources, this.#io.io);
   }
 
   /** @returns whether it is news */
@@ -91,6 +91,13 @@ describe("how many must agree", () => {
 });
 
 describe("an accused peer", () => {
+  test("is still checked if its grace period is unlimited", () => {
+    const scene = new Scene(3, true, { ...peerDefaults.directory, silentGraceMs: Infinity });
+    scene.accuse(by(1, "silent"));
+    scene.run(5_000);
+    expect(scene.told.map(({ type }) => type)).toContain("unclear");
+  });
+
   test.each<[string, number, readonly Evidence[], number]>([
     ["one refusal", 100, ["refused"], suspicionMaxMs],
     ["two refusals", 100, ["refused", "refused"], refusedGraceMs],
