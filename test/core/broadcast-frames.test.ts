@@ -44,6 +44,8 @@ function peerWith(count: number) {
   take();
   return {
     broadcast,
+    load: io.load,
+    timers: io.timers,
     neighbors,
     delivered,
     take,
@@ -132,6 +134,15 @@ describe("announcements", () => {
     expect(frames.map(({ slot }) => slot).sort()).toEqual([1, 2]);
     for (const { message } of frames)
       expect(message).toEqual({ type: "ihave", entries: [entry(9, 2, { count: 1_000 })] });
+  });
+
+  test("a batch that has filled slowly does not look like a stall", () => {
+    const { gossip, load, timers, take } = leaf();
+    gossip(30_000, 0, 9, 2, batch(9, 2));
+    gossip(35_000, 0, 9, 2, batch(9, 3, 1_000));
+    timers.run(35_000);
+    expect(take().map(({ message }) => message.type)).toEqual(["ihave", "ihave"]);
+    expect([load.stalledMs(30_000), load.isBusy]).toEqual([0, false]);
   });
 
   test("what a neighbor has announced is not announced to it", () => {

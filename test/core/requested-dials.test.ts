@@ -26,7 +26,6 @@ function asked(remote: string, inHello: string) {
   const sources = {
     links,
     members: { get: () => ({ address: at("10.0.0.22") }) },
-    health: { patience: 1 },
     checkTimeoutMs: 1,
   };
   const io = { dial, timers: { add: () => ({ set() {} }) } };

@@ -100,7 +100,7 @@ export class Announcements {
         this.#flushBy(waiting, now + (isHasty ? this.#restlessMs(now) : calmMs));
       }
       if (before < this.#batchCount && waiting.count >= this.#batchCount) {
-        this.#flushBy(waiting, waiting.since + pauseMs);
+        this.#flushBy(waiting, Math.max(now, waiting.since + pauseMs));
       }
     }
   }

@@ -39,7 +39,6 @@ export type TopicsEvent =
 /** What the table needs of the other parts. */
 export interface TopicsSources extends Pick<PollSources, "flushTo" | "links"> {
   readonly directory: Pick<Directory, "table" | "news">;
-  /** Round trips to the neighbors. */
   isDirectoryKnown(): boolean;
 }
 
