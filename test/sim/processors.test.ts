@@ -222,7 +222,7 @@ describe("a handshake", () => {
 
   test.each([
     [0, 10_020],
-    [1_000, 20_020],
+    [1_000, 10_970],
   ])("that was given up holds the next dial back, after a stop of %i ms until %i ms", (stopMs, endsAt) => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     other.freeze();

@@ -7,6 +7,7 @@
  */
 import type { Address } from "../../core/address.js";
 import type { DownReason, LinkId } from "../../core/effects.js";
+import { LocalLoad } from "../../core/timing/local-load.js";
 import { type Endpoint, type LinkEnd, SimEvent } from "../link-ends.js";
 import type { Tcp } from "../tcp.js";
 
@@ -25,11 +26,7 @@ interface Turn {
 
 /** The driver's `connectionLifeMs`: a handshake that takes longer has failed. */
 const dialLimitMs = 10_000;
-/**
- * As in `net/handshake-deadlines.ts`: while the core waits, or after a timer that was this late, a handshake gets more
- * time, up to this age.
- */
-const overloadedMs = 100;
+/** As in the driver, a handshake gets up to this long under overload, or while the core waits. Stalls don't count. */
 const ageMaxMs = 30_000;
 
 /** A dialed connection that further dials to its address wait for. */
@@ -51,7 +48,7 @@ export class Handshakes<Message> {
   /** Handshakes whose dial the core has given up. */
   readonly #abandoned = new Set<LinkEnd<Message>>();
   readonly #begunAt = new WeakMap<LinkEnd<Message>, number>();
-  #overloadedAt = Number.NEGATIVE_INFINITY;
+  readonly #load = new LocalLoad();
 
   constructor(owner: HandshakeOwner<Message>, loop: Turn, tcp: Tcp<Message>, handshakeMs: number) {
     this.#owner = owner;
@@ -71,7 +68,7 @@ export class Handshakes<Message> {
 
   /** The timer of the process runs now, so many milliseconds after its time. */
   timerFired(lateByMs: number): void {
-    if (lateByMs > overloadedMs) this.#overloadedAt = this.#tcp.queue.now;
+    this.#load.timerFired(this.#tcp.queue.now, lateByMs);
   }
 
   /** The core has closed a link. @returns whether its handshake goes on */
@@ -100,14 +97,14 @@ export class Handshakes<Message> {
     if (kind === "up") this.#begin(end);
     else if (kind === "flight") this.#complete(end);
     else if (kind !== "flight-limit") this.#fail(end, reason ?? "reset");
-    else if (this.#isPatient(end)) this.#setLimit(end);
+    else if (this.#deadlineOf(end) > this.#tcp.queue.now) this.#setLimit(end, this.#deadlineOf(end));
     else this.#fail(end, "timeout");
   }
 
-  #isPatient(end: LinkEnd<Message>): boolean {
-    const { now } = this.#tcp.queue;
-    const hasCause = this.#overloadedAt > now - dialLimitMs || !this.#abandoned.has(end);
-    return hasCause && now + dialLimitMs / 2 < this.#begunAt.get(end)! + ageMaxMs;
+  #deadlineOf(end: LinkEnd<Message>): number {
+    const since = this.#begunAt.get(end)!;
+    const latestAt = this.#load.after(since, ageMaxMs);
+    return this.#abandoned.has(end) ? Math.min(latestAt, this.#load.deadline(since, dialLimitMs)) : latestAt;
   }
 
   #asAcceptor({ kind }: SimEvent<Message>, end: LinkEnd<Message>): void {
@@ -128,12 +125,11 @@ export class Handshakes<Message> {
       this.#byAddress.set(end.remote, { end, waiting: handshake?.waiting ?? new Set(), isConnected: true });
     }
     this.#sendFlight(end);
-    this.#setLimit(end);
+    this.#setLimit(end, this.#tcp.queue.now + dialLimitMs);
   }
 
-  #setLimit(end: LinkEnd<Message>): void {
-    const { queue } = this.#tcp;
-    queue.schedule(new SimEvent("flight-limit", this.#owner, end), queue.now + dialLimitMs);
+  #setLimit(end: LinkEnd<Message>, at: number): void {
+    this.#tcp.queue.schedule(new SimEvent("flight-limit", this.#owner, end), at);
   }
 
   #complete(end: LinkEnd<Message>): void {
