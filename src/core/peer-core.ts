@@ -365,6 +365,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Every input that may dial or close tells the links its time first. */
   #linksAt(now: number): StandingLinks {
+    this.#parts.timers.beginInput(now);
     this.#parts.links.now = now;
     return this.#parts.links;
   }

@@ -15,6 +15,19 @@ test("due timers run once each, in the order of the list", () => {
   expect(ran).toEqual(["probe-neighbors", "write-held"]);
 });
 
+test.each([
+  [Infinity, 0],
+  [1_000, 3_950],
+])("a timer due at %d that is set in the past shows a stall of %i ms", (dueAt, stalledMs) => {
+  const timers = new Timers();
+  const timer = timers.add("send-news", () => {});
+  timer.set(dueAt);
+  timers.beginInput(5_000);
+  timer.set(1_000);
+  timers.run(5_000);
+  expect([timer.isOn, timers.load.stalledMs(1_000)]).toEqual([false, stalledMs]);
+});
+
 test("the next wake is the earliest time, however timers are moved", () => {
   const timers = new Timers();
   const all = (["probe-neighbors", "send-news", "write-held"] as const).map((name) => timers.get(name));

@@ -105,6 +105,7 @@ class Schedule {
   /** The earliest time. After that timer was moved to a later time, `isStale` is set and this is too early. */
   next = never;
   isStale = false;
+  inputAt = -never;
 }
 
 /** One timer. Times are milliseconds of the core's own clock. */
@@ -125,8 +126,10 @@ class Timer {
     return this.at !== never;
   }
 
-  set(at: number): void {
+  /** A time in the past means now, or the timer would look like a stall. One that is overdue already stays so. */
+  set(wantedAt: number): void {
     const schedule = this.#schedule;
+    const at = Math.max(wantedAt, Math.min(schedule.inputAt, this.at));
     if (at <= schedule.next) {
       schedule.next = at;
       schedule.isStale = false;
@@ -169,6 +172,11 @@ export class Timers {
       schedule.isStale = false;
     }
     return schedule.next;
+  }
+
+  /** Records the time of the current input. */
+  beginInput(now: number): void {
+    this.#schedule.inputAt = now;
   }
 
   /** Gives a timer its handler. The timer is off at first. */
