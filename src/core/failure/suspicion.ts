@@ -83,6 +83,10 @@ const repeatAfterMs = 4_000;
 const checkSpacingMs = 5;
 /** Round trips to a neighbor that a refutation takes: the accusation and the answer each cross a few links. */
 const refutationTrips = 4;
+/** Turns of this event loop that a refutation takes: one to pass the accusation on, and one to read the answer. */
+const goneTurns = 2;
+/** A silent peer, and each hop to it, may stall like this one. */
+const silentTurns = 2 * refutationTrips;
 /** The longest time to refute after other accusations turned out to be wrong. */
 const doubtMaxMs = 6_000;
 /** A peer that receives nothing for this long is cut off: normally something arrives every second. */
@@ -281,9 +285,10 @@ export class Suspicion {
     const { refusedGraceMs, silentGraceMs } = this.#config;
     const isGone = goneAt !== never;
     const graceMs = delays.pathTimeoutMs(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
+    const silentMs = delays.timeoutMs(accusations[0]!.subject, firstAgreedAt, silentGraceMs, refutationTrips);
     const usualAt = isGone
-      ? load.after(goneAt, graceMs)
-      : Math.max(pauseEndsAt, delays.deadline(accusations[0]!.subject, firstAgreedAt, silentGraceMs, refutationTrips));
+      ? load.afterTurns(goneAt, graceMs, goneTurns)
+      : Math.max(pauseEndsAt, load.afterTurns(firstAgreedAt, silentMs, silentTurns));
     const factor = this.credibility.factor(now, isGone, this.#sources.members.observers);
     return factor === 1 ? usualAt : Math.max(usualAt, load.after(agreedAt, Math.min(doubtMaxMs, graceMs * factor)));
   }

@@ -1,7 +1,7 @@
 /**
  * Which way a broadcast takes. A publisher gives each batch to the session of every peer that it has a link to. Nobody
  * relays, announces or verifies it, because the link proves the origin. A tree reaches the rest, while
- * The dialer makes more links. In a small network the publisher dials all at once.
+ * the dialer makes more links. In a small network the publisher dials all at once.
  *
  * Gossip is the safety net. If a reader stops acknowledging, the others announce what it lacks, and then trees take over.
  */

@@ -29,6 +29,11 @@ const overloadFactor = 4;
 const gridSteps = 4;
 const gridMaxMs = 1_024;
 
+interface Stall {
+  readonly endedAt: number;
+  readonly forMs: number;
+}
+
 /** The load of one process. Only `src/core/timing/` may read its state; other code asks for a time. */
 export class LocalLoad {
   /** The mean lateness of the last few timers. */
@@ -39,7 +44,7 @@ export class LocalLoad {
   #overloadedSince = 0;
   #overloadedUntil = Number.NEGATIVE_INFINITY;
   /** Oldest first. */
-  readonly #stalls: { readonly endedAt: number; readonly forMs: number }[] = [];
+  readonly #stalls: Stall[] = [];
 
   /** Whether the process competes for a core. */
   get isBusy(): boolean {
@@ -91,9 +96,9 @@ export class LocalLoad {
   stalledMs(since: number): number {
     let totalMs = 0;
     for (let index = this.#stalls.length - 1; index >= 0; index--) {
-      const { endedAt, forMs } = this.#stalls[index]!;
-      if (endedAt <= since) break;
-      totalMs += Math.max(0, Math.min(forMs, endedAt - since) - stallCostMs);
+      const stall = this.#stalls[index]!;
+      if (stall.endedAt <= since) break;
+      totalMs += excusedMs(stall, since);
     }
     return totalMs;
   }
@@ -101,6 +106,15 @@ export class LocalLoad {
   /** When the process will have run for `durationMs` since `since`. A stall moves that time, so ask again then. */
   after(since: number, durationMs: number): number {
     return since + durationMs + this.stalledMs(since);
+  }
+
+  /**
+   * Like {@link after}, for a wait that needs only `turns` turns of this event loop. Sockets are read between two stalls,
+   * so only that many, the longest ones, stop the clock.
+   */
+  afterTurns(since: number, durationMs: number, turns: number): number {
+    const longestFirst = this.#stalls.map((stall) => excusedMs(stall, since)).sort((one, other) => other - one);
+    return longestFirst.slice(0, turns).reduce((at, forMs) => at + forMs, since + durationMs);
   }
 
   /** When a wait that began at `since` times out. Stalls and overload move that time, so ask again then. */
@@ -122,4 +136,8 @@ export class LocalLoad {
     while (gridMs > 1 && gridMs * gridSteps > this.#now - since) gridMs /= 2;
     return since + Math.ceil((at - since) / gridMs) * gridMs;
   }
+}
+
+function excusedMs({ endedAt, forMs }: Stall, since: number): number {
+  return Math.max(0, Math.min(forMs, endedAt - since) - stallCostMs);
 }

@@ -91,6 +91,20 @@ describe("how many must agree", () => {
 });
 
 describe("an accused peer", () => {
+  test.each<[Evidence, number]>([
+    ["refused", 3],
+    ["silent", 10],
+  ])("of %s is dead after %i turns of an observer whose handlers block", (evidence, turns) => {
+    const scene = new Scene(1);
+    const { load } = scene.timers;
+    scene.accuse(by(1, evidence));
+    for (let now = 1_500; now < 200_000; now += 1_500) {
+      load.timerFired(now, 1_500);
+      scene.suspicion.timeout(now);
+    }
+    expect(scene.died).toEqual([[subject, turns * 1_500]]);
+  });
+
   test("is still checked if its grace period is unlimited", () => {
     const scene = new Scene(3, true, { ...peerDefaults.directory, silentGraceMs: Infinity });
     scene.accuse(by(1, "silent"));
