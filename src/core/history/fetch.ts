@@ -57,6 +57,8 @@ interface Asked {
   open: number;
   /** When the neighbor last sent a requested batch. */
   sentAt: number;
+  /** When it last sent any other batch. */
+  otherAt?: number;
 }
 
 /** What was known of a batch before it arrived. */
@@ -158,6 +160,8 @@ export class Fetch {
     if (this.#missing.size === 0) return undefined;
     const missing = this.#missing.get(epochKey({ origin, epoch }));
     const sources = missing?.sources.filter(({ seqs }) => includes(seqs, seq)) ?? [];
+    const asked = this.#asked.get(from);
+    if (asked !== undefined && !sources.some(({ neighbor }) => neighbor === from)) asked.otherAt = now;
     if (missing === undefined || sources.length === 0) return undefined;
     const { tree, knownSince } = sources.find((source) => source.tree !== untreed) ?? sources[0]!;
     const isAsked = sources.some(({ askedAt }) => askedAt !== undefined);
@@ -235,8 +239,10 @@ export class Fetch {
       if (source.askedAt === undefined || source.dueAt > now) return true;
       if (source.isSkipped) return false;
       const { neighbor, askedAt } = source;
-      const answerDueAt = Math.max(askedAt, this.#asked.get(neighbor)!.sentAt) + answerMs;
-      const bytesDueAt = this.#downloadedAt(neighbor.contact.id) + transferPauseMs;
+      const { sentAt, otherAt = askedAt } = this.#asked.get(neighbor)!;
+      const answerDueAt = Math.max(askedAt, sentAt) + answerMs;
+      // Repairs overtake new batches. So while those keep coming, the arriving bytes are not the answer.
+      const bytesDueAt = otherAt > answerDueAt ? 0 : this.#downloadedAt(neighbor.contact.id) + transferPauseMs;
       source.dueAt = Math.min(Math.max(answerDueAt, bytesDueAt), askedAt + extensionsMax * answerMs);
       return source.dueAt > now;
     });
