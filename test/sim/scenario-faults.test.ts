@@ -290,3 +290,13 @@ describe("a swarm", () => {
     expect(some.steps.length).toBeLessThan(all.steps.length);
   });
 });
+
+test.each([0, 1, 2])("a suspended peer finds that all others have died, with seed offset %i", (offset) => {
+  const drawn = regression("suspended-survivor");
+  const steps = [
+    { do: "suspend", who: { peers: [1] }, forMs: 39_882, atMs: 2_766 },
+    { do: "crash", who: { peers: [2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12] }, atMs: 13_995 },
+  ];
+  const workload = { ...drawn.workload, everyMs: 5_000 };
+  expect(runScenario({ ...drawn, randomSeed: drawn.randomSeed + offset, workload, steps }).violations).toEqual([]);
+});
