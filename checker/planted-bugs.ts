@@ -75,7 +75,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "this.#storage.append(bytes).catch((error) => this.#fail(error));",
   ),
   "no-handover": queueBug(
-    "no job lost",
+    "drain reports losses",
     "replica",
     "async handOver(): Promise<void> {",
     "async handOver(): Promise<void> { return;",

@@ -74,6 +74,7 @@ function drawCalls(dice: Dice, slots: readonly Slot[], faults: readonly Step[], 
           {
             kind: "add",
             crashes: true,
+            times: dice.pick([1, 2, 4]),
             waitMs: dice.pick([0, 50, 1_500]),
             attempts: dice.between(2, 8),
             backoffMs: dice.pick([1, 200]),
