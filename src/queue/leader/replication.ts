@@ -40,6 +40,15 @@ export class Replication {
     return 1 + this.#count((link) => link.isSynced) >= this.#term.settings.copies;
   }
 
+  /** The follower that lets a leader without a file run jobs: no job can destroy its copy. Every commit includes it. */
+  get guard(): ReplicaLink | undefined {
+    const { copy, settings, group } = this.#term;
+    if (settings.copies === 1 || copy.journal !== undefined || group.leader?.worker !== "active") return undefined;
+    return this.links.find(
+      (link) => link.isHealthy && isStaying(link) && (link.member.replica.hasFile || link.member.worker !== "active"),
+    );
+  }
+
   get fileError(): string | undefined {
     return this.#term.copy.journal?.error?.message ?? this.links.find((link) => link.fileError)?.fileError;
   }
@@ -105,6 +114,7 @@ export class Replication {
   flush(links: readonly ReplicaLink[] = this.#voters.slice(0, this.#neededFollowers)): () => boolean {
     const { position } = this;
     for (const link of links) link.flush();
+    this.guard?.flush();
     const isWritten = this.#term.copy.flush();
     this.#term.changed();
     return () =>
@@ -116,7 +126,9 @@ export class Replication {
     const { position } = this;
     const isWritten = this.#term.copy.flush();
     const isCommitted = (): boolean =>
-      isWritten() && this.#voters.filter((link) => link.position >= position).length >= this.#neededFollowers;
+      isWritten() &&
+      (this.guard?.position ?? position) >= position &&
+      this.#voters.filter((link) => link.position >= position).length >= this.#neededFollowers;
     this.flush();
     return (await this.#term.changes.until(() => isCommitted() || this.missingCopies > 0)) && isCommitted();
   }
@@ -125,6 +137,7 @@ export class Replication {
   soleVoter(id: string): ReplicaLink | undefined {
     if (this.#term.settings.copies !== 2 || this.#neededFollowers !== 1) return undefined;
     const voter = this.#voters.find(({ member }) => member.id === id);
+    if ((this.guard ?? voter) !== voter) return undefined;
     // One that has everything gets no further request, and a snapshot tells it no position.
     return voter !== undefined && voter.position < this.position ? voter : undefined;
   }

@@ -90,10 +90,7 @@ export class Scheduler {
   get #mayWorkHere(): boolean {
     const { copy, settings } = this.#term;
     if (settings.copies === 1 || copy.journal !== undefined) return true;
-    return this.#replication.links.some(
-      ({ isHealthy, member: { replica, worker } }) =>
-        isHealthy && !replica.isDraining && (replica.hasFile || worker !== "active"),
-    );
+    return this.#replication.guard !== undefined;
   }
 
   /** Round robin over the workers with a free slot. Each gets one suspect at most, so the innocent ones finish. */

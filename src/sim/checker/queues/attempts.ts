@@ -1,7 +1,7 @@
 /** Checks of when a job runs, and how often. */
 import { detectionMs, endedAbruptly, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
-import { type HandlerRun, type History, isBefore } from "../history.js";
+import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
 import { retriesOf } from "./client.js";
 import { mayHaveDiverged, mayHaveForgotten, skewMs, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
 import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.js";
@@ -96,7 +96,10 @@ export function* attemptsCount(history: History): Iterable<Violation> {
       mayHaveDiverged(history, began.at, last.at)
     )
       continue;
-    if (!hadEnding(history, began.at, last.at, (one) => endedAbruptly(one) && one.ending!.how !== "poison"))
+    // Any other crash, also by another poison job, may take a leader and its count together with the worker.
+    const isVictim = (one: ProcessRecord): boolean =>
+      one.ending!.how === "poison" && one.runs.every((run) => run.call === call || !run.call.plan.crashes);
+    if (!hadEnding(history, began.at, last.at, (one) => endedAbruptly(one) && !isVictim(one)))
       yield violation("attempts count", `${name} ran ${runs.length} times`, call.called, last);
   }
 }
