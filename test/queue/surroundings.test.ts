@@ -1,9 +1,9 @@
-/** Queues beside an application's own wildcards, limits and errors. */
+/** Queues beside an application's own wildcards, limits, errors and disks. */
 import { expect, test, vi } from "vitest";
 import { createPeer, HearsayError } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { queuePrefix } from "../../src/queue/members.js";
-import { empty, hooksOf, numbers, queueWorld, TestDisk } from "./world.js";
+import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 const small = { maxPayloadBytes: 32_768 };
 
@@ -16,6 +16,8 @@ test("an application's wildcards match nothing of a queue", async () => {
   peer.presence("room").track("ann");
   expect((await network.until(change)).value).toMatchObject({ map: "room" });
   expect(everyone.list()).toMatchObject([{ map: "room" }]);
+
+  expect(JSON.stringify(await network.until(application.topics()))).not.toContain("hearsay/queue");
 
   peer.answer("*", () => "from the application");
   await network.until(queue.close());
@@ -67,4 +69,30 @@ test.each([
   await add(["job"], { attempts: 1 });
   await network.advance(100);
   expect(await failed()).toMatchObject([{ error }]);
+});
+
+test.each([0, 1])("if the disk of replica %i hangs, the others continue, and it can still drain", async (hanging) => {
+  const { network, replica, add, events, counts } = await queueWorld();
+  const files = [new TestDisk(), new TestDisk(), new TestDisk()];
+  const replicas = [];
+  for (const file of files) replicas.push(await replica({ file }));
+  files[hanging]!.stall = () => new Promise(() => {});
+  await add(["job"]);
+  await network.until(replicas[hanging]!.peer.drain());
+  expect(events).toMatchObject([{ message: expect.stringContaining("not responding") }]);
+  expect(await counts()).toEqual({ ...empty, waiting: 1 });
+});
+
+test("a disk that hangs in an append and then in the rewrite is used again, and loses nothing", async () => {
+  const { network, replica, add, events, counts } = await queueWorld();
+  const file = new TestDisk();
+  const { peer } = await replica({ copies: 1, file });
+  await add(["before"]);
+  let stalls = 2;
+  file.stall = () => stalls-- > 0 && sleep(peer, 12_000);
+  await add(["during"], { waitMs: 60_000 });
+  expect(events.map(({ message }) => message).join()).toMatch(/not responding.*written again/);
+  network.crash(peer);
+  await replica({ copies: 1, file });
+  expect(await counts()).toEqual({ ...empty, waiting: 2 });
 });

@@ -37,8 +37,9 @@ import type { LiveQuestion } from "./question.js";
 import { Request } from "./requester.js";
 
 const attemptsDefault = 5;
-/** Limits for the unfinished jobs of one peer. */
+/** Limit for the unfinished jobs of one peer. */
 export const jobsMax = 100_000;
+/** Limit for their payloads and headers. */
 export const jobsMaxBytes = 268_435_456;
 
 type Payload = Uint8Array | string;

@@ -10,6 +10,7 @@ import { contentBytes, type QueueRecord } from "../records.js";
 import type { Store } from "../store.js";
 import type { QueueStorage } from "../types.js";
 import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "./format.js";
+import { Watchdog } from "./watchdog.js";
 
 /** The file is compacted when it exceeds twice the state by this much. */
 const slackBytes = 4_194_304;
@@ -39,6 +40,7 @@ export class Journal {
   /** The last `clock` record. */
   skewMs = 0;
   readonly #storage: QueueStorage;
+  readonly #watchdog: Watchdog;
   readonly #owner: JournalOwner;
   readonly #marker = newMarker();
   readonly #pending = new Queue<QueueRecord>();
@@ -51,6 +53,7 @@ export class Journal {
 
   constructor(storage: QueueStorage, owner: JournalOwner) {
     this.#storage = storage;
+    this.#watchdog = new Watchdog(storage, owner.schedule);
     this.#owner = owner;
   }
 
@@ -91,7 +94,7 @@ export class Journal {
     if (this.#writing !== undefined) await this.#writing;
     this.#state = "closed";
     this.#cancelRetry?.();
-    await this.#storage.close().catch((error) => this.#owner.report(this.#failure("close", error).message));
+    await this.#watchdog.close().catch((error) => this.#owner.report(this.#failure("close", error).message));
   }
 
   get #hasWork(): boolean {
@@ -145,7 +148,7 @@ export class Journal {
       blocks.push(blockOf(takePage(this.#pending, pageMaxBytes), this.#marker));
     const bytes = blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks);
     const position = this.appended - this.#pending.size;
-    await this.#storage.append(bytes);
+    await this.#watchdog.append(bytes);
     this.#fileBytes += bytes.length;
     this.position = position;
     this.#owner.progressed();
@@ -153,15 +156,7 @@ export class Journal {
   }
 
   async #rewrite(): Promise<void> {
-    let bytes = 0;
-    async function* counted(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-      for await (const chunk of chunks) {
-        bytes += chunk.length;
-        yield chunk;
-      }
-    }
-    await this.#storage.replace(counted(this.#compacted()));
-    this.#fileBytes = bytes;
+    this.#fileBytes = await this.#watchdog.replace(this.#compacted());
     this.#state = "current";
   }
 
