@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { registerMetrics, serveAdmin } from "../../src/admin/index.js";
 import { countersSchema } from "../../src/http/schemas.js";
 import { addMetrics, type CustomMetric, createPeer, createTestNetwork, ListenError } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { patienceMs, until } from "../patience.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
@@ -106,6 +107,10 @@ describe("the registry of an application", () => {
   test("gets every metric that the shipped alerts use", async () => {
     const tls = new TestAuthority(tempFolder(), "ours").issue("peer");
     const [peer] = await linkedPeers(2, { tls });
+    // Metrics of queues and jobs have labels, and so exist only once these are used.
+    await (await openQueue(peer!, "mail", { store: true, copies: 1 })).counts();
+    peer!.work("resize", () => {});
+    await peer!.dispatch("resize", "");
     const registry = new Registry();
     registerMetrics(peer!, registry);
     const text = await registry.metrics();

@@ -39,6 +39,10 @@ export class CoreStandIn implements PeerRequests {
   isDirectoryKnown = true;
   counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
 
+  publishPauseMs(): number {
+    return 0;
+  }
+
   publish(_now: number, request: PublishRequest): void {
     this.requests.push(request);
     this.answer(request);

@@ -132,7 +132,17 @@ export class BroadcastLane {
   get isAwaited(): boolean {
     if (this.remote.reach === "legacy") return false;
     const isDue = (this.queue.first?.frame.number ?? never) <= this.#dueUpTo;
-    return isDue || this.#dropped !== undefined || this.interest.isAwaited || this.#hasSkipped;
+    return (
+      isDue ||
+      this.#dropped !== undefined ||
+      this.interest.isAwaited ||
+      (this.#hasSkipped && this.#context.links.now >= this.#reportAt)
+    );
+  }
+
+  /** When a loss report is worth a dial. Every publisher has one for a newcomer, and they must not slow its start. */
+  get #reportAt(): number {
+    return this.#context.io.delays.startupEndsAt(this.remote.process.id);
   }
 
   get #hasSkipped(): boolean {
@@ -288,6 +298,7 @@ export class BroadcastLane {
   reportLosses(now: number): void {
     const { link, reach } = this.remote;
     if (this.#hasSkipped && (link !== undefined || reach === "unreachable")) this.losses.flush(now);
+    if (this.#hasSkipped && now < this.#reportAt) this.#context.checkBy(this.#reportAt);
     // Parcels that are under way would count at the reader, but not yet here.
     if (reach !== "unreachable" || this.#dropped === undefined || !this.#isDropUrgent || this.relayed > 0) return;
     this.#isDropUrgent = false;

@@ -244,3 +244,16 @@ test("starved peers close no idle link, because a request may wait unread on it"
   await world.run(30_000);
   expect(processes[0]!.linked()).not.toContain(responder.address);
 });
+
+test("earlier publishers of a topic do not all dial a new subscriber while it starts", async () => {
+  const { world } = await settled(20);
+  for (const peer of world.peers) void world.publish(peer, "live", { retain: false });
+  await world.run(30_000);
+  const newcomer = world.add();
+  const { gaps } = world.read(newcomer, "live");
+  const links = () => new Set(world.of(newcomer).process.linked()).size;
+  await world.run(10_000);
+  expect(links()).toBeLessThan(12);
+  await world.run(22_000);
+  expect([links(), gaps]).toEqual([20, []]);
+});
