@@ -166,8 +166,9 @@ export class Replica {
 
   #append(session: Session, records: readonly QueueRecord[], now: number, position: number): Reply | Promise<Reply> {
     const { copy } = this;
-    // A request is never early, so the highest reading is the most accurate one.
-    if (!session.isFollowing || now > copy.now) copy.setClock(now);
+    // A request is never early, so the highest reading is the most accurate one. But until the first job, the
+    // leader may still set its clock back to that of a replica with jobs.
+    if (!session.isFollowing || copy.store.isBlank || now > copy.now) copy.setClock(now);
     session.isFollowing = records[0]?.type !== "clear";
     for (const record of records) copy.apply(record);
     const { changes } = this.#group;
