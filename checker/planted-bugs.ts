@@ -77,8 +77,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "no-handover": queueBug(
     "drain reports losses",
     "replica",
-    "async handOver(): Promise<void> {",
-    "async handOver(): Promise<void> { return;",
+    "async handOver(deadline: number): Promise<void> {",
+    "async handOver(deadline: number): Promise<void> { return;",
   ),
   "leader-overwrites": queueBug(
     "no job lost",
@@ -86,7 +86,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "merge.wanted.push(record);",
     'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
   ),
-  "no-poison-guard": queueBug("no job lost", "leader/scheduler", "!link.isLocal || this.#mayWorkHere", "true"),
+  "no-poison-guard": queueBug("no job lost", "leader/scheduler", "link.member.name !== reserved", "true"),
   "unreported-attempts": queueBug("no job repeated", "worker", 'unsent.push(resultOf(state, "running"));', ";"),
   "silent-drain": queueBug("drain reports losses", "replica", "|| isHeldElsewhere", "|| true"),
   "short-delay": queueBug("no early start", "leader/leader", "now + record.dueAt", "now + (record.dueAt >> 1)"),

@@ -14,6 +14,8 @@ interface Entry {
 export class DrainHooks {
   /** What hooks have thrown. */
   readonly errors: unknown[] = [];
+  /** When the drain times out. Read-only outside. */
+  deadline: number = Number.POSITIVE_INFINITY;
   readonly #schedule: Schedule;
   readonly #waiting = new Set<Entry>();
   readonly #running = new Set<Entry>();
@@ -67,7 +69,8 @@ export class DrainHooks {
   }
 
   /** Calls all hooks, also those that are added later. */
-  begin(): void {
+  begin(timeoutMs: number): void {
+    this.deadline = this.#schedule.now + timeoutMs;
     const controller = new AbortController();
     this.#signal = controller.signal;
     this.#schedule.whenEnded(() => controller.abort(closedError()));

@@ -26,6 +26,11 @@ export class ExtensionHooks {
     this.#inbox = inbox;
   }
 
+  /** When the peer's drain times out, by `schedule.now`. Infinity until it begins. */
+  get drainDeadline(): number {
+    return this.#inbox.drainHooks.deadline;
+  }
+
   /** One entry of the directory. */
   peer(id: string): PeerState | undefined {
     return this.schedule.runner.call((core) => core.peer(id as PeerId));

@@ -38,7 +38,7 @@ export class LastWork {
     const limitMs = this.#leftMs;
     const { server, caller, listeners, requests, schedule, drainHooks } = this.#inbox;
     const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
-    drainHooks.begin();
+    drainHooks.begin(limitMs!);
     server.withdraw("draining");
     const isSynced = schedule.isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
     await this.#settle(() => server.isWithdrawalKnown && isSynced(), watchersMaxMs, watchersMaxMs);

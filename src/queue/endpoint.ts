@@ -70,7 +70,7 @@ export class Endpoint implements GroupListener {
       this.#replica = undefined;
       throw error;
     }
-    if (this.#peer.isDraining) this.#peer.onDrain(() => replica.handOver());
+    if (this.#peer.isDraining) this.#peer.onDrain(() => replica.handOver(this.group.hooks.drainDeadline));
     return replica;
   }
 
@@ -135,21 +135,23 @@ export class Endpoint implements GroupListener {
     owner,
     replica,
     works,
+    deadline,
   }: {
     owner?: object;
     replica: Replica | undefined;
     works: boolean;
+    deadline: number;
   }): Promise<void> {
     // The handover begins at once, because a slow job may use up all the time.
-    await Promise.all([replica?.handOver(), works && this.worker.finished()]);
+    await Promise.all([replica?.handOver(deadline), works && this.worker.finished()]);
     await this.group.changes.until(() => !this.client.isBusy(owner));
     // The replicas that took over may have gone meanwhile.
-    await replica?.handOver();
+    await replica?.handOver(deadline);
   }
 
   #drain(): Promise<void> {
     this.worker.stop();
-    return this.finish({ replica: this.#replica, works: true });
+    return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
   }
 
   async #end(): Promise<void> {

@@ -120,8 +120,12 @@ export class Group {
   }
 
   /** Waits before the next try after a call to this leader has failed, or until there is another leader. */
-  backOff(tried: Member | undefined, earlierFailures: number): Promise<boolean> {
-    return this.changes.until(() => this.leader?.name !== tried?.name, repeatDelayMs(earlierFailures));
+  backOff(
+    tried: Member | undefined,
+    earlierFailures: number,
+    maxMs: number = Number.POSITIVE_INFINITY,
+  ): Promise<boolean> {
+    return this.changes.until(() => this.leader?.name !== tried?.name, Math.min(maxMs, repeatDelayMs(earlierFailures)));
   }
 
   /** Makes the leader call this member. An idle leader would not notice that its session has ended. */

@@ -96,11 +96,11 @@ export class QueueHandle<Value> implements Queue<Value> {
 
   async #close(waitMs: number): Promise<void> {
     const endpoint = this.#endpoint;
-    const { changes } = endpoint.group;
+    const { changes, schedule } = endpoint.group;
     const works = this.#stopWorker !== undefined;
     let isFinished = false;
     this.#stopWorker?.();
-    void endpoint.finish({ owner: this, replica: this.#replica, works }).then(() => {
+    void endpoint.finish({ owner: this, replica: this.#replica, works, deadline: schedule.now + waitMs }).then(() => {
       isFinished = true;
       changes.notify();
     });

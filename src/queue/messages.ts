@@ -69,6 +69,8 @@ export interface Reply extends WithRecords {
   readonly awaits?: StreamPosition;
   /** Of `retry`: what the next request must name. */
   readonly version?: number;
+  /** Of `release`: whether running jobs could crash all the replicas that stay. */
+  readonly isAtRisk?: boolean;
   /** Whether another page follows. */
   readonly hasMore?: boolean;
   /** The queue's clock. A replica that knows of no job leaves it out. */

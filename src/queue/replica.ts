@@ -43,6 +43,8 @@ export class Replica {
   #terms = 0;
   #wasOnDisk = true;
   #isDraining = false;
+  /** Until then it stays while the other copies are at risk. A long job elsewhere must not make its drain time out. */
+  #lingerUntil = Number.POSITIVE_INFINITY;
   #isEnded = false;
   /** Set when a leader has confirmed the handover: the jobs that this process had accepted as a leader until then. */
   #release: { readonly added: number; readonly isOnDisk: boolean } | undefined;
@@ -112,9 +114,14 @@ export class Replica {
     return this.#group.changes.until(isReached, ownCopyTimeoutMs);
   }
 
-  /** Gives up the lead, and resolves when the jobs no longer depend on this process. It keeps serving until its end. */
-  async handOver(): Promise<void> {
+  /**
+   * Gives up the lead, and resolves when the jobs no longer depend on this process. It keeps serving until its end.
+   *
+   * @param deadline - when the caller stops waiting, by `schedule.now`
+   */
+  async handOver(deadline: number): Promise<void> {
     const group = this.#group;
+    this.#lingerUntil = Math.min(this.#lingerUntil, (group.schedule.now + deadline) / 2);
     if (!this.#isDraining) {
       this.#isDraining = true;
       if (this.#traits !== undefined) this.#announce();
@@ -126,15 +133,17 @@ export class Replica {
       const { added } = this.#totals;
       const terms = this.#terms;
       if (this.leader !== undefined && this.copy.journal === undefined && this.#release?.added === added) return;
+      const reply = await group.call(leader, { op: "release", member: group.self });
+      const lingerMs = reply?.isAtRisk ? Math.ceil(this.#lingerUntil - group.schedule.now) : 0;
       // If it has led meanwhile, it may have released the very replica that releases it now.
-      if ((await group.call(leader, { op: "release", member: group.self }))?.ok && terms === this.#terms) {
+      if (reply?.ok && lingerMs <= 0 && terms === this.#terms) {
         this.#release = {
           added,
           isOnDisk: group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self),
         };
         return;
       }
-      await group.backOff(leader, failures);
+      await group.backOff(leader, failures, lingerMs > 0 ? lingerMs : undefined);
     }
   }
 

@@ -26,7 +26,8 @@ test.each(Object.entries(plantedBugs))(
       1,
       expect.arrayContaining([bug.violates]),
     ]);
-    const control = await runChecker("--runs", "1", "--random-seed", `${found.randomSeed}`);
+    const workload = bug.workload === undefined ? [] : ["--workload", bug.workload];
+    const control = await runChecker(...workload, "--runs", "1", "--random-seed", `${found.randomSeed}`);
     expect(control).toMatchObject({ code: 0, events: [{ runs: 1, failed: 0 }] });
   },
 );
@@ -36,7 +37,7 @@ test.each([
   ["uncaught Error: stray", 'void Promise.reject(new Error("stray"));'],
 ])("a run that ends in %s is a violation", async (text, code) => {
   const script = join(tempFolder(), "thread.mjs");
-  const from = "drainHooks.begin();";
+  const from = "drainHooks.begin(limitMs!);";
   await bundle("checker/thread.ts", script, {
     violates: "host keeps running",
     edits: [{ file: "src/api/last-work.ts", from, to: code + from }],

@@ -84,6 +84,30 @@ test.each([
   expect(await counts()).toEqual({ ...empty, failed: 1 });
 });
 
+test("a long job at the only heir delays a drain by half of its timeout, and does not fail it", async () => {
+  const { network, replica, add } = await queueWorld();
+  const { peer } = await replica();
+  (await replica()).work(60_000);
+  await add(["long"]);
+  await network.advance(100);
+  const began = network.now;
+  await network.until(peer.drain({ timeoutMs: 4_000 }));
+  expect(network.now - began).toBeGreaterThanOrEqual(2_000);
+  expect(network.now - began).toBeLessThan(2_500);
+});
+
+test("a follower that starts to work gets no job while the leader runs one", async () => {
+  const { network, replica, add } = await queueWorld();
+  const pods = [await replica(), await replica()];
+  pods[0]!.work(5_000);
+  await add(["first"]);
+  pods[1]!.work(5_000);
+  await network.advance(500);
+  await add(numbers(2));
+  await network.advance(500);
+  expect(pods.map((pod) => pod.local().runningJobs)).toEqual([3, 0]);
+});
+
 test("a leader without a file works if a follower does not", async () => {
   const { network, replica, add, runs } = await queueWorld();
   (await replica()).work();

@@ -65,6 +65,10 @@ export class Leader implements Term {
     return this.#replication.write(record);
   }
 
+  isBusy(member: string): boolean {
+    return (this.#scheduler.links.get(member)?.attempts.size ?? 0) > 0;
+  }
+
   merged(): void {
     this.#replication.merged();
     this.#scheduler.merged();
@@ -263,6 +267,7 @@ export class Leader implements Term {
       replication.linkTo(member)?.member.replica.isDraining !== false &&
       (!this.#isLast || this.copy.store.size === 0 || (isKept() && !awaitsResults()));
     if (!(await this.changes.until(isSafe, holdMs))) return refusal;
-    return { ok: (await this.changes.until(replication.handover(), handoverHoldMs)) && isSafe() };
+    const ok = (await this.changes.until(replication.handover(), handoverHoldMs)) && isSafe();
+    return { ok, isAtRisk: member !== this.group.self && !this.#isOnDisk && replication.isAtRisk };
   }
 }

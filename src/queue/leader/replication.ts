@@ -40,13 +40,36 @@ export class Replication {
     return 1 + this.#count((link) => link.isSynced) >= this.#term.settings.copies;
   }
 
-  /** The follower that lets a leader without a file run jobs: no job can destroy its copy. Every commit includes it. */
+  /**
+   * The follower that lets a leader without a file run jobs: no job can destroy its copy. Every commit includes it.
+   * A leader can have jobs from before its election or its guard's `work`, and then an idle worker serves too.
+   */
   get guard(): ReplicaLink | undefined {
-    const { copy, settings, group } = this.#term;
-    if (settings.copies === 1 || copy.journal !== undefined || group.leader?.worker !== "active") return undefined;
-    return this.links.find(
-      (link) => link.isHealthy && isStaying(link) && (link.member.replica.hasFile || link.member.worker !== "active"),
+    const term = this.#term;
+    if (!this.#needsGuard) return undefined;
+    const isLeaderBusy = term.isBusy(term.group.self);
+    if (!isLeaderBusy && term.group.leader?.worker !== "active") return undefined;
+    const safe = this.links.filter(
+      (link) => link.isHealthy && isStaying(link) && (link.member.replica.hasFile || !term.isBusy(link.member.name)),
     );
+    return (
+      safe.find(({ member }) => member.replica.hasFile || member.worker !== "active") ??
+      (isLeaderBusy ? safe[0] : undefined)
+    );
+  }
+
+  /** The name of the replica that gets no jobs, so that those which crash their workers can't destroy every copy. */
+  get reserved(): string | undefined {
+    if (!this.#needsGuard) return undefined;
+    const guard = this.guard?.member;
+    if (guard === undefined) return this.#term.group.self;
+    return guard.replica.hasFile ? undefined : guard.name;
+  }
+
+  /** Whether the reserved replica still has jobs from before. */
+  get isAtRisk(): boolean {
+    const { reserved } = this;
+    return reserved !== undefined && this.#term.isBusy(reserved);
   }
 
   get fileError(): string | undefined {
@@ -168,6 +191,10 @@ export class Replication {
     this.#cancelFlush?.();
     this.#term.copy.flush();
     for (const link of this.links) link.close();
+  }
+
+  get #needsGuard(): boolean {
+    return this.#term.settings.copies > 1 && this.#term.copy.journal === undefined;
   }
 
   get #neededFollowers(): number {

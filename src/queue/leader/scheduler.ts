@@ -40,9 +40,9 @@ export class Scheduler {
 
   /** The workers that can be given jobs. */
   get workers(): WorkerLink[] {
+    const { reserved } = this.#replication;
     return [...this.links.values()].filter(
-      (link) =>
-        link.isReconciled && link.slots > 0 && link.member.worker === "active" && (!link.isLocal || this.#mayWorkHere),
+      (link) => link.isReconciled && link.slots > 0 && link.member.worker === "active" && link.member.name !== reserved,
     );
   }
 
@@ -84,13 +84,6 @@ export class Scheduler {
   end(): void {
     this.#timer?.cancel();
     for (const link of this.links.values()) link.close();
-  }
-
-  /** A job that crashes its workers must not be able to destroy every copy. */
-  get #mayWorkHere(): boolean {
-    const { copy, settings } = this.#term;
-    if (settings.copies === 1 || copy.journal !== undefined) return true;
-    return this.#replication.guard !== undefined;
   }
 
   /** Round robin over the workers with a free slot. Each gets one suspect at most, so the innocent ones finish. */

@@ -19,6 +19,8 @@ export interface Term {
   readonly changes: Condition;
   /** Applies a record, and queues it for the file and the followers. @returns false if it is outdated */
   write(record: QueueRecord): boolean;
+  /** Whether a member runs jobs, any of which may crash it. */
+  isBusy(member: string): boolean;
   /** Soon starts the jobs that can start, and notifies {@link changes}. */
   changed(): void;
   /** Like {@link changed}, after a member has told what it did under other leaders. */
