@@ -1,4 +1,5 @@
 /** Traces with the real SDK. The service is another process, and needs the build. */
+
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { context, propagation, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
@@ -9,6 +10,7 @@ import { serveAdmin } from "../../src/admin/index.js";
 import type { Peer, PeerId } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { tracePeer } from "../../src/otel/index.js";
+import { openQueue } from "../../src/queue/index.js";
 import { until } from "../patience.js";
 import { atEnd, killedAtEnd } from "../support/cleanup.js";
 import { linkedPeers, startTestPeer } from "../support/loopback.js";
@@ -188,6 +190,18 @@ describe("in one process", () => {
     expect(own("process news")).toMatchObject({ parentSpanContext: outer.spanContext(), links });
     expect(() => tracing.process(message, (one) => one.json())).toThrow();
     expect(exporter.getFinishedSpans().at(-1)!.status.code).toBe(SpanStatusCode.ERROR);
+  });
+
+  test("a queue's job is traced from add to its handler", async () => {
+    const { peer, other } = await pair();
+    tracePeer(other);
+    const replica = await openQueue(other, "mail", { store: true, copies: 1 });
+    await (await openQueue(peer, "mail")).add("hello");
+    replica.work(() => tracer.startSpan("inside").end());
+    await until(() => own("work mail") !== undefined, "the span has ended");
+    const { traceId, spanId } = own("dispatch mail").spanContext();
+    expect(own("work mail").parentSpanContext).toMatchObject({ traceId, spanId });
+    expect(own("inside").parentSpanContext).toEqual(own("work mail").spanContext());
   });
 
   test("a stream that its reader gives up ends its span", async () => {
