@@ -5,14 +5,20 @@ import type { Peer } from "../api/peer.js";
 import type { Schedule } from "../api/schedule.js";
 import type { Presence } from "../api/shared-maps.js";
 import { Condition, repeatDelayMs } from "./condition.js";
-import { type Announcement, type Member, memberOf, queuePrefix, type ReplicaMember, replicasOf } from "./members.js";
+import {
+  type Announcement,
+  type Member,
+  memberOf,
+  queuePrefix,
+  type ReplicaMember,
+  replicasOf,
+  reservedBytes,
+} from "./members.js";
 import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "./messages.js";
 import { pageMaxBytes } from "./pages.js";
 
 /** A call ends earlier if its receiver dies. */
 const callTimeoutMs = 30_000;
-/** Room in a message for its head and for a job's last error. */
-const reservedBytes = 8_192;
 const presenceKey = "member";
 
 /** The roles of this process. */

@@ -1,9 +1,14 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
+
 import type { Present } from "../api/shared-maps.js";
 import { type Address, splitAddress } from "../core/address.js";
+import { contentBytes, idOf, type JobRecord } from "./records.js";
 
 /** Begins the name of a queue's presence list and topic. */
 export const queuePrefix = "\u0001hearsay/queue/";
+
+/** Room in a message for its head and for a job's last error. */
+export const reservedBytes = 8_192;
 
 /** What a replica announces. */
 export interface ReplicaTraits {
@@ -43,6 +48,16 @@ export function memberOf(entry: Present): Member | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Whether a job fits a member's limit. It may have been added before that member joined. */
+export function fits(job: JobRecord, { maxPayloadBytes = Number.POSITIVE_INFINITY }: Member): boolean {
+  return contentBytes(job) + reservedBytes <= maxPayloadBytes;
+}
+
+/** For people: what to do about a job that does not fit. */
+export function whyTooLarge(job: JobRecord, { address }: Member): string {
+  return `the job ${idOf(job)} is too large for the peer at ${address}: raise its maxPayloadBytes to ${contentBytes(job) + reservedBytes} or more`;
 }
 
 /** The replicas in order of succession. The first one leads. */

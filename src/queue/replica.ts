@@ -5,7 +5,7 @@ import type { StoredJob } from "./job-index.js";
 import { Leader } from "./leader/leader.js";
 import type { Totals } from "./leader/term.js";
 import { LocalCopy } from "./local-copy.js";
-import type { ReplicaTraits } from "./members.js";
+import { fits, type ReplicaTraits, whyTooLarge } from "./members.js";
 import { type ReplicaRequest, type Reply, refusal, type StreamPosition, type WithRecords } from "./messages.js";
 import type { ReplicaSettings } from "./options.js";
 import { type RecordSource, sourceOf, takePage } from "./pages.js";
@@ -40,6 +40,8 @@ export class Replica {
   #traits: ReplicaTraits | undefined;
   #session: Session | undefined;
   #opening: Promise<void> | undefined;
+  /** The last leader whose payload limit was reported as too low. */
+  #reportedLeader: string | undefined;
   #terms = 0;
   #wasOnDisk = true;
   #isDraining = false;
@@ -97,6 +99,7 @@ export class Replica {
     if (op === "append") return this.#append(session, records, now, position);
     if (op === "fetch") {
       const jobs = records.flatMap((key) => (key.type === "key" && store.get(key)) || []);
+      if (!this.#fitLeader(jobs)) return refusal;
       session.listing = sourceOf(jobs.flatMap(recordsOf));
     }
     const page = takePage(session.listing, this.#group.pageBytes);
@@ -188,6 +191,19 @@ export class Replica {
       return { ok, reason };
     };
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
+  }
+
+  /** Whether the leader can receive these jobs. If not, that is reported. */
+  #fitLeader(jobs: readonly StoredJob[]): boolean {
+    const { queue, hooks } = this.#group;
+    const leader = this.#group.leader!;
+    const job = jobs.find(({ record }) => !fits(record, leader));
+    if (job !== undefined && this.#reportedLeader !== leader.name) {
+      this.#reportedLeader = leader.name;
+      const message = `the leader of the queue ${JSON.stringify(queue)} cannot take over, because ${whyTooLarge(job.record, leader)}`;
+      hooks.emit({ type: "storage", path: "", message });
+    }
+    return job === undefined;
   }
 
   #announce(): void {

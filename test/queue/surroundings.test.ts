@@ -1,7 +1,7 @@
 /** Queues beside an application's own wildcards, limits, errors and disks. */
 import { expect, test, vi } from "vitest";
-import { createPeer, HearsayError } from "../../src/index.js";
-import { openQueue } from "../../src/queue/index.js";
+import { createPeer, HearsayError, type TestNetwork } from "../../src/index.js";
+import { openQueue, type QueueOptions } from "../../src/queue/index.js";
 import { queuePrefix } from "../../src/queue/members.js";
 import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
@@ -46,6 +46,51 @@ test("pages and new jobs fit the member with the lowest payload limit", async ()
   await openQueue(second, "mail", { file: new TestDisk() });
   await Promise.all(numbers(100).map(() => queue.add("x".repeat(1_000))));
   await expect(queue.add("x".repeat(40_000))).rejects.toMatchObject({ code: "too-large" });
+});
+
+async function joinWithLowLimit(network: TestNetwork, options: QueueOptions = {}) {
+  const peer = network.addPeer();
+  Object.assign(hooksOf(peer), small);
+  const queue = await network.until(openQueue(peer, "mail", options));
+  await network.advance(1_000);
+  return queue;
+}
+
+const advice = expect.stringContaining("raise its maxPayloadBytes to 48192");
+
+test("a stored job that fits no worker fails without blocking others, and can be retried at a larger one", async () => {
+  const { network, client, replica, add, failed, counts, runs } = await queueWorld();
+  const { work } = await replica({ copies: 1 });
+  const [id] = await add(["x".repeat(40_000), "small"]);
+  (await joinWithLowLimit(network)).work(() => {});
+  await network.advance(1_000);
+  expect(await failed()).toMatchObject([{ id, error: advice }]);
+  expect(await counts()).toEqual({ ...empty, failed: 1 });
+  work();
+  await network.until(client.retry(id!));
+  await network.advance(1_000);
+  expect(runs.map(({ length }) => length)).toEqual([40_000]);
+});
+
+test("a replica that a stored job does not fit is reported, and catches up when the job is gone", async () => {
+  const { network, client, replica, add, events } = await queueWorld();
+  await replica({ copies: 1 });
+  const [id] = await add(["x".repeat(40_000)]);
+  await joinWithLowLimit(network, { store: true, copies: 1 });
+  const isSynced = async () => (await network.until(client.status())).replicas[1]!.isSynced;
+  expect([await isSynced(), events]).toMatchObject([false, [{ message: advice }]]);
+  await network.until(client.remove(id!));
+  await network.advance(1_000);
+  expect(await isSynced()).toBe(true);
+});
+
+test("a handover to a replica that a stored job does not fit fails, and says why", async () => {
+  const { network, replica, add, events } = await queueWorld();
+  const { peer } = await replica({ copies: 1 });
+  const keys = await add(["x".repeat(40_000)]);
+  await joinWithLowLimit(network, { store: true, copies: 1 });
+  await expect(network.until(peer.drain({ timeoutMs: 3_000 }))).rejects.toMatchObject({ code: "storage" });
+  expect(events).toMatchObject([{ message: advice }, { message: advice }, { lost: { keys } }]);
 });
 
 test("a file with a job above a lowered payload limit is refused, and stays as it is", async () => {

@@ -187,7 +187,8 @@ export class Leader implements Term {
   }
 
   get #whyUnready(): string {
-    return this.#replication.fileError ?? "its replicas are still synchronizing";
+    const { fileError, links } = this.#replication;
+    return fileError ?? links.find((link) => link.sizeError)?.sizeError ?? "its replicas are still synchronizing";
   }
 
   #add(records: readonly QueueRecord[], resent: ReadonlySet<number>): Change {

@@ -1,9 +1,9 @@
 /** Merges another replica's state into the leader's, sends it what it lacks, and then streams changes to it. */
 import { Queue } from "../../core/collections/queue.js";
 import type { StoredJob } from "../job-index.js";
-import type { ReplicaMember } from "../members.js";
+import { fits, type ReplicaMember, whyTooLarge } from "../members.js";
 import { sourceOf, takePage } from "../pages.js";
-import { type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
+import { type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
 import { recordsOf } from "../store.js";
 import { Link, SessionEnded } from "./link.js";
 import type { Term } from "./term.js";
@@ -32,6 +32,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   catchUpTo = 0;
   /** Why it can't write its file. Read-only outside. */
   fileError: string | undefined;
+  /** Set while a job is too large for it. Read-only outside. */
+  sizeError: string | undefined;
   /** The changes since its snapshot. Undefined for a standby. */
   #backlog: Queue<QueueRecord> | undefined;
   #backlogBytes = 0;
@@ -188,7 +190,21 @@ export class ReplicaLink extends Link<ReplicaMember> {
     throw new SessionEnded();
   }
 
+  /** Sending the job would break the connection, so the replica is no copy until the job is gone. */
+  async #waitOut(job: JobRecord): Promise<never> {
+    const { copy, group } = this.term;
+    this.reset();
+    this.sizeError = whyTooLarge(job, this.member);
+    const message = `the queue ${JSON.stringify(group.queue)} cannot be replicated, because ${this.sizeError}`;
+    group.hooks.emit({ type: "storage", path: "", message });
+    this.term.changed();
+    await this.until(() => copy.store.get(job) === undefined);
+    this.sizeError = undefined;
+    throw new SessionEnded();
+  }
+
   async #append(records: readonly QueueRecord[], position?: number): Promise<void> {
+    for (const record of records) if (record.type === "job" && !fits(record, this.member)) await this.#waitOut(record);
     this.fileError = (await this.call("append", { records, position })).reason;
   }
 }

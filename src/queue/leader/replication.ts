@@ -105,7 +105,7 @@ export class Replication {
     for (const link of this.links) {
       if (holders < settings.copies || link.member === group.replicas[1]) {
         link.duty = "hold";
-        if (link.fileError === undefined) holders++;
+        if (link.fileError === undefined && link.sizeError === undefined) holders++;
         if (link.isHealthy && link.position >= Math.max(this.#mergedAt, link.catchUpTo)) complete++;
       } else link.duty = complete >= settings.copies && isStaying(link) ? "drop" : "keep";
     }

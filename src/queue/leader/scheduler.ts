@@ -1,10 +1,22 @@
 /** Gives due jobs to free workers, and decides what follows each attempt. */
+
 import { type Random, seededRandom } from "../../core/random.js";
 import type { StoredJob } from "../job-index.js";
+import { fits, whyTooLarge } from "../members.js";
 import { idOf, type ResultRecord } from "../records.js";
 import type { Replication } from "./replication.js";
 import type { Term } from "./term.js";
-import { adopted, attemptFailed, done, type Failure, returned, started, versionOf, workerOf } from "./transitions.js";
+import {
+  adopted,
+  attemptFailed,
+  done,
+  type Failure,
+  failed,
+  returned,
+  started,
+  versionOf,
+  workerOf,
+} from "./transitions.js";
 import { WorkerLink } from "./worker-link.js";
 
 /** How long a job stays with a worker that this leader has never seen. Its announcement may be on the way. */
@@ -94,10 +106,19 @@ export class Scheduler {
       this.#turn = (this.#turn + 1) % workers.length;
       const link = workers[this.#turn]!;
       const job = link.attempts.size < link.slots ? index.next(!link.hasSuspect) : undefined;
-      skipped = job === undefined ? skipped + 1 : 0;
+      skipped++;
       if (job === undefined) continue;
+      const isTooLarge = !fits(job.record, link.member);
+      if (isTooLarge && workers.some(({ member }) => fits(job.record, member))) continue;
+      skipped = 0;
       const id = idOf(job.record);
       if (this.#adopt(job, id)) continue;
+      if (isTooLarge) {
+        // It would block all the jobs behind it.
+        this.#term.write(failed(job, whyTooLarge(job.record, link.member), this.#term.copy.now));
+        this.#term.totals.failed++;
+        continue;
+      }
       this.#term.write(started(job, link.member.name));
       link.assign(job, id);
       starts++;
