@@ -2,9 +2,14 @@
  * A generated network for tests of the page that draws it. No protocol runs. The peers have random links and a tree,
  * along which messages travel.
  */
+
 import { seededRandom } from "../../src/core/random.js";
 import type { DirectoryEntryAnswer, Hop, MessagePath, NetworkAnswer, StreamEvent } from "../../src/http/schemas.js";
 import type { PeerPages, Subject } from "../../src/http/subject.js";
+import { createTestNetwork } from "../../src/sim/test-network.js";
+
+/** The pages need a peer to ask for queues. This one has none. */
+const idlePeer = (await createTestNetwork()).addPeer();
 
 /** Options of the network. */
 export interface MadeNetworkOptions {
@@ -147,6 +152,7 @@ function pagesOf(peers: number): PeerPages {
   });
   return {
     who: { id: entries[0]!.id, name: nameOf(0), address: addressOf(0) },
+    peer: idlePeer,
     connections: 0,
     directory: () => entries,
     neighbors: () => [],
