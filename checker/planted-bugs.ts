@@ -71,8 +71,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "ack-before-sync": queueBug(
     "no job lost",
     "file/journal",
-    "await this.#storage.append(bytes);",
-    "this.#storage.append(bytes).catch((error) => this.#fail(error));",
+    "await this.#watchdog.append(bytes);",
+    "this.#watchdog.append(bytes).catch((error) => this.#fail(error));",
   ),
   "no-handover": queueBug(
     "drain reports losses",
