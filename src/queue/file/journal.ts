@@ -49,6 +49,8 @@ export class Journal {
   #state: "current" | "stale" | "waiting" | "closed" = "stale";
   #writing: Promise<void> | undefined;
   #failures = 0;
+  /** Set until a damaged file is set aside, which a full disk can delay: the jobs that were read from it. */
+  #recoveredJobs: number | undefined;
   #cancelRetry: (() => void) | undefined;
 
   constructor(storage: QueueStorage, owner: JournalOwner) {
@@ -126,9 +128,17 @@ export class Journal {
     if (block.value === "torn") report(`${path} ends with an incomplete write, which was discarded`);
     if (block.value !== "damaged") return;
     store.markIncomplete();
+    this.#recoveredJobs = store.size;
+  }
+
+  async #setAside(): Promise<void> {
+    const { report } = this.#owner;
+    const { path } = this.#storage;
     const aside = await this.#storage.setAside();
+    const recovered = this.#recoveredJobs;
+    this.#recoveredJobs = undefined;
     report(
-      `${path} is damaged, and was set aside as ${aside}. ${store.size} jobs were recovered from it; any others must come from other replicas`,
+      `${path} is damaged, and was set aside as ${aside}. ${recovered} jobs were recovered from it; any others must come from other replicas`,
     );
   }
 
@@ -156,6 +166,7 @@ export class Journal {
   }
 
   async #rewrite(): Promise<void> {
+    if (this.#recoveredJobs !== undefined) await this.#setAside();
     this.#fileBytes = await this.#watchdog.replace(this.#compacted());
     this.#state = "current";
   }
