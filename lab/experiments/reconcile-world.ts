@@ -90,7 +90,7 @@ export class ReconcilePeer {
     const self = idOf(random.below(0x1_0000_0000));
     this.#broadcast = new Broadcast(self, peerDefaults.broadcast, this.history, this.fetch, io);
     this.#serve = new Serve(this.history, io);
-    this.#gaps = new Gaps(config, this.history, this.fetch, () => false, io);
+    this.#gaps = new Gaps({ ...peerDefaults, reconcile: config }, this.history, this.fetch, () => false, io);
     const parts = { history: this.history, fetch: this.fetch, gaps: this.#gaps, isCaughtUp: () => true };
     this.#inventory = new Inventory(parts, io);
     const sets = {
