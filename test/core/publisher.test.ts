@@ -226,6 +226,22 @@ describe("a publisher", () => {
     expect(world.log.slice(6, 9)).toEqual(["published 1 #1 to 2", "published 2 #2 to 2", "spread #3"]);
   });
 
+  test.each(["leaves", "stays silent"])(
+    "asks the first holders again if one that has fetched the message %s",
+    (how) => {
+      const world = scene();
+      world.publish(1);
+      world.run(250);
+      world.publisher.served(300, all[2]!, own(1));
+      world.publisher.taken(310, all[0]!, 1);
+      if (how === "leaves") world.publisher.neighborDown(320, all[2]!);
+      world.run(550);
+      expect(world.log.slice(-2)).toEqual(["request 0 2", "request 1 2"]);
+      world.publisher.taken(560, all[0]!, 2);
+      expect(world.log.at(-1)).toBe("published 1 #1 to 3");
+    },
+  );
+
   test("keeps what was sent to a neighbor that died alone, and gives it to the next one", () => {
     const world = scene();
     world.slots = [0];

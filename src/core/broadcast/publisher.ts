@@ -407,7 +407,9 @@ export class Publisher {
   /** A neighbor was sent the batch only now, so acks that are under way do not cover it. */
   #markAnew(now: number, sent: Sent, neighbor: Neighbor): void {
     sent.holders = [...sent.holders, neighbor];
-    sent.asked = [...sent.asked, neighbor];
+    // The new mark also voids what the other holders were asked, so they are asked again if this one fails.
+    sent.asked = [neighbor];
+    if (sent.holders.length > 1) this.#askTimer.setBy(now + this.#io.load.scale(askAllAfterMs));
     sent.mark = ++this.#lastMark;
     this.#sent.delete(sent.batch.seq);
     this.#sent.set(sent.batch.seq, sent);
