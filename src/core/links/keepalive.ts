@@ -404,6 +404,7 @@ export class Keepalive {
       watched.askedAt = now;
     }
     watched.sentAt = now;
+    this.#io.delays.probed(now, watched.neighbor.contact.id);
     if (watched.unansweredSince === never) watched.unansweredSince = now;
     this.#io.send(watched.neighbor.link, { type: "probe", nonce: watched.nonce });
     this.#setTimer(now);

@@ -57,6 +57,12 @@ export class PeerDelays {
     this.#load = timers.load;
   }
 
+  /** A probe is under way. Its age shows a growing queue before its reply does. */
+  probed(now: number, id: PeerId): void {
+    const known = this.#peers.get(id);
+    if (known !== undefined) known.probedAt ??= now;
+  }
+
   /** Records the round trip of a probe. @returns whether the reply was prompt */
   measured(now: number, id: PeerId, rttMs: number): boolean {
     const known = this.#peers.get(id);
@@ -144,6 +150,7 @@ export class PeerDelays {
     let longestMs = this.tree.delayMs(now) / hopsMean;
     for (const one of this.#peers.values()) {
       if (isFresh(now, one)) longestMs = Math.max(longestMs, one.lastMs - one.baseMs);
+      longestMs = Math.max(longestMs, now - (one.probedAt ?? now) - one.baseMs);
     }
     return Math.ceil(longestMs);
   }

@@ -19,6 +19,8 @@ export class RoundTrip {
   baseMs: number;
   lastMs: number;
   measuredAt: number;
+  /** When the oldest unanswered probe was sent. */
+  probedAt: number | undefined = undefined;
 
   constructor(now: number, firstMs: number) {
     this.srttMs = this.baseMs = this.lastMs = firstMs;
@@ -34,6 +36,7 @@ export class RoundTrip {
     }
     this.baseMs = Math.min(rttMs, this.baseMs + baseGain * (rttMs - this.baseMs));
     this.lastMs = rttMs;
+    this.probedAt = undefined;
     this.measuredAt = now;
   }
 }

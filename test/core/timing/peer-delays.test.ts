@@ -47,3 +47,11 @@ test.each([
   expect([1_000, 29_000, 30_000].map((since) => timeoutOf(slow, since))).toEqual(expected);
   expect(timeoutOf(quick)).toBe(600);
 });
+
+test("an unanswered probe shows a queue before its reply does", () => {
+  const { delays, load, timers } = scene();
+  delays.probed(1_000, slow);
+  load.penalize(2_000);
+  timers.run(2_000);
+  expect(delays.queueingMs).toBe(1_000);
+});

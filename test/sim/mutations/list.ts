@@ -109,7 +109,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "a suspicion never ends",
     file: "core/failure/suspicion.js",
-    from: "if (record === undefined || one.decideAt <= now)",
+    from: "if (record === undefined || deadline <= now)",
     to: "if (record === undefined)",
     promise: "any",
     foundBy: 1_920,
