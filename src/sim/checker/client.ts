@@ -133,7 +133,11 @@ export class Client {
     });
     for (let polls = 0; !hasFired && !this.isStopped; polls++) {
       if (polls === forMs + pollsMax) {
-        this.#host.record({ event: "failure", text: `an awaited loop of ${name} blocks the event loop` });
+        this.#host.record({
+          event: "failure",
+          text: `an awaited loop of ${name} blocks the event loop`,
+          isAwaitedLoop: true,
+        });
         break;
       }
       this.#host.compute(1);
