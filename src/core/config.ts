@@ -46,7 +46,7 @@ export interface ReconcileConfig {
    * after 30 s without differences. A comparison without differences costs some 30 bytes.
    */
   readonly reconcileIntervalMs: number;
-  /** A missing message that no neighbor has is given up after this time. Four times that while its publisher runs. */
+  /** A missing message that no neighbor has is given up after this time without progress. */
   readonly holeAfterMs: number;
 }
 
