@@ -307,11 +307,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
     const isLinked = links.isStandingTo(record.id);
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
-    // The kernel answers a dial, so a slow process is no reason to wait for that.
-    const slowPeer = this.isConnected(check) ? record.id : undefined;
     // Load must not hide a frozen peer from those whose links to it are silent. Others know only of a slow handshake.
     return (isFirstHand || isLinked || !this.isConnected(check)) && !links.wasHeardSince(record.id, begunAt)
-      ? this.io.delays.deadline(slowPeer, progressAt, timeoutMs, trips)
+      ? this.io.delays.deadline(record.id, progressAt, timeoutMs, trips)
       : this.io.delays.handshakeDeadline(record.id, progressAt, timeoutMs, trips);
   }
 

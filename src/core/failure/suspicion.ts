@@ -284,10 +284,8 @@ export class Suspicion {
     }
     const { refusedGraceMs, silentGraceMs } = this.#config;
     const isGone = goneAt !== never;
-    // A slow process explains silence, but not a machine that takes no dials.
-    const slowPeer = this.#isAgreed(accusations.filter(saysUnresponsive)) ? undefined : accusations[0]!.subject;
     const graceMs = delays.pathTimeoutMs(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
-    const silentMs = delays.timeoutMs(slowPeer, firstAgreedAt, silentGraceMs, refutationTrips);
+    const silentMs = delays.timeoutMs(accusations[0]!.subject, firstAgreedAt, silentGraceMs, refutationTrips);
     const usualAt = isGone
       ? load.afterTurns(goneAt, graceMs, goneTurns)
       : Math.max(pauseEndsAt, load.afterTurns(firstAgreedAt, silentMs, silentTurns));

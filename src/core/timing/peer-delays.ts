@@ -89,7 +89,7 @@ export class PeerDelays {
   }
 
   /**
-   * A process has appeared. In a large network it may be slow while no other peer is, so its timeouts start at the cap.
+   * A process has appeared. In a large network it may be slow while no other peer is, so its timeouts start long.
    * That lasts no longer than this peer's own uptime, because all peers appear new to one that has just started.
    */
   joined(now: number, id: PeerId, peerCount: number, uptimeMs: number): void {
@@ -104,9 +104,10 @@ export class PeerDelays {
   /** The timeout for `trips` round trips to a peer, or to any peer, in a wait that began at `since`. */
   timeoutMs(id: PeerId | undefined, since: number, configuredMs: number, trips = 1): number {
     const floorMs = this.#load.scale(configuredMs, since);
-    if (id !== undefined && since < this.startupEndsAt(id)) return capFactor * floorMs;
+    // A slow start and an overload mostly have the same cause, so their allowances do not multiply.
+    const newcomerMs = id !== undefined && since < this.startupEndsAt(id) ? capFactor * configuredMs : 0;
     const { srttMs, rttvarMs } = (id && this.#peers.get(id)) || this.#typical;
-    return bounded(trips * Math.max(srttMs, this.#pathMs ?? 0) + 4 * rttvarMs, floorMs);
+    return bounded(Math.max(newcomerMs, trips * Math.max(srttMs, this.#pathMs ?? 0) + 4 * rttvarMs), floorMs);
   }
 
   /** When a wait for a peer times out, given its last progress. New delays move that time, so ask again then. */
