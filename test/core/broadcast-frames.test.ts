@@ -117,6 +117,19 @@ describe("under overload", () => {
     expect(asked(overloadedTo(30_000, 30_000))).toEqual([want(0)]);
   });
 
+  test("a publisher stays on a distant tree, because a new one costs every peer beacons and grafts", () => {
+    const { beacons, publish, overloadedTo, runTo, timers } = peerWith(3);
+    const grows = (frames) => frames.some(({ message }) => message.beacons?.some(({ root }) => root === idOf(0)));
+    beacons(0, 0, beacon(9, 500));
+    overloadedTo(0, 5_000);
+    for (let seq = 1; seq <= 20; seq++) publish(5_000, batch(0, seq));
+    expect(grows(overloadedTo(5_000, 10_000))).toBe(false);
+    runTo(30_000);
+    timers.run(30_000);
+    for (let seq = 21; seq <= 40; seq++) publish(30_000, batch(0, seq));
+    expect(grows(runTo(35_000))).toBe(true);
+  });
+
   test("a new child is told at once what has passed here before", () => {
     const { gossip, overloadedTo, receive, take } = leaf();
     overloadedTo(30_000, 30_000);

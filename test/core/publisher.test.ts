@@ -7,6 +7,7 @@ import type { PeerId } from "../../src/core/identity.js";
 import { Uplink } from "../../src/core/straight/uplink.js";
 import { neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
+import { runUnder } from "./timing/loads.js";
 
 interface Scene {
   readonly publisher: Publisher;
@@ -123,6 +124,13 @@ describe("a publisher", () => {
     world.publish(2, { now: 20_000 });
     world.run(25_000);
     expect(world.log.filter((line) => line.startsWith("failed"))).toEqual(["failed 1 timeout", "failed 2 timeout"]);
+  });
+
+  test("wakes about once a second for the timeouts of 200 messages under overload", () => {
+    const { timers, publish, log } = scene();
+    runUnder("overloaded", timers, 0, 19_000, (now) => now < 2_000 && now % 10 === 0 && publish(now, { now }));
+    expect(runUnder("overloaded", timers, 19_000, 24_000)).toBeLessThanOrEqual(5);
+    expect(log.filter((line) => line.startsWith("failed"))).toHaveLength(200);
   });
 
   test("waits when the window is full, and goes on in order as it empties", () => {

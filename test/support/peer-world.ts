@@ -36,6 +36,8 @@ export interface StartOptions {
   /** Whom it dials. Default without seeds: three, since one may be cut off, stopped or killed before it answers. */
   readonly peers?: readonly Address[];
   readonly tuning?: PeerTuning;
+  /** Whether its setup was slow. */
+  readonly isOverloaded?: boolean;
 }
 
 /** A peer like others, which also says to its neighbors whatever the test wants. */
@@ -164,7 +166,7 @@ export class PeerWorld extends World<TestPeer> {
     });
     const clock = shifted.core;
     const call: TestPeer["call"] = (input) => shifted.call(({ core }, now) => input(core, now + clock.aheadMs));
-    call((core, now) => core.start(now, { seeds, peers }));
+    call((core, now) => core.start(now, { seeds, peers, isOverloaded: options.isOverloaded ?? false }));
     return { ...shifted, core: clock.core, call, id, epoch, clock, effects, arrived, ordered };
   }
 }

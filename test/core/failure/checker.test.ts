@@ -12,7 +12,9 @@ import type { Evidence, PeerRecord } from "../../../src/core/record.js";
 import { Stillness } from "../../../src/core/timing/stillness.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 import { relaysTag } from "../../../src/core/undialable.js";
+import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
+import { runUnder } from "../timing/loads.js";
 
 const [ownId, subject, ...others] = ["a", "b", "c", "d"].map((digit) => parsePeerId(digit.repeat(32))!);
 const record: PeerRecord = {
@@ -66,6 +68,7 @@ function scene() {
   const run = (until: number) => part.run(until, 1_000);
   return {
     checker,
+    credibility: sources.suspicion.credibility,
     table,
     links,
     accused,
@@ -279,4 +282,26 @@ describe("a peer whose connections end without a word", () => {
     made.run(60_000);
     expect([made.found, made.accused]).toEqual([[record], []]);
   });
+});
+
+test("a peer whose accusation was just refuted accuses nobody else of silence for a while", () => {
+  const { checker, credibility, accused, run } = scene();
+  credibility.wasWrong(1_000);
+  checker.check(1_000, record.id);
+  run(10_000);
+  expect(accused).toEqual([]);
+  checker.check(10_000, record.id);
+  run(20_000);
+  expect(accused).toEqual(["silent"]);
+});
+
+test("a busy peer of a large network puts off its sweep", () => {
+  const { table, io, dialed } = scene();
+  for (let number = 10; number < 40; number++)
+    table.put(1_000, { ...record, id: idOf(number), address: addressOf(number) });
+  io.timers.get("check-next-peer").set(1_000);
+  runUnder("busy", io.timers, 1_000, 300_000);
+  expect(dialed).toHaveLength(0);
+  runUnder("calm", io.timers, 300_000, 600_000);
+  expect(dialed.length).toBeGreaterThan(0);
 });

@@ -381,3 +381,18 @@ test("a peer whose accusations are refuted is muted for ever longer, and not aft
   credibility.wasWrong(now);
   expect(credibility.mayAccuse(now + 2_000)).toBe(true);
 });
+
+test("after three peers have refuted their silence, a fourth survives although its refutation is late", () => {
+  const scene = new Scene(20);
+  for (const [slow, refutesAt] of [
+    [10, 100],
+    [11, 200],
+    [12, 300],
+    [13, 300 + 2 * silentGraceMs],
+  ]) {
+    for (const accuser of [1, 2, 3]) scene.accuse({ ...by(accuser, "silent"), subject: idOf(slow) });
+    scene.run(refutesAt);
+    scene.suspicion.renewed(refutesAt, { id: idOf(slow) }, false);
+  }
+  expect(scene.died).toEqual([]);
+});

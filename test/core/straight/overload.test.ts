@@ -198,6 +198,16 @@ test.each([true, false])(
   },
 );
 
+test("behind long queues, requests avoid a neighbor, whose link also carries the trees", async () => {
+  const { world, caller, runs } = await unlinkedCaller(1);
+  await world.until(caller.request("price"));
+  world.peers.find(({ id }) => id === caller.neighbors()[0].id).answer("price", () => "");
+  world.network.setLatency([450, 450]);
+  await starve(world, caller, 4_000);
+  await world.until(Promise.all(upTo(10).map(() => caller.request("price"))));
+  expect(runs).toEqual([11]);
+});
+
 test("an overloaded publisher collects its messages while a neighbor's acks are late", async () => {
   const { world, publisher } = await settled(16);
   const { got } = world.read(world.strangerTo(publisher));

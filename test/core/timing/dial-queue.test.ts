@@ -46,3 +46,16 @@ test("a dial that is no longer needed takes no permit", () => {
   request("next", "maintenance");
   expect(started).toEqual(["next"]);
 });
+
+test.each([
+  ["check", 16],
+  ["broadcast", 26],
+])("of 100 %s dials that end at once, %i start within 100 ms", (priority, count) => {
+  const { dials, run, started, request } = scene();
+  for (let key = 0; key < 100; key++) request(key, priority);
+  for (let now = 0; now <= 100; now++) {
+    for (const key of started) dials.release(now, key);
+    run(now);
+  }
+  expect(started).toHaveLength(count);
+});
