@@ -99,7 +99,7 @@ export class Inventory implements ComparedSet {
     const lacking = subtract(kept, history.seen(origin, epoch));
     const heardAt = history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
     const isOld = now - neighbor.since < youngMs && now - heardAt > quietMs;
-    fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : Math.max(waitMs, fetch.backlogMs));
+    fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : waitMs);
   }
 }
 
