@@ -1,4 +1,5 @@
 /** Measures a fleet: many processes with a secret start together, and at once do what services do. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import { type FleetRow, rowsOf } from "./fleet/rows.js";
 import { canPlay, type ScenarioName, type Script } from "./fleet/scenarios.js";
 import { type FleetSystem, hearsaySetup, meshSetup, natsSetup } from "./fleet/systems.js";
 import { runTurn } from "./fleet/turn.js";
+import { warmMemory } from "./fleet/warm-memory.js";
 
 /** Options of the benchmark. */
 export interface FleetOptions {
@@ -109,6 +111,7 @@ async function compare(
       const profileDir = options.profileDir && join(options.profileDir, `${scenario}-${peers}-${system}-${round + 1}`);
       const randomSeed = options.randomSeed + round;
       const plan = { setup, peers, contacts, rates, handlerMs, randomSeed, profileDir, signal };
+      await warmMemory(peers);
       const { figures, failures, gaveUp } = await runTurn({ ...plan, scenario, script, onTimeline });
       if (gaveUp !== undefined) progress(`given up: ${gaveUp}`);
       for (const [cause, count] of Object.entries(failures)) progress(`failed: ${count} × ${cause}`);
