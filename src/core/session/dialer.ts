@@ -34,8 +34,6 @@ const usefulMs = 20_000;
 /** The dials of all sessions. */
 export class Dialer extends Conversations<Dial, DialerEvent> {
   readonly #context: SessionContext;
-  /** Sessions that wait for the end of a backoff, and when that is. */
-  readonly #waiting = new Map<Session, number>();
   #hasLeft = false;
 
   constructor(context: SessionContext, io: PartIo<DialerEvent>) {
@@ -53,20 +51,23 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
 
   /** Whether a session still waits for its first dial. */
   isUndialed(session: Session): boolean {
-    return session.dials === 0 && this.io.admission.dials.isWaiting(session);
+    const { dials } = this.io.admission;
+    return session.dials === 0 && dials.isWaiting(session) && !dials.isWaiting(session, "maintenance");
   }
 
   /** Gives a session a link if it needs one. */
   connect(now: number, session: Session): void {
-    this.#waiting.delete(session);
+    const { dials } = this.io.admission;
     const priority = this.#priorityOf(now, session);
-    if (priority === undefined) return;
-    const at = this.#dialAt(session, priority);
-    if (now >= at) this.io.admission.dials.request(now, session, priority, (then) => this.#dial(then, session));
-    else {
-      this.#waiting.set(session, at);
-      this.timer.setBy(at);
-    }
+    if (priority === undefined) dials.withdraw(session);
+    else
+      dials.request(
+        now,
+        session,
+        priority,
+        (then) => this.#dial(then, session, priority),
+        this.#dialAt(session, priority),
+      );
   }
 
   /**
@@ -80,7 +81,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
       const startupMs = Math.max(0, this.io.delays.startupEndsAt(session.process.id) - now);
       session.prepareAt ??= now + Math.ceil(startupMs / 2) + this.io.random.below(spreadMs);
     }
-    if (!this.#waiting.has(session)) this.connect(now, session);
+    if (!this.io.admission.dials.isWaiting(session)) this.connect(now, session);
   }
 
   /** Opens a link to a second responder while calls wait for a slow first one. */
@@ -143,22 +144,9 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     super.remove(dial);
   }
 
-  override timeout(now: number): void {
-    super.timeout(now);
-    for (const [session, at] of [...this.#waiting]) if (at <= now) this.connect(now, session);
-    this.setTimer();
-  }
-
   leave(): void {
     this.#hasLeft = true;
-    this.#waiting.clear();
     this.closeAll();
-  }
-
-  protected override get nextAt(): number {
-    let next = super.nextAt;
-    for (const at of this.#waiting.values()) next = Math.min(next, at);
-    return Math.max(next, this.#context.links.now);
   }
 
   protected override deadlineOf(dial: Dial): number {
@@ -173,10 +161,12 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
     this.connect(now, session);
   }
 
-  /** Uses a permit. @returns false if the session needs no dial any more */
-  #dial(now: number, session: Session): boolean {
-    const priority = this.#priorityOf(now, session);
-    if (priority === undefined) return false;
+  /** Uses a permit. @returns false if the session needs none of this priority any more */
+  #dial(now: number, session: Session, priority: Priority): boolean {
+    if (priority !== this.#priorityOf(now, session)) {
+      this.connect(now, session);
+      return false;
+    }
     // The wait for the permit was not the reader's fault.
     if (priority === "broadcast" && session.dials === 0 && session.reach === "fine")
       session.broadcast.waitingSince = now;

@@ -191,7 +191,7 @@ export class Dispatch {
     this.#holdTimer.clear();
     for (const session of this.#sessions.table.all) {
       session.broadcast.release(now);
-      if (session.link === undefined) session.connect(now);
+      if (session.link === undefined && session.broadcast.needsLink) session.connect(now);
     }
   }
 
@@ -205,6 +205,7 @@ export class Dispatch {
     this.#askTimer.set(dueAt > now && !isUrgent ? dueAt : never);
     if (dueAt > now && !isUrgent) return;
     const isLeftOut = (session: Session): boolean =>
+      session.broadcast.queue.size > 0 &&
       session.broadcast.queue.toArray().some(({ isAwaited, asked }) => isAwaited && asked !== session.broadcast);
     const others = [...this.#sessions.table.all].filter((session) => isUrgent || isLeftOut(session));
     for (const parcel of this.#awaited) parcel.asked = undefined;

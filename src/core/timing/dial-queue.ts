@@ -20,7 +20,7 @@ const quickDialMs = 1_000;
 const dialTrips = 4;
 
 interface Lane {
-  readonly waiting: Map<unknown, DialStart>;
+  readonly waiting: Map<unknown, { readonly start: DialStart; readonly notBefore: number }>;
   readonly throttle: Throttle;
   readonly pauseMs: () => number;
   readonly runningMax: number;
@@ -33,11 +33,13 @@ export class DialQueue {
   readonly #lanes: Readonly<Record<DialPriority, Lane>>;
   readonly #byUrgency: readonly Lane[];
   readonly #timers: Timers;
+  readonly #delays: PeerDelays;
   readonly #timer: Timer;
 
   constructor(timers: Timers, delays: PeerDelays, peerCount: () => number) {
     const { load } = timers;
     this.#timers = timers;
+    this.#delays = delays;
     this.#timer = timers.add("admit-dials", (now) => this.#admit(now));
     this.#lanes = {
       check: laneOf(16, 16, () => load.scale(250)),
@@ -48,18 +50,30 @@ export class DialQueue {
     this.#byUrgency = Object.values(this.#lanes);
   }
 
-  /** Calls `start` now, or when a permit is free. A key that waits already keeps its place, or changes its priority. */
-  request(now: number, key: unknown, priority: DialPriority, start: DialStart): void {
+  /**
+   * Calls `start` now, or when a permit is free. A key that waits already keeps its place, or changes its priority.
+   *
+   * @param notBefore - the end of a backoff. It causes no wakeup unless a permit is free by then
+   */
+  request(now: number, key: unknown, priority: DialPriority, start: DialStart, notBefore = -never): void {
     const lane = this.#lanes[priority];
     for (const other of this.#byUrgency) if (other !== lane) other.waiting.delete(key);
-    if (lane.waiting.size === 0 && this.#permitAt(lane, now) <= now) this.#start(now, lane, key, start);
+    const at = Math.max(notBefore, this.#permitAt(lane, now));
+    if (at <= now && firstDueAt(lane) > now) this.#start(now, lane, key, start);
     else {
-      lane.waiting.set(key, start);
-      this.#timer.setBy(this.#permitAt(lane, now));
+      lane.waiting.set(key, { start, notBefore });
+      this.#timer.setBy(at);
     }
   }
 
-  isWaiting(key: unknown): boolean {
+  /** A waiting dial is no longer needed. */
+  withdraw(key: unknown): void {
+    for (const { waiting } of this.#byUrgency) waiting.delete(key);
+  }
+
+  /** Whether a dial waits with this priority, or with any. */
+  isWaiting(key: unknown, priority?: DialPriority): boolean {
+    if (priority !== undefined) return this.#lanes[priority].waiting.has(key);
     return this.#byUrgency.some(({ waiting }) => waiting.has(key));
   }
 
@@ -71,9 +85,9 @@ export class DialQueue {
 
   #admit(now: number): void {
     for (const lane of this.#byUrgency) {
-      for (const [key, start] of lane.waiting) {
+      for (const [key, { start, notBefore }] of lane.waiting) {
+        if (notBefore > now) continue;
         if (this.#permitAt(lane, now) > now) break;
-        lane.waiting.delete(key);
         this.#start(now, lane, key, start);
       }
     }
@@ -81,24 +95,38 @@ export class DialQueue {
   }
 
   #start(now: number, lane: Lane, key: unknown, start: DialStart): void {
+    lane.waiting.delete(key);
     if (!start(now)) return;
     lane.running.set(key, now);
     lane.throttle.passed(now, lane.pauseMs());
   }
 
   #setTimer(now: number): void {
-    for (const lane of this.#byUrgency) if (lane.waiting.size > 0) this.#timer.setBy(this.#permitAt(lane, now));
+    let next = never;
+    for (const lane of this.#byUrgency) {
+      if (lane.waiting.size > 0) next = Math.min(next, Math.max(firstDueAt(lane), this.#permitAt(lane, now)));
+    }
+    this.#timer.set(next);
   }
 
   #permitAt(lane: Lane, now: number): number {
     if (lane.running.size >= lane.runningMax) return never;
     let at = lane.throttle.nextAt(now);
     if (lane !== this.#lanes.maintenance) return at;
+    const yieldMs = this.#timers.load.scale(quickDialMs);
+    // Maintenance yields to messages in long queues, and to other dials.
+    if (this.#delays.hasLongQueues) at = Math.max(at, now + yieldMs);
     for (const { running } of this.#byUrgency) {
-      for (const begunAt of running.values()) at = Math.max(at, begunAt + this.#timers.load.scale(quickDialMs));
+      for (const begunAt of running.values()) at = Math.max(at, begunAt + yieldMs);
     }
     return at;
   }
+}
+
+function firstDueAt({ waiting }: Lane): number {
+  let first = never;
+  for (const { notBefore } of waiting.values()) first = Math.min(first, notBefore);
+  return first;
 }
 
 function laneOf(runningMax: number, burst: number, pauseMs: () => number): Lane {

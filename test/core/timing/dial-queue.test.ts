@@ -7,7 +7,7 @@ function scene() {
   const started = [];
   const request = (key, priority, isNeeded = true) =>
     dials.request(0, key, priority, () => isNeeded && started.push(key) > 0);
-  return { dials, run, started, request };
+  return { io, dials, run, started, request };
 }
 
 test.each([
@@ -58,4 +58,35 @@ test.each([
     run(now);
   }
   expect(started).toHaveLength(count);
+});
+
+test("a dial in its backoff delays no other, and can be withdrawn", () => {
+  const { dials, run, started, request } = scene();
+  for (const key of ["later", "withdrawn"]) dials.request(0, key, "call", () => started.push(key) > 0, 500);
+  request("now", "call");
+  dials.withdraw("withdrawn");
+  run(499);
+  expect(started).toEqual(["now"]);
+  run(500);
+  expect(started).toEqual(["now", "later"]);
+});
+
+test("backoffs that end while no permit is free cause no wakeups", () => {
+  const { io, dials, request } = scene();
+  request("running", "call");
+  for (let key = 1; key <= 90; key++) dials.request(0, key, "maintenance", () => true, 10 * key);
+  expect(io.timers.next).toBe(1_000);
+});
+
+test("maintenance waits until long queues have drained, and calls do not", () => {
+  const { io, dials, run, started, request } = scene();
+  io.load.penalize(0);
+  for (const rttMs of [1, 2_000]) io.delays.measured(0, "neighbor", rttMs);
+  request("spare", "maintenance");
+  request("call", "call");
+  dials.release(0, "call");
+  run(1_900);
+  expect(started).toEqual(["call"]);
+  run(10_000);
+  expect(started).toEqual(["call", "spare"]);
 });
