@@ -242,6 +242,7 @@ export class Directory implements ComparedSet {
     if (!this.#holdsAll && !isItself) return;
     const known = this.table.get(id);
     if (known !== undefined && !isNewer(record, known)) {
+      this.news.heard(neighbor, record);
       if (isItself) this.#correct(neighbor, known, record);
       return;
     }

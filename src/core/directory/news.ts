@@ -8,7 +8,7 @@ import { saysGone } from "../failure/suspicion.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type Ended, listMax, type News } from "../message.js";
 import type { PartIo } from "../part.js";
-import { type Accusation, type PeerRecord, proofBytes, recordBytes } from "../record.js";
+import { type Accusation, isNewer, type PeerRecord, proofBytes, recordBytes } from "../record.js";
 import { Throttle } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
 import type { DirectoryTable } from "./table.js";
@@ -18,7 +18,7 @@ export type RecordKind = "join" | "change" | "refutation";
 
 interface Rumor<Word> {
   readonly word: Word;
-  readonly to: readonly Neighbor[];
+  to: readonly Neighbor[];
 }
 
 /** Size limit for a message of news. The wire allows 65,536 bytes. */
@@ -67,6 +67,12 @@ export class NewsSpreader {
   tellRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
     const at = this.#throttle.nextAt(now, kind === "refutation" ? urgentBurst : burst);
     this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
+  }
+
+  /** A neighbor has sent a record that was known. It need not be told. */
+  heard(neighbor: Neighbor, record: PeerRecord): void {
+    const rumor = this.#records.get(record.id);
+    if (rumor !== undefined && !isNewer(rumor.word, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);
   }
 
   /** Passes an accusation on to all neighbors but `from`. */
