@@ -298,6 +298,7 @@ export class EventRouter {
         parts.suspicion.renewed(now, event.record, event.hasRestarted);
         if (event.hasRestarted) {
           parts.timing.delays.joined(now, event.record.id, parts.directory.table.present, now - parts.startedAt);
+          parts.timing.delays.started(now, event.record.epoch);
           parts.straight.moved(now);
           parts.flapDamping.restarted(event.record.id);
           if (parts.isDirectoryKnown) parts.straight.subscriptionTimes.appeared(now, event.record.id);

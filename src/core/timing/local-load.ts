@@ -56,6 +56,10 @@ export class LocalLoad {
     return this.#now < this.#overloadedUntil;
   }
 
+  wasOverloadedSince(since: number): boolean {
+    return since < this.#overloadedUntil;
+  }
+
   /** Records that a timer has fired `lateMs` after its time. */
   timerFired(now: number, lateMs: number): void {
     if (lateMs >= stallMinMs) {

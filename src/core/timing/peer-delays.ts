@@ -6,10 +6,12 @@
  * counted from its last progress, on the clock of {@link LocalLoad}. The floor is the configured timeout, scaled by the
  * local load. The cap keeps a slow peer from inflating its own allowance.
  */
+
 import { setRecent } from "../collections/recent.js";
 import type { PeerId } from "../identity.js";
 import { smallNetworkMax } from "../members.js";
 import type { LocalLoad } from "./local-load.js";
+import { TokenBucket } from "./rate-limits.js";
 import { RoundTrip } from "./round-trip.js";
 import { never, type Timers } from "./timers.js";
 import { TreeDelay } from "./tree-delay.js";
@@ -25,6 +27,8 @@ const freshMs = 5_000;
 /** A process that joins a large network compiles its code, verifies the history and shakes hands with all. */
 const startupMs = 30_000;
 const newcomersMax = 4_096;
+/** More starts than this are a mass start. A rollout has fewer, and must not hide a frozen peer. */
+const startsPerSecond = 2;
 /** This outlasts a burst of load, and still ends a handshake with a frozen process. */
 const handshakeMaxMs = 30_000;
 
@@ -49,6 +53,7 @@ export class PeerDelays {
   readonly #peers = new Map<PeerId, RoundTrip>();
   /** When the startup of each newcomer ends. */
   readonly #newcomers = new Map<PeerId, number>();
+  readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
   /** The round trip to the farthest neighbors, without queueing. It rises at once and falls gradually. */
   #pathMs: number | undefined;
 
@@ -94,6 +99,15 @@ export class PeerDelays {
    */
   joined(now: number, id: PeerId, peerCount: number, uptimeMs: number): void {
     if (peerCount > smallNetworkMax) setRecent(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), newcomersMax);
+  }
+
+  /**
+   * Records when a process that has appeared was started. In a mass start no round trip has a base yet, so none looks
+   * late. A peer that is busy then takes the starts themselves for late peers.
+   */
+  started(now: number, startedAt: number): void {
+    if (now - startedAt >= startupMs || this.#starts.take(now, 1)) return;
+    if (this.#load.isBusy || this.#load.wasOverloadedSince(startedAt)) this.#load.penalize(now);
   }
 
   /** When a peer stops counting as a newcomer. */

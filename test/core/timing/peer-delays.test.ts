@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { createTiming } from "../../../src/core/timing/timing.js";
 import { idOf } from "../../support/numbered.js";
+import { impose } from "./loads.js";
 
 const [slow, quick, third, stranger] = [1, 2, 3, 4].map(idOf);
 
@@ -54,4 +55,18 @@ test("an unanswered probe shows a queue before its reply does", () => {
   load.penalize(2_000);
   timers.run(2_000);
   expect(delays.queueingMs).toBe(1_000);
+});
+
+test.each([
+  ["a mass start", 50, 0, "busy", 2_400],
+  ["a mass start on other machines", 50, 0, "calm", 600],
+  ["a rollout", 1_000, 0, "busy", 600],
+  ["joining an old fleet", 0, 60_000, "busy", 600],
+] as const)("after %s, timeouts follow the load of the whole machine", (_name, everyMs, ageMs, state, timeoutMs) => {
+  const { delays, load, timeoutOf } = scene();
+  for (let count = 0; count <= 30; count++) {
+    impose(state, load, count * everyMs);
+    delays.started(count * everyMs, count * everyMs - ageMs);
+  }
+  expect(timeoutOf(quick, 30 * everyMs)).toBe(timeoutMs);
 });
