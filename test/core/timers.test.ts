@@ -57,3 +57,17 @@ test("an idle peer runs only the timers that the list marks as idle", () => {
   expect(ran).toContain("probe-neighbors");
   expect([...ran].filter((name) => !marked.includes(name))).toEqual([]);
 });
+
+test.each([
+  [8_000, 6_700, 8_000],
+  [8_000, 7_000, 7_000],
+  [400, 290, 400],
+  [400, 300, 300],
+])("periodic work due at %i, with another wakeup at %i, runs at %i", (dueAt, otherAt, expectedAt) => {
+  const timers = new Timers();
+  const ran: number[] = [];
+  timers.add("compare-with-neighbor", (now) => ran.push(now)).setWithSlack(0, dueAt);
+  timers.add("probe-neighbors", () => {}).set(otherAt);
+  while (timers.next < Infinity) timers.run(timers.next);
+  expect(ran).toEqual([expectedAt]);
+});

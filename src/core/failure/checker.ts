@@ -321,7 +321,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #sweep(now: number): void {
     const isHurried = this.#hurried > 0;
     if (isHurried) this.#hurried--;
-    this.#sweepTimer.set(now + this.#sweepPauseMs(now));
+    this.#sweepTimer.setWithSlack(now, now + this.#sweepPauseMs(now));
     for (const [id, until] of this.#untested) {
       if (until > now) break;
       this.#untested.delete(id);
@@ -464,7 +464,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #relax(now: number, { lower, upper }: Summary): void {
     const own = this.#sources.members.summary;
     if (lower !== own.lower || upper !== own.upper || this.#hurried > 0) return;
-    this.#sweepTimer.set(now + nearly(this.io.random, this.#config.sweepIntervalMs * stillFactor));
+    this.#sweepTimer.setWithSlack(now, now + nearly(this.io.random, this.#config.sweepIntervalMs * stillFactor));
   }
 
   #sweepPauseMs(now: number): number {

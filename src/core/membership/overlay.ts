@@ -605,7 +605,7 @@ export class Overlay {
     const { random } = this.#io;
     const next = this.#toShuffle.pop();
     const pauseMs = nearly(random, shuffleMs * this.#stillness.factor(now));
-    this.#shuffleTimer.set(now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
+    this.#shuffleTimer.setWithSlack(now, now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
     const contact = next ?? (this.#handshakes.isSearchSlow(now) ? undefined : this.#views.anyContact());
     const isExchange = this.#views.isFull && now >= this.#exchangeAt && this.#io.admission.permits("optional");
     if (contact === undefined || !isExchange) this.#shuffle(now, contact);

@@ -133,7 +133,7 @@ export class Comparison {
 
   /** Compares with the next neighbor that is not congested. */
   timeout(now: number): void {
-    this.#timer.set(this.#nextTurn(now));
+    this.#timer.setWithSlack(now, this.#nextTurn(now));
     for (const side of this.#sides.values()) side.answersLeft = answersMax;
     for (const [neighbor, side] of this.#sides) {
       if (neighbor.isCongested) continue;

@@ -99,9 +99,15 @@ export type TimerHandler = (now: number) => void;
 /** The time of what is not due at all. */
 export const never = Number.POSITIVE_INFINITY;
 
+/** Periodic work may run early by this share of its pause, and at most by the longest gap between two probes in turn. */
+const slackShare = 0.25;
+const slackMaxMs = 1_250;
+
 /** The times of all timers, by their place in {@link timerNames}. */
 class Schedule {
   readonly times: number[] = timerNames.map(() => never);
+  /** From when on each timer runs if the process wakes for another one. */
+  readonly earliest: number[] = timerNames.map(() => never);
   /** The earliest time. After that timer was moved to a later time, `isStale` is set and this is too early. */
   next = never;
   isStale = false;
@@ -134,8 +140,14 @@ class Timer {
       schedule.next = at;
       schedule.isStale = false;
     } else if (this.at === schedule.next) schedule.isStale = true;
-    this.at = schedule.times[this.#place] = at;
+    this.at = schedule.times[this.#place] = schedule.earliest[this.#place] = at;
     if (at !== never) this.dueAt = at;
+  }
+
+  /** Sets it for periodic work, which may run a little early to share a wakeup: an idle process pays for each. */
+  setWithSlack(now: number, at: number): void {
+    this.set(at);
+    this.#schedule.earliest[this.#place] = this.at - Math.min(slackMaxMs, slackShare * Math.max(0, at - now));
   }
 
   /** Sets it, unless it is due earlier. */
@@ -199,9 +211,9 @@ export class Timers {
     this.ranAt = now;
     if (this.next <= now) this.load.timerFired(now, now - this.next);
     else this.load.advance(now);
-    const { times } = this.#schedule;
-    for (let place = 0; place < times.length; place++) {
-      if (times[place]! > now) continue;
+    const { earliest } = this.#schedule;
+    for (let place = 0; place < earliest.length; place++) {
+      if (earliest[place]! > now) continue;
       const handler = this.#handlers[place];
       if (handler === undefined) throw new Error(`no part handles the timer ${timerNames[place]}`);
       this.#timers[place]!.clear();

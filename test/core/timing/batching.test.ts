@@ -149,3 +149,17 @@ test.each([
   expect(run(5_000, 12_000)).not.toContain(type);
   expect(run(12_000, 25_000)).toContain(type);
 });
+
+test.each([
+  ["that very record", 2, 0],
+  ["an older one", 1, 1],
+])("a record that waits is sent to a neighbor only if it may lack it: after %s", (_name, incarnation, count) => {
+  const { io } = partIo();
+  const sent = [];
+  const news = new NewsSpreader(50, { present: 16 }, { ...io, neighbors: [neighbor], send: (link) => sent.push(link) });
+  const record = { id: idOf(7), address: addressOf(7), epoch: 1, incarnation: 2, tags: {}, secrets: [] };
+  news.tellRecord(0, record);
+  news.heard(neighbor, { ...record, incarnation });
+  news.flush(0);
+  expect(sent).toHaveLength(count);
+});
