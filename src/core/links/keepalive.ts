@@ -198,7 +198,7 @@ export class Keepalive {
     const watched = this.#all.get(neighbor);
     if (watched === undefined) return false;
     const intervals = watched.turnAt === never && !watched.takesTurns ? busyIntervals : roundIntervals;
-    return now - watched.confirmedAt > (intervals + 2) * this.#intervalMs;
+    return now - watched.confirmedAt > (intervals + 2) * this.#intervalMs(watched.confirmedAt);
   }
 
   /**
@@ -299,9 +299,9 @@ export class Keepalive {
   }
 
   /** Probes give way to the application, but less than other maintenance does: a verdict waits for them. */
-  get #intervalMs(): number {
+  #intervalMs(since?: number): number {
     const { probeIntervalMs } = this.#config;
-    return Math.min(2 * probeIntervalMs, this.#io.load.scale(probeIntervalMs));
+    return Math.min(2 * probeIntervalMs, this.#io.load.scale(probeIntervalMs, since));
   }
 
   get #roundMs(): number {
@@ -380,7 +380,7 @@ export class Keepalive {
   /** When the next probe is due: after a silence, and from time to time even if the neighbor sends messages. */
   #dueAt({ neighbor, heardAt, ackedAt, unansweredSince, sentAt, silences, expectedAt }: Watched): number {
     const { probeTimeoutMs } = this.#config;
-    const probeIntervalMs = this.#intervalMs;
+    const probeIntervalMs = this.#intervalMs();
     const silentAt = heardAt + probeIntervalMs;
     const unreadAt = ackedAt + busyIntervals * probeIntervalMs;
     if (unansweredSince === never) return Math.min(Math.max(silentAt, expectedAt), this.#takesTurns ? never : unreadAt);
