@@ -31,7 +31,7 @@ export interface FleetReport {
   readonly calls: number;
   /** Calls that were rejected, by kind and code. */
   readonly failed: Readonly<Record<string, number>>;
-  /** Deliveries and answers that never came. */
+  /** Deliveries and answers that had not come 4 s after the load. */
   readonly missing: number;
   /** Events `dead`. All peers run until the end. */
   readonly falseDeaths: number;

@@ -30,6 +30,11 @@ const backoffs = {
 type Priority = keyof typeof backoffs;
 /** A link that nothing waits for is dialed only within this time after it would last have been of use. */
 const usefulMs = 20_000;
+/**
+ * All publishers hear of a reader at once. They spread their dials, so that it gets about one in this time: a dial that
+ * somebody waits for would queue behind them. The first turn is left to the batch that has just been published.
+ */
+const acceptPauseMs = 150;
 
 /** The dials of all sessions. */
 export class Dialer extends Conversations<Dial, DialerEvent> {
@@ -73,13 +78,14 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   /**
    * Opens a link that nothing waits for, so that later messages need no handshake or tree.
    *
-   * @param spreadMs - if many peers want the same link at once, each dials at a random time within this span
+   * @param dialers - how many peers may want a link to that process at once
    */
-  prepare(now: number, session: Session, spreadMs = 0): void {
+  prepare(now: number, session: Session, dialers = 0): void {
     session.usefulUntil = now + usefulMs;
-    if (spreadMs > 0) {
+    if (dialers > 0) {
       const startupMs = Math.max(0, this.io.delays.startupEndsAt(session.process.id) - now);
-      session.prepareAt ??= now + Math.ceil(startupMs / 2) + this.io.random.below(spreadMs);
+      session.prepareAt ??=
+        now + Math.ceil(startupMs / 2) + acceptPauseMs + this.io.random.below(acceptPauseMs * dialers);
     }
     if (!this.io.admission.dials.isWaiting(session)) this.connect(now, session);
   }

@@ -36,11 +36,6 @@ import { PublishedTopics } from "./published-topics.js";
 import { SubscriptionTimes } from "./subscription-times.js";
 import { Uplink } from "./uplink.js";
 
-/**
- * All publishers hear of a reader at once. They spread their dials, so that it gets about one in this time: a dial that
- * somebody waits for would queue behind them.
- */
-const acceptPauseMs = 150;
 /** Events of the straight way. */
 export type StraightEvent =
   /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
@@ -177,7 +172,7 @@ export class StraightWay {
       this.dispatch.send(now, batch, true, isAwaited, all);
       return all.length;
     }
-    for (const one of all) if (one.link === undefined) dialer.prepare(now, one, acceptPauseMs * all.length);
+    for (const one of all) if (one.link === undefined) dialer.prepare(now, one, all.length);
     const readers = all.filter(isServed);
     // The rest pass it on along the tree, mostly to peers that have it. With fewer links, the tree alone is cheaper.
     if (2 * readers.length < all.length || all.length - readers.length > listMax) return undefined;

@@ -1,6 +1,8 @@
 /** An overloaded network must not answer its delays with more work. */
-import { expect, test } from "vitest";
+
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
+import { Session } from "../../../src/core/session/session.js";
 import { StraightWorld, settled, upTo } from "./streams.js";
 
 /** Lets a peer run for a millisecond in every 200, like one of many processes on a full machine. */
@@ -262,8 +264,13 @@ test("earlier publishers of a topic do not all dial a new subscriber while it st
   const newcomer = world.add();
   const { gaps } = world.read(newcomer, "live");
   const links = () => new Set(world.of(newcomer).process.linked()).size;
+  // Its links alone would not tell, because its own search for neighbors makes up to a dozen.
+  const dialed = vi.spyOn(Session.prototype, "dialSucceeded");
+  onTestFinished(() => dialed.mockRestore());
+  const dialsToIt = () => dialed.mock.contexts.filter(({ process }) => process.id === newcomer.id).length;
   await world.run(10_000);
-  expect(links()).toBeLessThan(12);
+  expect(dialsToIt()).toBe(0);
   await world.run(22_000);
   expect([links(), gaps]).toEqual([20, []]);
+  expect(dialsToIt()).toBeGreaterThan(0);
 });
