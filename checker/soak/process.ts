@@ -15,6 +15,7 @@ export type ProcessSettings = { readonly library: string } & (
   | {
       readonly peer: PeerOptions & { readonly listen: { readonly port?: number } };
       readonly number: number;
+      readonly release: string | undefined;
       readonly slot: number;
       readonly plan: Pick<Plan, "slots" | "queue">;
       readonly queueFile: string;
@@ -55,6 +56,7 @@ if ("seed" in settings) {
   const history = new HistoryFile(settings.history, settings.startedAt);
   const host: Host = {
     number,
+    release: settings.release,
     AnswerError,
     record: (entry) => history.append(number, entry),
     sleep: (forMs) => sleep(forMs, undefined, { ref: false }),

@@ -111,6 +111,7 @@ class RealCluster implements Cluster {
         library,
         peer,
         number,
+        release: release?.version,
         slot,
         plan: { slots: plan.slots, ...(plan.queue && { queue: plan.queue }) },
         queueFile: this.diskOf(slot).path,

@@ -133,15 +133,13 @@ export class Client {
     });
     for (let polls = 0; !hasFired && !this.isStopped; polls++) {
       if (polls === forMs + pollsMax) {
-        this.#host.record({
-          event: "failure",
-          text: `an awaited loop of ${name} blocks the event loop`,
-          isAwaitedLoop: true,
-        });
+        this.#host.record({ event: "failure", text: `an awaited loop of ${name} blocks the event loop` });
         break;
       }
       this.#host.compute(1);
       await Promise.allSettled([calls[name]!()]);
+      // Before release 0.5, an application had to yield to the event loop by itself.
+      if (this.#host.release !== undefined) await this.#host.sleep(0);
     }
     return {};
   }

@@ -8,6 +8,8 @@ import type { Stages } from "./plan.js";
 export interface Host {
   /** From 1, in order of the start. */
   readonly number: number;
+  /** Set if this process runs an earlier release. */
+  readonly release?: string | undefined;
   /** The class from the release that this process runs. */
   readonly AnswerError: typeof AnswerError;
   /** Appends to the history. The line survives a kill. */

@@ -89,7 +89,7 @@ export type Entry =
   | { readonly event: "outage"; readonly outage: Outage }
   | ({ readonly event: "state" } & Snapshot)
   /** `failure`: an uncaught error or an endless loop. `damage`: a payload or stream differs from what was sent. */
-  | { readonly event: "failure" | "damage"; readonly text: string; readonly isAwaitedLoop?: true }
+  | { readonly event: "failure" | "damage"; readonly text: string }
   | { readonly event: "phase"; readonly phase: "recovery" | "probe" | "shutdown" };
 
 /** `at`: milliseconds since the start. `peer`: the number of the process from 1, or 0 for the checker itself. */

@@ -17,8 +17,6 @@ function isAwaitedByDrain({ plan, settled, caller }: CallRecord, closed: LineOf)
 /** What applications and back ends have seen directly: endless loops, uncaught errors and damaged payloads. */
 export function* recordedFailures({ failures, processes }: History): Iterable<Violation> {
   for (const line of failures) {
-    // Awaited calls yield to the event loop only since release 0.5.
-    if (line.isAwaitedLoop && !areCurrent(processes[line.peer - 1]!)) continue;
     const guarantee = line.event === "damage" ? "intact" : "host keeps running";
     yield violation(guarantee, line.text, processes[line.peer - 1]?.spawned ?? line, line);
   }
