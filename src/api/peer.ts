@@ -589,8 +589,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
           warnOfUnknown(`${reader}.ready`, options, {}, this.#runner.warn);
           if (ready !== undefined) return ready.promise;
           ready = deferred();
+          const told = this.#inbox.schedule.resuming(() => ready!.resolve());
           if (isEnded) failReady();
-          else this.#runner.call((_core, later) => straight.tellAll(later, () => ready!.resolve()));
+          else this.#runner.call((_core, later) => straight.tellAll(later, told));
           return ready.promise;
         },
       };

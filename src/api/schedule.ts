@@ -28,7 +28,16 @@ export class Schedule {
 
   /** Code that the core has called must not call the core. It continues here. */
   soon(code: () => void): void {
+    this.slices.markActive();
     void Promise.resolve().then(() => this.isEnded || code());
+  }
+
+  /** Wraps the resolver of a promise for the core to call, so that virtual time waits for the code that it resumes. */
+  resuming<Value = void>(resolve: (value: Value) => void): (value: Value) => void {
+    return (value) => {
+      this.slices.markActive();
+      resolve(value);
+    };
   }
 
   /** Makes a function that runs `code` soon, or when `defer` says, and once, however often it is called until then. */

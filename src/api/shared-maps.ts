@@ -158,7 +158,9 @@ export class SharedMaps implements MapSource, StateWatcher {
     return this.#wait(signal, ({ resolve, reject }) => {
       const { runner } = this.#schedule;
       const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
-      const sent = new Promise<FlushOutcome>((end) => runner.call(({ state }, now) => state.flushes.begin(now, end)));
+      const sent = new Promise<FlushOutcome>((end) =>
+        runner.call(({ state }, now) => state.flushes.begin(now, this.#schedule.resuming(end))),
+      );
       Promise.all([sent, saved]).then(([outcome]) => {
         if (outcome !== "timeout") resolve();
         else

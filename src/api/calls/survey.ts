@@ -46,7 +46,8 @@ export async function findPeers(
   const deadline = schedule.now + timeLimit(timeoutMs);
   const table = schedule.runner.call(({ topics }) => topics);
   await schedule.wait(signal, ({ resolve }) => {
-    schedule.runner.call((_core, now) => table.poll(now, "read", () => resolve()));
+    const polled = schedule.resuming(resolve);
+    schedule.runner.call((_core, now) => table.poll(now, "read", () => polled()));
     return [
       // The other half is for the peers that must be asked.
       schedule.after(timeoutMs / 2, () => table.knowsPeers && resolve()),
