@@ -355,7 +355,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const known = this.all.find((check) => check.record.id === record.id);
     if (known !== undefined) {
       known.isRoutine = false;
-      if (now + timeoutMs < known.progressAt + known.timeoutMs) this.wait(now, known, timeoutMs);
+      // Load scales both timeouts, but not the time that has passed.
+      const isSooner = this.deadlineOf({ ...known, progressAt: now, timeoutMs }) < this.deadlineOf(known);
+      if (timeoutMs < known.timeoutMs && isSooner) this.wait(now, known, timeoutMs);
       if (known.redialAt !== never) known.redialAt = Math.min(known.redialAt, redialAt);
       this.setTimer();
       return known;
