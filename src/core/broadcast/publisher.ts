@@ -269,7 +269,8 @@ export class Publisher {
     const { publishTimeoutMs } = this.#config;
     const { load } = this.#io;
     // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
-    return load.deadline(Math.max(deadline - publishTimeoutMs, this.#parts.links.progressAt), publishTimeoutMs);
+    const since = Math.max(deadline - publishTimeoutMs, this.#parts.links.progressAt);
+    return load.afterTurns(since, load.scale(publishTimeoutMs, since));
   }
 
   #unconfirmed(): Pick<Sent, "token" | "allowAlone" | "batch" | "deadline">[] {

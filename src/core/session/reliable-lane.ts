@@ -306,7 +306,8 @@ export class ReliableLane {
       if (progressAt + limits.timeoutMs > this.#expiresAt) this.#setDeadlines(progressAt);
     }
     if (this.isActive && this.#retryAt <= now) {
-      if (this.#context.io.load.after(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now) this.#expire(now);
+      const { load } = this.#context.io;
+      if (load.afterTurns(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now) this.#expire(now);
       else this.#retry(now);
     }
     this.sendAckBy(now);

@@ -85,7 +85,7 @@ export class Flushes {
 
   timeout(now: number): void {
     for (const flush of this.#open) {
-      const deadline = this.#sources.load.after(Math.max(flush.since, this.#progressAt), flushTimeoutMs);
+      const deadline = this.#sources.load.afterTurns(Math.max(flush.since, this.#progressAt), flushTimeoutMs);
       if (deadline > now) this.#sources.timer.setBy(deadline);
       else this.#end(flush, this.unconfirmed.size === 0 ? "confirmed" : "timeout");
     }

@@ -11,6 +11,8 @@ const stallMinMs = 150;
 /** The clock advances by this much in each stall, so that deadlines also pass in a process that stalls constantly. */
 const stallCostMs = 50;
 const stallsMax = 64;
+/** A reply on a new connection takes four round trips, and the other side may stall like this one. */
+const replyTurns = 8;
 
 /** The score is at least the mean lateness of timers, in this unit. On a calm machine they are 1 to 2 ms late. */
 const pointMs = 10;
@@ -96,13 +98,13 @@ export class LocalLoad {
     return since < this.#overloadedUntil ? durationMs * overloadFactor : durationMs;
   }
 
-  /** For how long the process has stalled since then. */
-  stalledMs(since: number): number {
+  /** For how long the process has stalled since then. `costMs` of each stall but the last counts as running. */
+  stalledMs(since: number, costMs: number = stallCostMs): number {
     let totalMs = 0;
     for (let index = this.#stalls.length - 1; index >= 0; index--) {
       const stall = this.#stalls[index]!;
       if (stall.endedAt <= since) break;
-      totalMs += excusedMs(stall, since);
+      totalMs += excusedMs(stall, since, index === this.#stalls.length - 1 ? stallCostMs : costMs);
     }
     return totalMs;
   }
@@ -113,12 +115,12 @@ export class LocalLoad {
   }
 
   /**
-   * Like {@link after}, for a wait that needs only `turns` turns of this event loop. Sockets are read between two stalls,
-   * so only that many, the longest ones, stop the clock.
+   * Like {@link after}, for a reply that needs at most `turns` turns of this event loop. Sockets are read between two
+   * stalls, so only the last one can hide the reply. Each earlier one counts for up to its share of the wait.
    */
-  afterTurns(since: number, durationMs: number, turns: number): number {
-    const longestFirst = this.#stalls.map((stall) => excusedMs(stall, since)).sort((one, other) => other - one);
-    return longestFirst.slice(0, turns).reduce((at, forMs) => at + forMs, since + durationMs);
+  afterTurns(since: number, durationMs: number, turns: number = replyTurns): number {
+    const shareMs = Math.max(stallCostMs, Math.ceil(durationMs / turns));
+    return since + durationMs + this.stalledMs(since, shareMs);
   }
 
   /** When a wait that began at `since` times out. Stalls and overload move that time, so ask again then. */
@@ -142,6 +144,6 @@ export class LocalLoad {
   }
 }
 
-function excusedMs({ endedAt, forMs }: Stall, since: number): number {
-  return Math.max(0, Math.min(forMs, endedAt - since) - stallCostMs);
+function excusedMs({ endedAt, forMs }: Stall, since: number, costMs: number): number {
+  return Math.max(0, Math.min(forMs, endedAt - since) - costMs);
 }

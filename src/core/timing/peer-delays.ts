@@ -126,7 +126,7 @@ export class PeerDelays {
 
   /** When a wait for a peer times out, given its last progress. New delays move that time, so ask again then. */
   deadline(id: PeerId | undefined, progressAt: number, configuredMs: number, trips = 1): number {
-    return this.#load.after(progressAt, this.timeoutMs(id, progressAt, configuredMs, trips));
+    return this.#load.afterTurns(progressAt, this.timeoutMs(id, progressAt, configuredMs, trips));
   }
 
   /**

@@ -93,7 +93,7 @@ describe("how many must agree", () => {
 describe("an accused peer", () => {
   test.each<[Evidence, number]>([
     ["refused", 3],
-    ["silent", 10],
+    ["silent", 9],
   ])("of %s is dead after %i turns of an observer whose handlers block", (evidence, turns) => {
     const scene = new Scene(1);
     const { load } = scene.timers;
