@@ -72,6 +72,13 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
     return parcel;
   }
 
+  /** Replaces each item with its parts. The first one has begun, and stays whole. @returns the ends that have items */
+  split(partsOf: (parcel: Parcel<End, Event>) => Parcel<End, Event>[]): Set<End> {
+    this.#parcels = this.#parcels.slice(this.#first).flatMap((one, index) => (index === 0 ? one : partsOf(one)));
+    this.#first = 0;
+    return new Set(this.#parcels.map(({ end }) => end));
+  }
+
   /** Removes all items of a connection, and returns them in order. */
   remove(end: End, now: number): Parcel<End, Event>[] {
     const parcels = this.#parcels.slice(this.#first);

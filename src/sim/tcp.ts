@@ -106,16 +106,10 @@ export class Tcp<Message> {
     if (end?.socket === "open" && !end.hasEnded) this.#sendBytes(end, new SimEvent(kind, end.there!, end.other), bytes);
   }
 
-  /** Sends most of the bytes of a large event ahead of it, so that the other side sees them arrive. */
   #sendBytes(end: LinkEnd<Message>, event: SimEvent<Message>, bytes: number): void {
-    const stepBytes = this.uplinks.stepBytes(end);
     event.bytes = bytes;
     this.#count(end, event);
-    for (; event.bytes > stepBytes; event.bytes -= stepBytes) {
-      const slice = new SimEvent<Message>("slice", end.there!, end.other);
-      slice.bytes = stepBytes;
-      this.#transmit(end, slice);
-    }
+    for (const slice of this.uplinks.takeSlices(end, event)) this.#transmit(end, slice);
     this.#transmit(end, event);
   }
 

@@ -34,6 +34,7 @@ const stepMs = 50;
 /** If packets wait longer than this, the network does not count as calm. */
 const lateMs = 500;
 
+type LinkParcel<Message> = Parcel<LinkEnd<Message>, SimEvent<Message>>;
 type LinkPipe<Message> = Pipe<LinkEnd<Message>, SimEvent<Message>>;
 
 /** All bandwidth limits of a network. */
@@ -82,8 +83,29 @@ export class Uplinks<Message> {
     const { now } = this.#queue;
     for (const [pipe, end] of this.#busy) {
       pipe.setPace(now, pipe === end.pipe ? this.#linkPace(end) : this.#peerPace(end));
+      // The steps of a fast link would be seconds of silence on a slow one.
+      for (const sender of pipe.split((parcel) => this.#inSteps(parcel)))
+        sender.backlog = sender.backlog?.flatMap((parcel) => this.#inSteps(parcel));
       this.#await(pipe, end);
     }
+  }
+
+  #inSteps(parcel: LinkParcel<Message>): LinkParcel<Message>[] {
+    const { end } = parcel;
+    const slices = this.takeSlices(end, parcel.event);
+    if (end.sureLeft > 0) end.sureLeft += slices.length;
+    return [...slices.map((event) => ({ ...parcel, event })), parcel];
+  }
+
+  /** Takes most of the bytes from a large event. They travel ahead of it, so that the other side sees them arrive. */
+  takeSlices(end: LinkEnd<Message>, event: SimEvent<Message>): SimEvent<Message>[] {
+    const slices: SimEvent<Message>[] = [];
+    for (const stepBytes = this.#stepBytes(end); event.bytes > stepBytes; event.bytes -= stepBytes) {
+      const slice = new SimEvent<Message>("slice", end.there!, end.other);
+      slice.bytes = stepBytes;
+      slices.push(slice);
+    }
+    return slices;
   }
 
   /** Data has waited for bandwidth inside its process. */
@@ -92,7 +114,7 @@ export class Uplinks<Message> {
   }
 
   /** The step in which a link's bytes arrive: single packets on a slow link, and fewer events on a fast one. */
-  stepBytes(end: LinkEnd<Message>): number {
+  #stepBytes(end: LinkEnd<Message>): number {
     const bytes = Math.floor(stepMs * Math.min(this.#linkPace(end), this.#peerPace(end)));
     return Math.max(packetBytes, Math.min(progressBytes, bytes));
   }
@@ -185,7 +207,7 @@ export class Uplinks<Message> {
     if (pipe.size === 1) this.#await(pipe, end);
   }
 
-  #shift(pipe: LinkPipe<Message>, now: number): Parcel<LinkEnd<Message>, SimEvent<Message>> | undefined {
+  #shift(pipe: LinkPipe<Message>, now: number): LinkParcel<Message> | undefined {
     const parcel = pipe.shift(now);
     if (parcel !== undefined && now - parcel.since > lateMs) {
       this.lateAt = now;

@@ -35,6 +35,17 @@ describe("bandwidth", () => {
     expect(b.core.log.at(-1)).toBe("1051 burst:10000");
   });
 
+  test("waiting data arrives packet by packet after the uplink has slowed down", () => {
+    const stage = narrow({ peerBytesPerS: 1_000_000 });
+    const { a, b, toB } = stage.pair();
+    const arrivals = [];
+    b.core.receiving = (now) => arrivals.push(now);
+    say(a, toB, "first:1", "large:50000");
+    stage.network.setBandwidth({ peerBytesPerS: 14_600 });
+    stage.network.run(4_000);
+    expect(Math.max(...arrivals.slice(1).map((at, index) => at - arrivals[index]))).toBe(100);
+  });
+
   test("a peer's links share its uplink, and have a limit of their own each", () => {
     const logs = [{ peerBytesPerS: 1_000 }, { linkBytesPerS: 1_000 }].map((bandwidth) => {
       const stage = narrow(bandwidth);
