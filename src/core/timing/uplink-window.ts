@@ -135,9 +135,11 @@ export class Flow {
     }
     // A slow link spaces its acks. If a whole window has them at once, it has waited for a busy receiver.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
-    // Small shares of a full uplink look the same.
-    else if (!uplink.isSlow || now - uplink.queuedAt >= standingMs) this.#grow(now, bytes);
-    else if (uplink.promptAt < sentAt) uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
+    // Small shares of a full uplink look the same, so they must not undo what other acks have just shown.
+    else if (now - uplink.queuedAt >= (uplink.isSlow ? standingMs : Math.min(delayMs, lastingMs)))
+      this.#grow(now, bytes);
+    else if (uplink.isSlow && uplink.promptAt < sentAt)
+      uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
   }
 
   get #shareBytes(): number {
