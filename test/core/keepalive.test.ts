@@ -268,6 +268,17 @@ test("the ten seconds of a congested neighbor begin with its last progress", () 
   expect(world.lost).toEqual([[0, "slow", 40_000]]);
 });
 
+test("a neighbor that streams and never answers a probe is given up after two minutes", () => {
+  const world = scene();
+  world.watch.neighborUp(0, neighbors[0]!);
+  for (let now = 500; now <= 150_000; now += 500) {
+    world.run(now);
+    world.watch.heard(now, neighbors[0]!);
+    world.watch.progressed(now, neighbors[0]!);
+  }
+  expect(world.lost).toEqual([[0, "unresponsive", 126_000]]);
+});
+
 test("a way that is full is nobody's fault when all ways are: then it is this peer's own that is narrow", () => {
   for (const isAll of [true, false]) {
     const world = scene();
