@@ -74,8 +74,9 @@ export class EventRouter {
   drop(now: number, neighbor: Neighbor, reason: DropReason): void {
     const { links, overlay } = this.#parts;
     const connection = links.connectionOf(neighbor.link);
+    if (reason === "silent") links.giveUp(connection);
     overlay.drop(now, neighbor, reason);
-    if (reason !== "slow") links.cut(connection);
+    if (reason !== "slow" && reason !== "silent") links.cut(connection);
   }
 
   #route(now: number, event: PartEvent): void {

@@ -122,6 +122,39 @@ for (const callers of [6, 12]) {
   });
 }
 
+/** Requests fill the windows of a fast uplink, which then slows down. */
+async function slowingDown(randomSeed, size, peerBytesPerS) {
+  const scene = await withNarrowUplink(randomSeed, size, 12_500_000);
+  const { world, store, others } = scene;
+  store.answer("file", () => new Uint8Array(megabyte));
+  await world.run(1_000);
+  const download = () => Promise.allSettled(others.map((peer) => peer.request("file", "", { timeoutMs: 60_000 })));
+  await world.until(download());
+  const files = download();
+  await world.run(10);
+  world.network.setBandwidth({ peerBytesPerS }, [store.address]);
+  await world.run(25_000);
+  return { ...scene, files };
+}
+
+for (const [size, bytesPerS] of [
+  [4, 16_000],
+  [5, 24_000],
+]) {
+  seededRuns(
+    `none of ${size} peers dies when a busy uplink drops to ${bytesPerS} bytes per second`,
+    3,
+    async (seed) => {
+      const { world, store, trouble, files } = await slowingDown(seed, size, bytesPerS);
+      expect(trouble).not.toContain("dead");
+      world.network.setBandwidth(undefined, [store.address]);
+      expect((await world.until(files)).map(({ value }) => value?.payload.length)).toEqual(
+        Array(size - 1).fill(megabyte),
+      );
+    },
+  );
+}
+
 const uploads = {
   request: (from, _to, payload) => from.request("upload", payload),
   ask: (from, to, payload) => from.ask("upload", payload, { to: to.id }),

@@ -11,6 +11,7 @@
 import type { DirectoryConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
+import type { StandingLinks } from "../links/standing-links.js";
 import { maxPauseMsOf } from "../max-pause.js";
 import type { Members } from "../members.js";
 import { smallNetworkMax } from "../members.js";
@@ -41,6 +42,7 @@ export type SuspicionEvent =
 export interface SuspicionSources {
   readonly members: Members;
   readonly keepalive: Pick<Keepalive, "lastHeardAt">;
+  readonly links: Pick<StandingLinks, "lastProgressWith">;
   isDirectoryKnown(): boolean;
 }
 
@@ -64,6 +66,8 @@ interface Case {
   goneAt: number;
   /** Since when this peer could have heard a refutation. */
   hearingSince: number;
+  /** When bulk data last moved between the accused and this peer. A refutation may wait behind it. */
+  progressAt: number;
 }
 
 /** Accusers needed if they say that the process is gone. In a network of two, one is enough. */
@@ -184,6 +188,9 @@ export class Suspicion {
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
       if (now - this.#sources.keepalive.lastHeardAt >= unheardMs) one.hearingSince = now;
+      // The limit keeps a peer that streams and never refutes from staying forever.
+      if (now - one.since < unheardFactor * suspicionMaxMs)
+        one.progressAt = Math.max(one.progressAt, this.#sources.links.lastProgressWith(id));
       const deadline = this.#deadlineOf(now, one);
       if (record === undefined || deadline <= now) {
         this.#cases.delete(id);
@@ -230,6 +237,7 @@ export class Suspicion {
         checkAt,
         repeatAt: now + repeatAfterMs,
         hearingSince: now,
+        progressAt: now,
       };
       this.#cases.set(subject, one);
     }
@@ -273,22 +281,23 @@ export class Suspicion {
 
   /** When a suspect is dead unless it refutes. */
   #deadlineOf(now: number, one: Case): number {
-    const { since, agreedAt, firstAgreedAt, goneAt, maxPauseMs, accusations } = one;
+    const { since, agreedAt, firstAgreedAt, goneAt, progressAt, maxPauseMs, accusations } = one;
     const { delays, load } = this.#io;
     const pauseEndsAt = this.#isAgreed(decisive(one)) ? since : load.after(since, maxPauseMs);
     if (agreedAt === undefined) {
       // Checks get their time after an overload, and after this peer was cut off.
       const timeoutMs = load.scale(this.#unconfirmedMs(one), now - suspicionMaxMs / 2);
       const latestAt = load.after(since, unheardFactor * suspicionMaxMs);
-      return Math.max(pauseEndsAt, Math.min(latestAt, load.after(one.hearingSince, timeoutMs)));
+      return Math.max(pauseEndsAt, Math.min(latestAt, load.after(Math.max(one.hearingSince, progressAt), timeoutMs)));
     }
     const { refusedGraceMs, silentGraceMs } = this.#config;
     const isGone = goneAt !== never;
     const graceMs = delays.pathTimeoutMs(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
-    const silentMs = delays.timeoutMs(accusations[0]!.subject, firstAgreedAt, silentGraceMs, refutationTrips);
+    const silentSince = Math.max(firstAgreedAt, progressAt);
+    const silentMs = delays.timeoutMs(accusations[0]!.subject, silentSince, silentGraceMs, refutationTrips);
     const usualAt = isGone
       ? load.afterTurns(goneAt, graceMs, goneTurns)
-      : Math.max(pauseEndsAt, load.afterTurns(firstAgreedAt, silentMs, silentTurns));
+      : Math.max(pauseEndsAt, load.afterTurns(silentSince, silentMs, silentTurns));
     const factor = this.credibility.factor(now, isGone, this.#sources.members.observers);
     return factor === 1 ? usualAt : Math.max(usualAt, load.after(agreedAt, Math.min(doubtMaxMs, graceMs * factor)));
   }

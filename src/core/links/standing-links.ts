@@ -88,6 +88,8 @@ class Connection {
   wasCongested = false;
   /** Something went unanswered, and nothing has arrived since. */
   isDoubted = false;
+  /** Whether a neighbor was given up for its silence here, and nothing has arrived since. */
+  isSilent = false;
   /** When its last frame came. */
   heardAt = Number.NEGATIVE_INFINITY;
   /** When the other side last reported that it reads bulk data. A deadline for its answer runs only from then on. */
@@ -404,7 +406,16 @@ export class StandingLinks {
     return this.#places.get(link)?.connection.link;
   }
 
-  /** Closes a connection with all its channels, because the other side is silent or misbehaves. */
+  /**
+   * A neighbor is silent on a connection. Its bytes may wait on a full uplink, where a new handshake would queue behind
+   * them. So the connection gets no new users, but stays open until idle ones are closed.
+   */
+  giveUp(link: LinkId | undefined): void {
+    const connection = link === undefined ? undefined : this.#connections.get(link);
+    if (connection?.isStanding) connection.isDoubted = connection.isSilent = true;
+  }
+
+  /** Closes a connection with all its channels, because the other side does not read or misbehaves. */
   cut(link: LinkId | undefined): void {
     const connection = link === undefined ? undefined : this.#connections.get(link);
     if (connection !== undefined) this.#close(connection);
@@ -462,6 +473,7 @@ export class StandingLinks {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     this.#heard(now, connection);
+    if (connection.isStanding) this.#timing.delays.receiving(now, connection.hello!.self.id);
     const isBulk = now - connection.steppedAt < transferPauseMs;
     connection.steppedAt = now;
     if (!isBulk) return;
@@ -488,7 +500,8 @@ export class StandingLinks {
   }
 
   #heard(now: number, connection: Connection): void {
-    connection.isDoubted = false;
+    if (connection.isSilent) this.#timing.delays.heardLate(now, connection.hello!.self.id, now - connection.heardAt);
+    connection.isDoubted = connection.isSilent = false;
     connection.heardAt = now;
     if (connection.channels.size > 0) for (const user of connection.channels.values()) this.owner.heard(now, user);
   }

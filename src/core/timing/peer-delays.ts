@@ -26,7 +26,7 @@ const freshMs = 5_000;
 
 /** A process that joins a large network compiles its code, verifies the history and shakes hands with all. */
 const startupMs = 30_000;
-const newcomersMax = 4_096;
+const rememberedMax = 4_096;
 /** More starts than this are a mass start. A rollout has fewer, and must not hide a frozen peer. */
 const startsPerSecond = 2;
 /** This outlasts a burst of load, and still ends a handshake with a frozen process. */
@@ -54,6 +54,8 @@ export class PeerDelays {
   /** When the startup of each newcomer ends. */
   readonly #newcomers = new Map<PeerId, number>();
   readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
+  /** Lower bounds for round trips that have not ended. They outlast a neighbor's link, which such a delay often ends. */
+  readonly #overdue = new Map<PeerId, { readonly ms: number; readonly until: number }>();
   /** The round trip to the farthest neighbors, without queueing. It rises at once and falls gradually. */
   #pathMs: number | undefined;
 
@@ -68,12 +70,31 @@ export class PeerDelays {
     if (known !== undefined) known.probedAt ??= now;
   }
 
+  /** Bulk data arrives from a peer. The reply to a probe may be minutes behind it, so the probe's age is the sample. */
+  receiving(now: number, id: PeerId): void {
+    const known = this.#peers.get(id);
+    if (known?.probedAt === undefined) return;
+    if (isLate(now - known.probedAt, known.baseMs)) this.heardLate(now, id, now - known.probedAt);
+  }
+
+  /** A peer is alive, and has kept this one waiting for so long. That counts until its next prompt reply. */
+  heardLate(now: number, id: PeerId, waitedMs: number): void {
+    const ms = Math.max(waitedMs, this.#overdueMs(id, now));
+    setRecent(this.#overdue, id, { ms, until: now + Math.min(backlogMaxMs, capFactor * ms) }, rememberedMax);
+  }
+
+  #overdueMs(id: PeerId | undefined, at: number): number {
+    const sample = id && this.#overdue.get(id);
+    return sample && at < sample.until ? sample.ms : 0;
+  }
+
   /** Records the round trip of a probe. @returns whether the reply was prompt */
   measured(now: number, id: PeerId, rttMs: number): boolean {
     const known = this.#peers.get(id);
     const isPrompt = !isLate(rttMs, known?.baseMs ?? jitterMaxMs / 3);
     if (known === undefined) this.#peers.set(id, new RoundTrip(now, rttMs));
     else known.measured(now, rttMs);
+    if (isPrompt) this.#overdue.delete(id);
     if (isPrompt) this.#pathMs = Math.max(rttMs, (7 * (this.#pathMs ?? 0) + rttMs) / 8);
     else {
       // This process may get its turns in time, and still share the machine or the network of slow ones.
@@ -98,7 +119,7 @@ export class PeerDelays {
    * That lasts no longer than this peer's own uptime, because all peers appear new to one that has just started.
    */
   joined(now: number, id: PeerId, peerCount: number, uptimeMs: number): void {
-    if (peerCount > smallNetworkMax) setRecent(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), newcomersMax);
+    if (peerCount > smallNetworkMax) setRecent(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), rememberedMax);
   }
 
   /**
@@ -121,7 +142,12 @@ export class PeerDelays {
     // A slow start and an overload mostly have the same cause, so their allowances do not multiply.
     const newcomerMs = id !== undefined && since < this.startupEndsAt(id) ? capFactor * configuredMs : 0;
     const { srttMs, rttvarMs } = (id && this.#peers.get(id)) || this.#typical;
-    return bounded(Math.max(newcomerMs, trips * Math.max(srttMs, this.#pathMs ?? 0) + 4 * rttvarMs), floorMs);
+    // As for a first sample in RFC 6298, the variation is half of it.
+    const overdueMs = this.#overdue.size === 0 ? 0 : (trips + 2) * this.#overdueMs(id, since);
+    return bounded(
+      Math.max(newcomerMs, overdueMs, trips * Math.max(srttMs, this.#pathMs ?? 0) + 4 * rttvarMs),
+      floorMs,
+    );
   }
 
   /** When a wait for a peer times out, given its last progress. New delays move that time, so ask again then. */

@@ -30,6 +30,7 @@ class Scene {
   readonly delays = this.#io.io.delays;
   readonly keepalive = { lastHeardAt: -Infinity };
   isDirectoryKnown = true;
+  progressAt = Number.NEGATIVE_INFINITY;
   #now = 0;
 
   constructor(observers = 100, hears = true, config = peerDefaults.directory) {
@@ -51,7 +52,8 @@ class Scene {
       network: "test",
       signatures: noSignatures,
     };
-    const sources = { members, keepalive: this.keepalive, isDirectoryKnown: () => this.isDirectoryKnown };
+    const links = { lastProgressWith: () => this.progressAt };
+    const sources = { members, links, keepalive: this.keepalive, isDirectoryKnown: () => this.isDirectoryKnown };
     this.suspicion = new Suspicion(self, config, sources, this.#io.io);
   }
 
@@ -257,6 +259,20 @@ describe("an accused peer", () => {
     scene.accuse(by(99, "silent"));
     scene.run(suspicionMaxMs);
     expect(scene.died).toEqual([[subject, suspicionMaxMs]]);
+  });
+
+  test.each<[number, Evidence, number]>([
+    [3, "silent", 40_000 + silentGraceMs],
+    [1, "silent", 40_000 + suspicionMaxMs],
+    [2, "refused", refusedGraceMs],
+  ])("whose data arrives for 40 s, and that %i peers find %s, is dead after %i ms", (accusers, evidence, diedAt) => {
+    const scene = new Scene();
+    for (let accuser = 1; accuser <= accusers; accuser++) scene.accuse(by(accuser, evidence));
+    for (let now = 0; now <= 80_000; now += 500) {
+      scene.run(now);
+      scene.progressAt = Math.min(now, 40_000);
+    }
+    expect(scene.died).toEqual([[subject, diedAt]]);
   });
 
   test("with one accuser has two minutes under overload", () => {
