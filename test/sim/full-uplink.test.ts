@@ -28,6 +28,7 @@ test("six peers lose nothing while their neighbors change", () => {
   expect([...violations, ...trouble]).toEqual([]);
 });
 
+// A scenario ends 200 s after its load, and at this rate two copies of 20 s of load take longer.
 seededRuns("neighbors change at 150 kB per second, and nothing is lost", 2, (randomSeed) => {
   const network = { ...overfull.network, bandwidth: { peerBytesPerS: 150_000 } };
   const { trouble, violations } = run({ randomSeed, network, steps: overfull.steps.slice(0, 3), forMs: 12_000 });
