@@ -134,6 +134,8 @@ export class Overlay {
   readonly #spareDials = new TokenBucket(spareDialsPerSecond, spareDialsBurst);
   /** The peer for which a neighbor is about to drop this one. That peer has room, so it is asked first. */
   #successor: Contact | undefined;
+  /** The last neighbor, if it has dropped this peer and no other has been found since. */
+  #evictor: Contact | undefined;
   /** Contacts to shuffle with next. */
   #toShuffle: Contact[] = [];
   /** The first shuffle after this time replaces a neighbor, see {@link exchangeAfterMs}. */
@@ -346,6 +348,7 @@ export class Overlay {
         this.#io.close(neighbor.link);
         this.#removeNeighbor(now, neighbor, "parted");
         this.#views.remember(neighbor.contact);
+        if (this.neighbors.length === 0) this.#evictor = neighbor.contact;
         this.#searchAnew(now, neighbor.contact.id);
         return true;
       default:
@@ -540,6 +543,7 @@ export class Overlay {
     const ip = ipOf(handshake);
     const neighbor = this.#views.addNeighbor({ contact, link, epoch, since: now, ip, rttMs, capabilities });
     this.isAlone = false;
+    this.#evictor = undefined;
     this.#io.emit(now, { type: "neighbor-up", neighbor });
     this.#joined(now);
     this.#reconnect.found(contact);
@@ -724,6 +728,9 @@ export class Overlay {
       if (reason === "local" || reason === "untrusted" || state === "asked") this.#views.markTried(contact.id);
       else this.#views.forget(contact.id);
     }
+    // All other contacts may be behind NAT. A peer without neighbors hears no accusation while it times out on each.
+    if (reason === "timeout" && this.#evictor !== undefined && this.passive.some(({ id }) => id === this.#evictor!.id))
+      this.call(now, this.#evictor);
     this.search(now);
   }
 }
