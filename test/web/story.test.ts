@@ -47,7 +47,7 @@ describe("what the story says is true", () => {
     expect(fragmentOf({ step: 6, choices: [1, 3] })).toBe("#6.1.3");
     expect(placeOf("")).toEqual({ step: 1, choices: [] });
     expect(placeOf("#9")).toEqual({ step: 1, choices: [] });
-    expect(placeOf("#4.8")).toEqual({ step: 4, choices: [] });
+    expect(placeOf("#4.1")).toEqual({ step: 4, choices: [] });
     expect(placeOf("#2.21.1")).toEqual({ step: 2, choices: [] });
   });
 

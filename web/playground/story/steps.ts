@@ -65,6 +65,9 @@ export interface Act {
   told(outcome: Outcome): string;
 }
 
+/** The peer with the largest subtree in "A tree can break". It changes with the protocol's random draws. */
+const hub = 8;
+
 /** A paper. */
 export interface Source {
   readonly name: string;
@@ -181,14 +184,14 @@ export const steps: readonly StoryStep[] = [
     acts: [
       {
         words:
-          "But a tree has a risk. The peers behind peer 3 get news only through peer 3. Peer 1 is about to send news. Click peer 3 " +
+          `But a tree has a risk. The peers behind peer ${hub} get news only through peer ${hub}. Peer 1 is about to send news. Click peer ${hub} ` +
           "to kill it while the news is on its way.",
-        marked: 3,
+        marked: hub,
         isOnly: true,
         deeds: (peer, atMs) => [says(1, atMs), at(atMs + 5, crash(these(peer)))],
         untilMs: 2_900,
         layout: "last-tree",
-        watch: "Peer 3 is dead. How will the news reach the peers behind it?",
+        watch: `Peer ${hub} is dead. How will the news reach the peers behind it?`,
         told: ({ behind, choice }) =>
           `The neighbors of peer ${choice} noticed that it was gone, and asked other neighbors for the news. So all ${behind} peers behind it ` +
           "got the news after all, a moment later. The tree does not use the thin lines: they are for such cases.",
