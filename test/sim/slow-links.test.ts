@@ -155,6 +155,42 @@ for (const [size, bytesPerS] of [
   );
 }
 
+for (const [count, bytes, isWarm] of [
+  [1, 70_000, false],
+  [1, 70_000, true],
+  [1, 200_000, true],
+  [3, 10_000, false],
+  [40, 1_000, false],
+]) {
+  const name = `${count} messages of ${bytes} bytes to 15 readers on a ${isWarm ? "slowed" : "slow"} uplink kill nobody`;
+  seededRuns(name, 3, async (randomSeed) => {
+    const { world, store, others, trouble } = await withNarrowUplink(randomSeed, 16, 12_500_000);
+    const got = others.map(() => 0);
+    for (const [place, peer] of others.entries()) peer.listen("news", () => got[place]++);
+    await world.run(1_000);
+    for (let round = 0; round < 4; round++) {
+      await world.until(store.publish("news", new Uint8Array(isWarm ? bytes : 1)));
+      await world.run(1_000);
+    }
+    world.network.setBandwidth({ peerBytesPerS: 30_000 }, [store.address]);
+    const sent = [];
+    for (let index = 0; index < count; index++) {
+      const published = store.publish("news", new Uint8Array(bytes));
+      // Frames of one packet cause no reports of progress, so this backlog of 20 s outlasts the timeout of `publish`.
+      sent.push(
+        bytes > 1_000 ? published : published.catch(({ message }) => expect(message).toMatch(/may still spread/)),
+      );
+      await world.run(5);
+    }
+    await world.run(25_000);
+    world.network.setBandwidth(undefined, [store.address]);
+    await world.until(Promise.all(sent));
+    await world.run(10_000);
+    expect(trouble.filter((type) => type !== "suspect")).toEqual([]);
+    expect(got).toEqual(others.map(() => 4 + count));
+  });
+}
+
 const uploads = {
   request: (from, _to, payload) => from.request("upload", payload),
   ask: (from, to, payload) => from.ask("upload", payload, { to: to.id }),

@@ -8,7 +8,7 @@ import type { Batch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import type { Effects, LinkId } from "../effects.js";
 import type { Message, Straight } from "../message.js";
-import { burstBytes, type Flow, type UplinkWindow } from "../timing/uplink-window.js";
+import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
 
 /** Unacknowledged bytes: 1 Gbit/s at a round trip of 30 ms. */
 const flowMaxBytes = 4_194_304;
@@ -85,7 +85,7 @@ export class SendQueue {
     // An announcement has overtaken this batch, and the receiver has asked for it.
     if (type === "repair" && this.#pending?.has(message.batch)) return;
     const bytes = (batch?.payloadBytes ?? 0) + overheadBytes;
-    if (isEmpty && fitsWhole(flow, bytes)) {
+    if (isEmpty && flow.admitWhole(now, bytes)) {
       this.#write(message, channel);
       this.#count(now, flow, bytes);
       return;
@@ -181,20 +181,21 @@ export class SendQueue {
     const isUnpaced = isForced || !fragments.canAwaitAcks(this.#link);
     for (let entry = this.#waiting.first; entry !== undefined; entry = this.#waiting.first) {
       const { message, channel, batch, bytes } = entry;
-      if (this.#offset === 0 && (isUnpaced || batch === undefined || fitsWhole(flow, bytes))) {
+      if (this.#offset === 0 && (isUnpaced || batch === undefined || flow.admitWhole(now, bytes))) {
         this.#write(message, channel);
         this.#count(now, flow, bytes);
         this.#forget(entry);
-      } else if (isUnpaced || flow.hasRoom) {
+      } else {
         const start = this.#offset;
-        const end = isUnpaced ? bytes : Math.min(bytes, start + flow.sliceBytes);
+        const end = isUnpaced ? bytes : Math.min(bytes, start + flow.nextSliceBytes(now));
+        if (end === start) break;
         this.#use(channel);
         fragments.send(this.#link, message, start / bytes, end / bytes);
         flow.take(end - start);
         this.#unacked.push({ bytes: end - start, sentAt: now, ...(end === bytes && { ends: entry }) });
         this.#offset = end % bytes;
         if (end < bytes) continue;
-      } else break;
+      }
       fragments.waited?.(now - entry.queuedAt);
       this.#writtenAt ??= new WeakMap();
       if (batch !== undefined) this.#writtenAt.set(batch, now);
@@ -209,7 +210,7 @@ export class SendQueue {
     if (now - this.#untrackedSince > trickleMs) this.#untrackedBytes = 0;
     if (this.#untrackedBytes === 0) this.#untrackedSince = now;
     this.#untrackedBytes += bytes;
-    if ((flow.mayBurst && this.#untrackedBytes < burstBytes / 4) || this.#untrackedBytes < flow.sliceBytes) return;
+    if (this.#untrackedBytes < flow.ackBytes) return;
     const fragments = this.#effects.fragments!;
     if (fragments.canAwaitAcks(this.#link)) {
       fragments.requestAck(this.#link);
@@ -239,9 +240,4 @@ export class SendQueue {
     this.#channel = channel;
     this.#effects.send(this.#link, { type: "channel", action: "use", number: channel });
   }
-}
-
-function fitsWhole(flow: Flow, bytes: number): boolean {
-  if (flow.mayBurst && bytes <= burstBytes) return flow.usedBytes < burstBytes || flow.hasRoom;
-  return flow.hasRoom && bytes <= flow.sliceBytes;
 }

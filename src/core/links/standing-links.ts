@@ -457,6 +457,8 @@ export class StandingLinks {
     const connection = this.#connections.get(link);
     if (connection === undefined) return false;
     this.#heard(now, connection);
+    // Many small frames delay a reply as one large frame does.
+    if (connection.isStanding && "batch" in message) this.#timing.delays.receiving(now, connection.hello!.self.id);
     if (connection.isStanding && this.owner.receiveStanding(now, connection as StandingLink, message)) return true;
     if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
     else if (connection.isStanding && message.type === "progress") this.#uploaded(now, connection);
@@ -579,6 +581,7 @@ export class StandingLinks {
     if (!isAble || connection.isStanding || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.isStanding = true;
     this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);
+    this.#timing.admission.uplink.fanOut.receiverCount = this.#byPeer.size;
   }
 
   #channel(now: number, connection: Connection, { action, number }: Channel): void {
@@ -705,6 +708,7 @@ export class StandingLinks {
     const others = this.#byPeer.get(id)!.filter((other) => other !== connection);
     if (others.length === 0) this.#byPeer.delete(id);
     else this.#byPeer.set(id, others);
+    this.#timing.admission.uplink.fanOut.receiverCount = this.#byPeer.size;
   }
 
   #place(link: LinkId, connection: Connection, number: number): void {

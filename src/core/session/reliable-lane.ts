@@ -403,10 +403,10 @@ export class ReliableLane {
   /** Moves slices into the queue while their window has room. */
   #slice(now: number): void {
     for (let rest = this.#bulk.first; rest !== undefined; rest = this.#bulk.first) {
-      const { hasRoom, sliceBytes } = this.#slices;
+      const sliceBytes = this.#slices.nextSliceBytes(now);
       if (this.#isGivenUp(rest)) this.#release(this.#shiftBulk());
       else if (!this.#isSliced(rest)) this.#queue.push(this.#shiftBulk());
-      else if (!hasRoom) return;
+      else if (sliceBytes === 0) return;
       else {
         const entry = rest.bytes > sliceBytes ? cut(rest, sliceBytes) : this.#shiftBulk();
         this.#queue.push(entry);

@@ -70,7 +70,7 @@ export class PeerDelays {
     if (known !== undefined) known.probedAt ??= now;
   }
 
-  /** Bulk data arrives from a peer. The reply to a probe may be minutes behind it, so the probe's age is the sample. */
+  /** Payload arrives from a peer. The reply to a probe may be minutes behind it, so the probe's age is the sample. */
   receiving(now: number, id: PeerId): void {
     const known = this.#peers.get(id);
     if (known?.probedAt === undefined) return;

@@ -7,16 +7,13 @@
  *
  * A delay that only one flow sees is on its own path, and lowers only that flow's cap.
  */
+import { FanOut, firstWindowBytes, InFlight, sliceMinBytes } from "./fan-out.js";
 import type { LocalLoad } from "./local-load.js";
 
-/** Slow start begins with about the initial window of TCP (RFC 6928). */
-const firstWindowBytes = 16_384;
 /** Half a second at 128 kbit/s, which control frames on the same uplink can wait. */
 const windowMinBytes = 8_192;
 /** The last slice may exceed a share, so it must be a small part of it. */
 const slicesPerShare = 4;
-/** Smaller slices would be mostly headers. */
-const sliceMinBytes = 512;
 /** Control frames wait about this long behind bulk data, as in LEDBAT. More would overflow the queues of usual routers. */
 const targetDelayMs = 100;
 /** A round trip over a satellite. It limits the base delay, because on a slow link even the first slice queues. */
@@ -29,7 +26,7 @@ const standingMs = 10_000;
 const bunchMs = 50;
 
 /** Until a path has proved slow, whole frames may exceed their share up to this size, so that bursts need no slow start. */
-export const burstBytes = 131_072;
+const burstBytes = 131_072;
 
 /** The window that all flows of one peer share. Only its flows change it. */
 export class UplinkWindow {
@@ -45,6 +42,7 @@ export class UplinkWindow {
   /** When the window last had to shrink, and since when it has had to again and again. */
   queuedSince = 0;
   queuedAt = Number.NEGATIVE_INFINITY;
+  readonly fanOut = new FanOut();
   readonly load: Pick<LocalLoad, "lagMs">;
 
   constructor(load: Pick<LocalLoad, "lagMs">) {
@@ -59,8 +57,7 @@ export class UplinkWindow {
 
 /** The bulk data of one sender to one receiver, which acknowledges it in order. */
 export class Flow {
-  /** Unacknowledged bytes. Read-only outside. */
-  usedBytes = 0;
+  readonly #inFlight = new InFlight();
   readonly #uplink: UplinkWindow;
   readonly #maxBytes: number;
   #capBytes = firstWindowBytes;
@@ -79,19 +76,28 @@ export class Flow {
     this.#maxBytes = maxBytes;
   }
 
-  /** The size of the next slice. */
-  get sliceBytes(): number {
-    return Math.max(sliceMinBytes, Math.floor(this.#limitBytes / slicesPerShare));
+  /** Unacknowledged bytes. */
+  get usedBytes(): number {
+    return this.#inFlight.trackedBytes;
   }
 
-  /** Whether a slice may be written. If not, ask again after this flow's next ack. */
-  get hasRoom(): boolean {
-    return this.usedBytes < this.#limitBytes;
+  /** The size of the slice that may be written now. If it is 0, ask again after this flow's next ack. */
+  nextSliceBytes(now: number): number {
+    const limitBytes = Math.min(this.#limitBytes, this.#uplink.fanOut.limitBytes(now, this.#inFlight));
+    return this.usedBytes < limitBytes ? sliceOf(limitBytes) : 0;
   }
 
-  /** See {@link burstBytes}. */
-  get mayBurst(): boolean {
-    return !this.#isPathSlow && !this.#uplink.isSlow;
+  /** Asks to write a frame in one piece. It needs a {@link take} only when such frames add up to {@link ackBytes}. */
+  admitWhole(now: number, bytes: number): boolean {
+    const isBurst = this.#mayBurst && bytes <= burstBytes;
+    const hasRoom = (isBurst && this.usedBytes < burstBytes) || this.usedBytes < this.#limitBytes;
+    if (!hasRoom || (!isBurst && bytes > this.#sliceBytes)) return false;
+    return this.#uplink.fanOut.admitUntracked(now, this.#inFlight, bytes);
+  }
+
+  /** Whole frames need an ack when they add up to this size. */
+  get ackBytes(): number {
+    return Math.max(this.#mayBurst ? burstBytes / 4 : 0, this.#sliceBytes);
   }
 
   /** Whether this flow's bytes have queued on a full uplink lately, and so delay those of other flows. */
@@ -102,8 +108,8 @@ export class Flow {
   /** Counts bytes that are written. */
   take(bytes: number): void {
     const before = this.usedBytes;
-    if (before === 0) this.#isUnqueued = this.#uplink.usedBytes === 0 && bytes <= this.sliceBytes;
-    this.usedBytes += bytes;
+    if (before === 0) this.#isUnqueued = this.#uplink.usedBytes === 0 && bytes <= this.#sliceBytes;
+    this.#uplink.fanOut.track(this.#inFlight, bytes);
     this.#uplink.usedBytes += bytes;
     this.#uplink.activeCount += Math.sign(this.usedBytes) - Math.sign(before);
   }
@@ -123,6 +129,7 @@ export class Flow {
       this.#baseMeasuredAt = now;
     }
     this.#isUnqueued = false;
+    uplink.fanOut.acked(now, this.#inFlight, bytes, delayMs);
     if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
     // A slice and its ack wait for four turns of busy event loops. That is not a delay of the link.
     const queuedMs = delayMs - this.#baseDelayMs - 4 * uplink.load.lagMs;
@@ -140,6 +147,14 @@ export class Flow {
       this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)
       uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
+  }
+
+  get #mayBurst(): boolean {
+    return !this.#isPathSlow && !this.#uplink.isSlow;
+  }
+
+  get #sliceBytes(): number {
+    return sliceOf(this.#limitBytes);
   }
 
   get #shareBytes(): number {
@@ -169,9 +184,14 @@ export class Flow {
     this.#capBytes = shrunk(this.#capBytes, this.usedBytes);
     this.#isPathSlow ||= isLong;
     if (uplink.promptFlow !== this && uplink.promptAt > sentAt + queuedMs / 2) return;
-    uplink.bytes = shrunk(uplink.bytes, uplink.usedBytes);
+    // What other flows have beyond this one waits in their own buffers, and says nothing about the link.
+    uplink.bytes = shrunk(uplink.bytes, Math.min(uplink.usedBytes, this.usedBytes * uplink.activeCount));
     if (now - uplink.queuedAt > lastingMs) uplink.queuedSince = now;
     uplink.isSlow ||= isLong || now - uplink.queuedSince > 2 * lastingMs;
     uplink.queuedAt = this.#queuedAt = now;
   }
+}
+
+function sliceOf(limitBytes: number): number {
+  return Math.max(sliceMinBytes, Math.floor(limitBytes / slicesPerShare));
 }

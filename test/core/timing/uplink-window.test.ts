@@ -7,6 +7,7 @@ const fast = Number.POSITIVE_INFINITY;
 /** Endless flows through one uplink, each to a receiver with its own rate. Rates are in bytes per second. */
 function saturate(rate, receiverRates) {
   const uplink = new UplinkWindow({ lagMs: 0 });
+  uplink.fanOut.receiverCount = receiverRates.length;
   const all = receiverRates.map((own) => ({ flow: uplink.open(4_194_304), own, freeAt: 0, acks: [], bytes: 0 }));
   let [freeAt, waitMaxMs] = [0, 0];
   for (let now = 0; now < 1_000 * seconds; now++) {
@@ -17,8 +18,8 @@ function saturate(rate, receiverRates) {
         one.flow.release(bytes);
         one.bytes += bytes;
       }
-      while (one.flow.hasRoom) {
-        const bytes = one.flow.sliceBytes;
+      while (one.flow.nextSliceBytes(now) > 0) {
+        const bytes = one.flow.nextSliceBytes(now);
         one.flow.take(bytes);
         freeAt = Math.max(freeAt, now) + (1_000 * bytes) / rate;
         one.freeAt = Math.max(one.freeAt, freeAt) + (1_000 * bytes) / one.own;
@@ -55,11 +56,54 @@ test.each([
   const flow = new UplinkWindow(load).open(1_000_000);
   flow.measured(firstMs, 1_000, 0);
   load.lagMs = 0;
+  let bytes = 0;
   for (let now = 20_000; now < 27_500; now += 75) {
-    while (flow.hasRoom) flow.take(flow.sliceBytes);
-    const bytes = flow.sliceBytes;
+    while (flow.nextSliceBytes(now) > 0) {
+      bytes = flow.nextSliceBytes(now);
+      flow.take(bytes);
+    }
     flow.measured(now, bytes, now - 300);
     flow.release(bytes);
   }
-  expect(flow.sliceBytes).toBe(250_000);
+  expect(bytes).toBe(250_000);
+});
+
+/** The bytes of each round trip of a flow that starts beside two others, which never get an ack. */
+function thirdFlow(delayMs, rounds) {
+  const uplink = new UplinkWindow({ lagMs: 0 });
+  uplink.bytes = 1_000_000;
+  uplink.fanOut.receiverCount = 5;
+  const [flow, ...frozen] = [0, 1, 2].map(() => uplink.open(1_000_000));
+  for (const other of frozen) {
+    expect(other.admitWhole(0, 70_000)).toBe(true);
+    other.take(70_000);
+  }
+  expect([flow.admitWhole(0, 70_000), flow.admitWhole(0, 1_000)]).toEqual([false, true]);
+  return Array.from({ length: rounds }, (_none, round) => {
+    const [sentAt, slices] = [round * delayMs, []];
+    while (flow.nextSliceBytes(sentAt) > 0) {
+      slices.push(flow.nextSliceBytes(sentAt));
+      flow.take(slices.at(-1));
+    }
+    const { usedBytes } = flow;
+    for (const bytes of slices) {
+      flow.measured(sentAt + delayMs, bytes, sentAt);
+      flow.release(bytes);
+    }
+    return usedBytes;
+  });
+}
+
+test("a third flow starts with one slice, and gets its window after one prompt ack", () => {
+  expect(thirdFlow(2, 2)).toEqual([512, 16_384]);
+});
+
+test("a third flow to a receiver with slow handlers is not starved", () => {
+  expect(thirdFlow(2_000, 5)).toEqual([512, 1_024, 2_048, 4_096, 8_192]);
+});
+
+test("four receivers get a large frame at once", () => {
+  const uplink = new UplinkWindow({ lagMs: 0 });
+  uplink.fanOut.receiverCount = 4;
+  expect([0, 1, 2, 3].map(() => uplink.open(1_000_000).admitWhole(0, 70_000))).toEqual([true, true, true, true]);
 });
