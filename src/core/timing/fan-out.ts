@@ -14,8 +14,8 @@ export const sliceMinBytes = 512;
 const packetBytes = 1_400;
 /** The speed of a link is known only for this long. Linux restarts the window of an idle connection as soon. */
 const recentMs = 200;
-/** An ack admits what its flow would carry in this time. */
-const queueMs = 500;
+/** An ack within this time shows that the windows ahead of its slice have left. Most long paths are as quick. */
+const promptMs = 200;
 /** Of so few receivers, only two wait behind two windows, and a death by silence takes three accusers. */
 const unlimitedMax = 4;
 
@@ -35,6 +35,8 @@ export class FanOut {
   #bytes = 0;
   readonly #untracked: InFlight[] = [];
   #untrackedSince = 0;
+  /** Whether a flow was held back since the last ack. Only an ack then shows that untracked frames have left. */
+  #awaitsAck = false;
 
   /** How many unacknowledged bytes a flow may have. At least a slice, and infinite once it has started. */
   limitBytes(now: number, flow: InFlight): number {
@@ -42,6 +44,7 @@ export class FanOut {
     if (this.receiverCount <= unlimitedMax) return Number.POSITIVE_INFINITY;
     const bytes = admitted(now, flow);
     const hasStarted = bytes >= firstWindowBytes || this.#bytes - onWire(flow) <= firstWindowBytes;
+    this.#awaitsAck ||= !hasStarted;
     return hasStarted ? Number.POSITIVE_INFINITY : bytes;
   }
 
@@ -60,14 +63,15 @@ export class FanOut {
     return true;
   }
 
-  /** Records an ack. The limit at least doubles per round trip, because the receiver may be the slow part. */
+  /** Records an ack. Late ones still double the limit per round trip, because the receiver may be the slow part. */
   acked(now: number, flow: InFlight, bytes: number, delayMs: number): void {
-    flow.admittedBytes = admitted(now, flow) + Math.floor(bytes * Math.max(1, queueMs / delayMs));
+    flow.admittedBytes = admitted(now, flow) + (delayMs <= promptMs ? firstWindowBytes : bytes);
+    this.#awaitsAck = false;
     flow.admittedUntil = now + recentMs + delayMs;
   }
 
   #expire(now: number): void {
-    if (this.#untracked.length === 0 || now - this.#untrackedSince < recentMs) return;
+    if (this.#untracked.length === 0 || this.#awaitsAck || now - this.#untrackedSince < recentMs) return;
     for (const flow of this.#untracked.splice(0)) this.#add(flow, 0, -flow.untrackedBytes);
   }
 

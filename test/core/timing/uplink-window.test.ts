@@ -95,7 +95,7 @@ function thirdFlow(delayMs, rounds) {
 }
 
 test("a third flow starts with one slice, and gets its window after one prompt ack", () => {
-  expect(thirdFlow(2, 2)).toEqual([512, 16_384]);
+  expect(thirdFlow(80, 2)).toEqual([512, 16_384]);
 });
 
 test("a third flow to a receiver with slow handlers is not starved", () => {
