@@ -7,6 +7,7 @@ import type { LinkId } from "../effects.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
+import { transferPauseMs } from "../links/standing-links.js";
 import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-events.js";
@@ -164,6 +165,8 @@ export class Sessions {
     const session = this.table.find(contact.id, epoch);
     if (session?.link === undefined || !this.context.links.isOpen(session.link)) return;
     if (session.hasReliableWork || session.broadcast.isAwaited) return;
+    // The receiver of a transfer is not idle: without its acks, the sender would ask others to repair the backlog.
+    if (now < this.context.links.lastProgressWith(contact.id) + transferPauseMs) return;
     this.context.observer.linkLost(now, session);
     session.detach(now);
   }
