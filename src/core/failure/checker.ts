@@ -187,7 +187,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { members } = this.#sources;
     const record = members.get(id);
     if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
-    if (this.#isUntested(now, id)) return;
+    if (this.#isUntested(now, record)) return;
     if (reason === "refused") this.#accuse(now, record, "refused", true);
     // If many dials time out together, the cause is most likely this peer's path, or a relay.
     else if (reason === "timeout" && this.all.length === 0) this.probe(now, id, { indirect: true });
@@ -328,9 +328,10 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     }
     const record = this.#nextInSweep();
     if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
+    const isRoutine = this.all.find((one) => one.record.id === record.id)?.isRoutine ?? true;
     const check = this.#begin(now, record, isHurried ? unprobedFactor : routineFactor);
     if (check === undefined) return;
-    check.isRoutine ||= check.begunAt === now && !check.isUrgent;
+    check.isRoutine = isRoutine;
     check.isUrgent = check.isComparing = true;
   }
 
@@ -342,8 +343,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     );
   }
 
-  #isUntested(now: number, id: PeerId): boolean {
-    return now < (this.#untested.get(id) ?? -never) && !isUndialable(this.#sources.members.get(id));
+  /** Whether a dial by this record may fail only because its peer has yet to name its relays. */
+  #isUntested(now: number, record: PeerRecord): boolean {
+    return now < (this.#untested.get(record.id) ?? -never) && !isUndialable(record);
   }
 
   // Steps of a check
@@ -413,7 +415,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { id, address, epoch } = record;
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
-    if (isRoutine && this.#isUntested(now, id)) return;
+    if (isRoutine && this.#isUntested(now, record)) return;
     // Every peer verifies a refusal. If each one became a witness, all would gossip, sweep and report to the seeds.
     if (!check.isFirstHand && suspicion.isSaidGone(id)) return;
     // Without a neighbor no news comes, so only the sweep can find further deaths.

@@ -183,6 +183,25 @@ describe("a check", () => {
     expect(checker.checkCount).toBe(1);
   });
 
+  test.each(["the sweep returns to it", "it names its relays"])(
+    "of the sweep does not accuse a newcomer behind NAT if %s meanwhile",
+    (what) => {
+      const { checker, io, table, accused, dialed, run } = scene();
+      const sweep = (at) => {
+        io.timers.get("check-next-peer").set(at);
+        run(at);
+      };
+      checker.appeared(1_000, record);
+      sweep(1_000);
+      checker.linkUp(1_010, link);
+      if (what === "the sweep returns to it") sweep(1_500);
+      else table.put(1_500, { ...record, incarnation: 2, tags: { [relaysTag]: addressOf(9) } });
+      // Its private address belongs to another peer here.
+      checker.receive(1_600, link, helloOf(others[0]));
+      expect([dialed, accused]).toEqual([[record.address], []]);
+    },
+  );
+
   test("takes a refused dial of a settling peer for evidence only after a link to it has ended", () => {
     const { checker, io, accused } = scene();
     io.delays.joined(1_000, record.id, 20, 60_000);
