@@ -465,8 +465,6 @@ export class EventRouter {
     parts.keepalive.neighborDown(now, neighbor);
     parts.broadcast.neighborDown(now, neighbor);
     parts.straight.moved(now);
-    // A neighbor that no longer hears this peer closes its channel, but not the connection.
-    if (reason === "silent" || how === "closed") parts.sessions.linkSilent(now, neighbor);
     parts.serve.neighborDown(neighbor);
     parts.watermarks.neighborDown(now, neighbor, isSilent);
     parts.comparison.neighborDown(neighbor);

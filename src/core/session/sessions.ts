@@ -4,10 +4,9 @@ import { DirectLinks } from "../../legacy/core/session/direct-links.js";
 import { OwnInterest } from "../../legacy/core/session/interest.js";
 import { NewBatch } from "../batch.js";
 import type { LinkId } from "../effects.js";
-import type { Neighbor, PeerId } from "../identity.js";
+import type { PeerId } from "../identity.js";
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
-import { transferPauseMs } from "../links/standing-links.js";
 import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-events.js";
@@ -155,20 +154,6 @@ export class Sessions {
     }
     session.broadcast.write(now);
     this.dialer.connect(now, session);
-  }
-
-  /**
-   * A link has fallen silent. An idle session leaves it, or its next frame would wait for TCP's backoff. One with frames
-   * in flight stays until they time out, because second copies would add to a full uplink.
-   */
-  linkSilent(now: number, { contact, epoch }: Neighbor): void {
-    const session = this.table.find(contact.id, epoch);
-    if (session?.link === undefined || !this.context.links.isOpen(session.link)) return;
-    if (session.hasReliableWork || session.broadcast.isAwaited) return;
-    // The receiver of a transfer is not idle: without its acks, the sender would ask others to repair the backlog.
-    if (now < this.context.links.lastProgressWith(contact.id) + transferPauseMs) return;
-    this.context.observer.linkLost(now, session);
-    session.detach(now);
   }
 
   /** A peer has died, left or restarted. */
