@@ -2,7 +2,16 @@
  * A real queue file that can lose power. Its process notes how much of the file each sync has covered, so that the
  * checker can discard the rest. The queue's own file code runs unchanged.
  */
-import { appendFileSync, existsSync, fstatSync, readFileSync, type Stats, statSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  constants,
+  existsSync,
+  fstatSync,
+  readFileSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Disk } from "../../src/sim/checker/queues/disk.js";
@@ -14,17 +23,35 @@ function noteSync(path: string, { ino, size }: Stats): void {
   appendFileSync(syncLogOf(path), `${ino} ${size}\n`);
 }
 
+/** Whether each write is a sync. The kernel is asked, so a queue that forgets the flag loses its writes. */
+function isSynchronous(fd: number): boolean {
+  if (process.platform !== "linux") return false;
+  const [, flags] = /^flags:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))!;
+  return (Number.parseInt(flags!, 8) & constants.O_DSYNC) !== 0;
+}
+
 /** Slows down and records all syncs of this process. They fail while `isFull` says so. */
 export async function watchSyncs(path: string, syncMs: number, isFull: () => boolean): Promise<void> {
   const handle = await open(syncLogOf(path), "a");
   const prototype: FileHandle = Object.getPrototypeOf(handle);
   await handle.close();
+  const delayed = async <Result>(operation: () => Promise<Result>): Promise<Result> => {
+    if (isFull()) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+    return (await Promise.all([operation(), sleep(syncMs)]))[0];
+  };
+  const { write } = prototype;
+  prototype.write = async function (this: FileHandle, ...args: unknown[]): Promise<unknown> {
+    const operation = (): Promise<unknown> => Reflect.apply(write, this, args);
+    if (!isSynchronous(this.fd)) return operation();
+    const result = await delayed(operation);
+    noteSync(path, fstatSync(this.fd));
+    return result;
+  } as FileHandle["write"];
   for (const method of ["sync", "datasync"] as const) {
     const sync = prototype[method];
     prototype[method] = async function (this: FileHandle): Promise<void> {
       const stats = fstatSync(this.fd);
-      if (isFull()) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
-      await Promise.all([sync.call(this), sleep(syncMs)]);
+      await delayed(() => sync.call(this));
       noteSync(path, stats);
     };
   }
