@@ -565,6 +565,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
           parts.catchUp.told(now, neighbor, message);
           parts.serve.told(neighbor, message);
           parts.straight.told(neighbor, message);
+          parts.publisher.told(now, message);
         } else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":

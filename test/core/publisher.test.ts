@@ -101,6 +101,31 @@ describe("a publisher", () => {
     expect(world.log.slice(6)).toEqual(["request 0 2"]);
   });
 
+  test("takes what a neighbor retains as acknowledged, but not what it has given up or has from others", () => {
+    const world = scene();
+    world.publish(1);
+    world.publish(2);
+    world.log.length = 0;
+    const epochs = [
+      { origin: "1", epoch: 1, seen: [1, 2], kept: [1, 2] },
+      { origin: "0", epoch: 1, seen: [1, 2], kept: [2, 2] },
+    ];
+    world.publisher.told(5, { type: "inventory", epochs });
+    expect(world.log).toEqual(["published 2 #2 to 2"]);
+  });
+
+  test("resends the oldest batch first, even if it was served last", () => {
+    const world = scene();
+    world.slots = [0];
+    world.publish(1);
+    world.publish(2);
+    world.publisher.served(5, all[1]!, own(1));
+    world.slots = [2];
+    world.publisher.neighborDown(10, all[1]!);
+    world.publisher.neighborDown(10, all[0]!);
+    expect(world.log.filter((line) => line.startsWith("resend"))).toEqual(["resend #1 to 2", "resend #2 to 2"]);
+  });
+
   test("fails nothing after a pause of its process before the acks that waited have been read", () => {
     const world = scene();
     world.publish(1);

@@ -28,6 +28,11 @@ test("six peers lose nothing while their neighbors change", () => {
   expect([...violations, ...trouble]).toEqual([]);
 });
 
+seededRuns("six peers lose nothing, whichever neighbors change", 3, (randomSeed) => {
+  const { trouble, violations } = run({ peers: 6, randomSeed });
+  expect([...violations, ...trouble]).toEqual([]);
+});
+
 // A scenario ends 200 s after its load, and at this rate two copies of 20 s of load take longer.
 seededRuns("neighbors change at 150 kB per second, and nothing is lost", 2, (randomSeed) => {
   const network = { ...overfull.network, bandwidth: { peerBytesPerS: 150_000 } };

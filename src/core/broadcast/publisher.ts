@@ -7,13 +7,15 @@
  * memory does not grow.
  */
 
-import { type Batch, type Content, lastOfBatch, type MessageId, NewBatch, unretainedSeqMin } from "../batch.js";
+import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../batch.js";
 import { Queue } from "../collections/queue.js";
+import { includes } from "../collections/ranges.js";
 import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
 import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
+import type { InventoryList } from "../message.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import type { StraightWay } from "../straight/straight.js";
@@ -163,6 +165,18 @@ export class Publisher {
     this.#settle(sent);
     if (sent.token !== undefined)
       this.#io.emit(now, { type: "published", token: sent.token, batch, neighbors: readers });
+  }
+
+  /**
+   * What a neighbor's inventory lists is acknowledged. A probe waits behind the backlog and is lost with its channel,
+   * so each change of neighbors would send the whole window again.
+   */
+  told(now: number, { epochs }: InventoryList): void {
+    const kept = epochs.find((one) => this.#parts.own.has(one))?.kept;
+    if (kept === undefined || this.#sent.size === 0) return;
+    for (const { batch, holders, neighbors } of this.#sent.values())
+      if (holders.length > 0 && includes(kept, batch.seq)) this.confirmed(now, batch, neighbors);
+    this.roomMade(now);
   }
 
   /**
@@ -394,6 +408,8 @@ export class Publisher {
     if (orphans.length === 0) return;
     // These wait for a full uplink, and second copies would keep it full.
     const inTransfer = this.#parts.straight.dispatch.inTransfer(now);
+    // Readers deliver in order, and hold only so much behind a missing batch.
+    orphans.sort((a, b) => a.batch.seq - b.batch.seq);
     for (const sent of orphans) if (!inTransfer.has(sent.batch)) this.#resend(now, sent);
   }
 
@@ -467,7 +483,7 @@ export class OwnEpoch {
   }
 
   /** Whether this process published the message, as far as its id tells. */
-  has({ origin, epoch }: MessageId): boolean {
+  has({ origin, epoch }: EpochId): boolean {
     return epoch === this.#self.epoch && origin === this.#self.contact.id;
   }
 
