@@ -146,12 +146,7 @@ export class Publisher {
     this.#lastTaker = neighbor;
     for (const sent of this.#sent.values()) {
       if (sent.mark > mark) break;
-      if (!sent.holders.includes(neighbor)) continue;
-      const { token, batch, neighbors, sentAt } = sent;
-      this.#settle(sent);
-      const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
-      this.#parts.straight.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes);
-      if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
+      if (sent.holders.includes(neighbor)) this.#acked(now, sent);
     }
     // While other batches are open, the timer may be too early, which does no harm.
     if (this.#sent.size === 0) this.#clearIdleTimer();
@@ -174,8 +169,8 @@ export class Publisher {
   told(now: number, { epochs }: InventoryList): void {
     const kept = epochs.find((one) => this.#parts.own.has(one))?.kept;
     if (kept === undefined || this.#sent.size === 0) return;
-    for (const { batch, holders, neighbors } of this.#sent.values())
-      if (holders.length > 0 && includes(kept, batch.seq)) this.confirmed(now, batch, neighbors);
+    for (const sent of this.#sent.values())
+      if (sent.holders.length > 0 && includes(kept, sent.batch.seq)) this.#acked(now, sent);
     this.roomMade(now);
   }
 
@@ -431,6 +426,15 @@ export class Publisher {
     this.#sent.delete(sent.batch.seq);
     this.#sent.set(sent.batch.seq, sent);
     this.#parts.keepalive.request(now, neighbor, sent.mark);
+  }
+
+  /** A batch that was sent to neighbors has reached one. */
+  #acked(now: number, sent: Sent): void {
+    const { token, batch, neighbors, sentAt } = sent;
+    this.#settle(sent);
+    const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
+    this.#parts.straight.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes);
+    if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
   }
 
   /** Removes a batch that was acknowledged, or has failed. */
