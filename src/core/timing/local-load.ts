@@ -45,6 +45,8 @@ export class LocalLoad {
   #firedAt = Number.NEGATIVE_INFINITY;
   #overloadedSince = 0;
   #overloadedUntil = Number.NEGATIVE_INFINITY;
+  /** The first sign of overload since the process was last calm. */
+  #firstSignAt: number | undefined;
   /** Oldest first. */
   readonly #stalls: Stall[] = [];
 
@@ -82,13 +84,16 @@ export class LocalLoad {
     if (now <= this.#now) return;
     this.#score = Math.max(0, this.#score - (now - this.#now) / 1_000);
     this.#now = now;
+    if (!this.isBusy) this.#firstSignAt = undefined;
   }
 
   /** Records a sign of overload. While such signs keep coming, the score rises as fast as it would otherwise fall. */
   penalize(now: number): void {
     this.advance(now);
     if (!this.isOverloaded) this.#overloadedSince = now;
-    const risen = overloadedScore + (now - this.#overloadedSince) / 1_000;
+    // On a saturated machine, signs can be seconds apart. If each started anew, timeouts would be short between them.
+    this.#firstSignAt ??= now;
+    const risen = overloadedScore + (now - this.#firstSignAt) / 1_000;
     this.#score = Math.min(scoreMax, Math.max(penaltyScore, risen));
     this.#overloadedUntil = now + Math.round((this.#score - overloadedScore) * 1_000);
   }

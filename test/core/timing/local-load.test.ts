@@ -47,6 +47,18 @@ test.each([
   expect(timers.load.coalesce(100_001)).toBe(100_001);
 });
 
+test.each([
+  ["still busy", 20, 8_000],
+  ["calm in between", 0, 2_000],
+])("an overload that returns to a process that was %s (timers %i ms late) lasts %i ms", (_name, lateMs, forMs) => {
+  const load = new LocalLoad();
+  load.penalize(0);
+  for (let now = 500; now <= 10_000; now += 500) load.timerFired(now, lateMs);
+  expect(load.isOverloaded).toBe(false);
+  load.penalize(10_000);
+  expect([load.scale(1, 10_000 + forMs - 1), load.scale(1, 10_000 + forMs)]).toEqual([4, 1]);
+});
+
 test("a stall stops the clock of the waits that span it, and of no later one", () => {
   const load = new LocalLoad();
   load.timerFired(0, 0);
