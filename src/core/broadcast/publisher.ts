@@ -163,8 +163,8 @@ export class Publisher {
   }
 
   /**
-   * What a neighbor's inventory lists is acknowledged. A probe waits behind the backlog and is lost with its channel,
-   * so each change of neighbors would send the whole window again.
+   * A neighbor's inventory acknowledges the batches that it retains. Probes are not enough: they wait behind the
+   * backlog and are lost with their channel, so each change of neighbors would resend the whole window.
    */
   told(now: number, { epochs }: InventoryList): void {
     const kept = epochs.find((one) => this.#parts.own.has(one))?.kept;

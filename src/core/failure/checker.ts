@@ -328,6 +328,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     }
     const record = this.#nextInSweep();
     if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
+    // `#begin` takes a second request for a sign of trouble, but another turn of the sweep is not one.
     const isRoutine = this.all.find((one) => one.record.id === record.id)?.isRoutine ?? true;
     const check = this.#begin(now, record, isHurried ? unprobedFactor : routineFactor);
     if (check === undefined) return;
