@@ -241,7 +241,7 @@ export class Publisher {
       let dueAt = this.#dueAt(sent);
       if (dueAt <= now && this.#unretained.has(sent.batch.seq)) {
         const { publishTimeoutMs } = this.#config;
-        dueAt = this.#parts.straight.dispatch.handshakeDeadline(
+        dueAt = this.#parts.straight.dispatch.readersDeadline(
           sent.batch,
           sent.deadline - publishTimeoutMs,
           publishTimeoutMs,

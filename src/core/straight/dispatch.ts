@@ -166,13 +166,16 @@ export class Dispatch {
     if (--parcel.readers === 0) this.#settle(now, parcel);
   };
 
-  /** When a batch published at `since` times out, if it had to wait for the first handshake with a reader. */
-  handshakeDeadline({ topics }: Batch, since: number, timeoutMs: number): number {
+  /** When an unretained batch published at `since` times out. Only its readers can ack it, so their delays count. */
+  readersDeadline({ topics }: Batch, since: number, timeoutMs: number): number {
+    const { delays } = this.#io;
     let deadline = -never;
-    for (const { process, linkedAt, isDialing, dials, broadcast } of this.#sessions.table.all) {
+    for (const { process, isPresent, linkedAt, isDialing, dials, broadcast } of this.#sessions.table.all) {
+      if (!broadcast.reads(topics)) continue;
       const isNew = linkedAt === never ? isDialing && dials === 1 : linkedAt > since;
-      if (!isNew || !broadcast.reads(topics)) continue;
-      deadline = Math.max(deadline, this.#io.delays.handshakeDeadline(process.id, since, timeoutMs));
+      if (isNew) deadline = Math.max(deadline, delays.handshakeDeadline(process.id, since, timeoutMs));
+      else if (isPresent && linkedAt !== never)
+        deadline = Math.max(deadline, delays.deadline(process.id, since, timeoutMs));
     }
     return deadline;
   }

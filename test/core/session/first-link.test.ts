@@ -4,6 +4,7 @@ import { OwnEpoch, Publisher } from "../../../src/core/broadcast/publisher.js";
 import { peerDefaults } from "../../../src/core/config.js";
 import { helloOf } from "../../../src/core/links/handshake.js";
 import { straightCapability } from "../../../src/core/message.js";
+import { codeOf, peersOf } from "../../sim/calls/scene.js";
 import { processOf, sessionsWith } from "./scene.js";
 
 const reader = processOf(2);
@@ -47,4 +48,20 @@ test("a newcomer to a large network that is slow to accept gets four times as lo
   expect(failureAt(false, 8_000, { others: 20 })).toBe(20);
   expect(failureAt(false, Infinity, { others: 20, isConnecting: true })).toBe(5);
   expect(failureAt(false, 8_000, { others: 5 })).toBe(5);
+});
+
+test("a newcomer that stalls after its first link gets that time too", async () => {
+  const { world, peers } = await peersOf(16);
+  await world.run(60_000);
+  const newcomer = world.add();
+  const heard = [];
+  await world.until(newcomer.listen("t", (message) => void heard.push(message.text())).ready());
+  await world.until(peers[0].publish("t", "first", { retain: false }));
+  await world.run(1_000);
+  world.of(newcomer).process.freeze();
+  const outcome = codeOf(peers[0].publish("t", "second", { retain: false }));
+  await world.run(6_000);
+  world.of(newcomer).process.thaw();
+  expect(await world.until(outcome)).toBe("resolved");
+  expect(heard).toEqual(["first", "second"]);
 });
