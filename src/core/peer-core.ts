@@ -191,9 +191,12 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** See {@link CatchUp.repeat}. */
   syncBeforeLeaving(now: number): () => boolean {
-    const origins = [...this.#parts.directory.table.ids()];
+    const { directory, topics, straight, catchUp } = this.#parts;
     this.#linksAt(now);
-    return this.#parts.catchUp.repeat(now, origins);
+    const hasDistantPeers = topics.knowsPeers && directory.table.present > this.neighbors().length + 1;
+    const needsPoll = hasDistantPeers && straight.subscriptionTimes.isSubscribed;
+    const poll = (end: () => void): void => topics.poll(now, "drain", end);
+    return catchUp.repeat(now, [...directory.table.ids()], needsPoll ? poll : undefined);
   }
 
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */

@@ -222,8 +222,12 @@ export class PeerParts {
     const isDirectoryKnown = () => this.isDirectoryKnown;
     // Each of the following parts names in its sources which of these it reads.
     const shared = { links, members, keepalive, stillness, isDirectoryKnown };
-    const flushTo = (now: number, id: PeerId) => this.sessions.flushTo(now, id);
-    this.topics = new Topics(self, config.directory, { ...shared, directory: this.directory, flushTo }, io);
+    const draining = {
+      flushTo: (now: number, id: PeerId) => this.sessions.flushTo(now, id),
+      fetchMessages: fetch.expedite.bind(fetch),
+      offerMessages: this.inventory.offer.bind(this.inventory),
+    };
+    this.topics = new Topics(self, config.directory, { ...shared, ...draining, directory: this.directory }, io);
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
     this.suspicion = new Suspicion(self, config.directory, shared, io);

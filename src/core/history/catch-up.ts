@@ -5,7 +5,7 @@
  * to subscribers, has expired, or was reported as a gap.
  *
  * A draining peer catches up once more. While trees change, or under overload, a batch can be seconds late. A peer that
- * stays gets it then, but one that leaves never would.
+ * stays gets it then, but one that leaves never would. Even its neighbors may lack that batch, so it polls all publishers.
  */
 
 import type { EpochId, MessageId } from "../batch.js";
@@ -57,6 +57,7 @@ export class CatchUp extends InitialSync {
   /** The neighbors that a draining peer waits for, and the origin that ends their answers. */
   #asked: readonly Neighbor[] = [];
   #lastOrigin: PeerId | undefined;
+  #isPolling = false;
 
   constructor(config: ReconcileConfig, parts: CatchUpParts, io: PartIo<CatchUpEvent>) {
     super(rules, io.timers, parts.isSearching);
@@ -80,7 +81,7 @@ export class CatchUp extends InitialSync {
 
   /** The inventory has read a neighbor's list. */
   told(now: number, neighbor: Neighbor, { isAll, epochs }: InventoryList): void {
-    if (this.isDone ? !this.#asked.includes(neighbor) : this.isVouchedFor) return;
+    if (this.isDone ? !this.#isPolling && !this.#asked.includes(neighbor) : this.isVouchedFor) return;
     for (const { origin, epoch, kept } of epochs) {
       const past = { origin, epoch, last: lastOf(kept) };
       const key = epochKey(past);
@@ -100,8 +101,13 @@ export class CatchUp extends InitialSync {
     if (id.seq <= (this.#past.get(epochKey(id))?.last ?? 0)) this.#stalledMs = 0;
   }
 
-  /** Asks all neighbors what they have of these peers. @returns a function that says whether all of that is here */
-  repeat(now: number, origins: readonly PeerId[]): () => boolean {
+  /**
+   * Asks all neighbors what they have of these peers.
+   *
+   * @param poll - calls back when neighbors have also listed the messages that were still on their way to them
+   * @returns a function that says whether all of that is here
+   */
+  repeat(now: number, origins: readonly PeerId[], poll?: (end: () => void) => void): () => boolean {
     const { fetch, gaps } = this.#parts;
     // A peer that lacks the past would wait for all of it.
     if (!this.isDone || origins.length === 0) return () => true;
@@ -109,7 +115,11 @@ export class CatchUp extends InitialSync {
     this.#asked = [...this.#io.neighbors];
     fetch.hurry(now);
     gaps.askAbout(origins.map((origin) => ({ origin, epoch: 0 })));
-    const isAnswered = (): boolean => !this.#asked.some((one) => this.#io.neighbors.includes(one));
+    this.#isPolling = poll !== undefined;
+    poll?.(() => {
+      this.#isPolling = false;
+    });
+    const isAnswered = (): boolean => !this.#isPolling && !this.#asked.some((one) => this.#io.neighbors.includes(one));
     return () => isAnswered() && [...this.#past.values()].every((past) => this.#isHere(past));
   }
 

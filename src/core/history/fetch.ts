@@ -43,6 +43,8 @@ interface Source {
   askedAt: number | undefined;
   /** Whether the neighbor has sent later batches first. With a full uplink, it leaves second copies to other peers. */
   isSkipped?: boolean;
+  /** Whether a draining peer waits for them, so that their tree is not waited for. */
+  isUrgent?: boolean;
 }
 
 interface Missing extends EpochId {
@@ -190,6 +192,19 @@ export class Fetch {
     for (const missing of this.#missing.values()) this.#askNow(now, missing);
   }
 
+  /** Asks at once for what is offered of an epoch. @returns a function that says whether no more of that will come */
+  expedite(now: number, id: EpochId): () => boolean {
+    const missing = this.#missing.get(epochKey(id));
+    if (missing === undefined) return () => true;
+    for (const source of missing.sources) source.isUrgent = true;
+    this.#askNow(now, missing);
+    const offered = missing.sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), noRanges);
+    return () => {
+      const lacking = subtract(offered, this.#history.seen(id.origin, id.epoch));
+      return missing.sources.every(({ seqs }) => intersect(seqs, lacking).length === 0);
+    };
+  }
+
   /** A neighbor is gone. Others are asked at once for what it had not sent. */
   neighborDown(now: number, neighbor: Neighbor): void {
     for (const missing of this.#missing.values()) this.#lose(now, missing, (source) => source.neighbor === neighbor);
@@ -256,7 +271,7 @@ export class Fetch {
     // Queues may have grown since the announcement.
     const { backlogMs } = this;
     for (const source of missing.sources) {
-      const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince;
+      const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince && !source.isUrgent;
       const waitsUntil = Math.min(source.knownSince + backlogMs, now + waitMaxMs);
       if (mayWait) source.dueAt = Math.max(source.dueAt, waitsUntil);
     }

@@ -3,6 +3,7 @@
  * to fetch, and what nobody has any more.
  */
 
+import type { EpochId } from "../batch.js";
 import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../message.js";
@@ -68,6 +69,11 @@ export class Inventory implements ComparedSet {
     const isEnd = isAll && mayEnd && !gaps.isNew && isCaughtUp();
     if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
     return told;
+  }
+
+  /** Tells a neighbor what this peer keeps of an epoch, if anything. */
+  offer(now: number, neighbor: Neighbor, { origin, epoch }: EpochId): void {
+    if (this.#parts.history.offered(origin, epoch, neighbor).length > 0) this.tell(now, neighbor, [origin], false);
   }
 
   /** Reads what a neighbor has. @returns false if the message makes no sense */

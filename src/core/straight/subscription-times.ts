@@ -16,6 +16,11 @@ export class SubscriptionTimes {
   readonly #patterns = new Map<string, { count: number; readonly since: number }>();
   readonly #appearedAt = new Map<PeerId, number>();
 
+  /** Whether this process subscribes to anything. */
+  get isSubscribed(): boolean {
+    return this.#patterns.size > 0;
+  }
+
   subscribed(now: number, pattern: string): void {
     const known = this.#patterns.get(pattern);
     if (known === undefined) this.#patterns.set(pattern, { count: 1, since: now });

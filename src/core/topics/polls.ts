@@ -3,8 +3,11 @@
  *
  * A poll floods the overlay. Each peer sends its ack to the neighbor that brought the poll first, and acks go back along
  * these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
+ *
+ * The ack of a `drain` stays behind the retained messages of its sender, which may be seconds late on their tree.
  */
 
+import type { EpochId } from "../batch.js";
 import { setRecent } from "../collections/recent.js";
 import type { DirectoryTable } from "../directory/table.js";
 import type { Neighbor, PeerId } from "../identity.js";
@@ -27,7 +30,7 @@ const acksPerSecond = 200;
 const acksBurst = 1_000;
 /** The pause between two looks at the budget, or at an ack that must wait. */
 const lookMs = 10;
-/** An ack that waits for a log is given up after this time. Its poller asks again. */
+/** After this time, an ack that waits for messages goes on. One that waits for a log is dropped: its poller asks again. */
 const deferredMaxMs = 10_000;
 /** The longest pause before a poll is repeated for missing acks. */
 const repeatMaxMs = 8_000;
@@ -45,6 +48,9 @@ export interface PollSources {
   writeChanges(now: number): void;
   /** A peer drains. @returns a function that says whether the direct messages sent to it so far have arrived */
   flushTo(now: number, id: PeerId): () => boolean;
+  /** Fetches the messages of a process that neighbors offer. @returns a function that says whether that has ended */
+  fetchMessages(now: number, of: EpochId): () => boolean;
+  offerMessages(now: number, to: Neighbor, of: EpochId): void;
   readonly links: Pick<StandingLinks, "now" | "lastProgressWith">;
   /** The time in which gossip reaches all peers, if none is stopped. */
   spreadMs(): number;
@@ -74,6 +80,19 @@ interface DeferredAck {
   isFlushed?: () => boolean;
 }
 
+/** The ack of a `drain` that waits here for the messages of its sender. */
+interface HeldAck {
+  readonly to: Neighbor;
+  readonly until: number;
+  readonly isFetched: () => boolean;
+}
+
+/** The way back for the acks of another peer's poll. */
+interface Route {
+  readonly from: Neighbor;
+  readonly kind: PollKind;
+}
+
 /** The own polls of one kind. */
 interface Series {
   readonly kind: PollKind;
@@ -92,9 +111,10 @@ export class Polls {
   readonly #timer: Timer;
   readonly #budget = new TokenBucket(acksPerSecond, acksBurst);
   /** By nonce: the neighbor that brought the poll, or the place of an own poll. */
-  readonly #routes = new Map<number, Neighbor | { readonly series: Series; readonly number: number }>();
+  readonly #routes = new Map<number, Route | { readonly series: Series; readonly number: number }>();
   readonly #series = new Map<PollKind, Series>();
   readonly #deferred = new Map<Poll, DeferredAck>();
+  readonly #held = new Map<PollAck, HeldAck>();
   #polls = 0;
 
   constructor(sources: PollSources, io: PartIo<never>) {
@@ -120,7 +140,7 @@ export class Polls {
 
   receive(now: number, from: Neighbor, poll: Poll): void {
     if (this.#routes.has(poll.nonce)) return;
-    setRecent(this.#routes, poll.nonce, from, routesMax);
+    setRecent(this.#routes, poll.nonce, { from, kind: poll.kind }, routesMax);
     this.#sources.feed.spreadPoll(now, poll, from);
     if (poll.kind === "read") {
       this.#budget.spend(now, this.#sources.members.present);
@@ -136,7 +156,7 @@ export class Polls {
     const route = this.#routes.get(ack.nonce);
     if (route === undefined) return;
     if (!("series" in route)) {
-      this.#sources.feed.sendAck(now, route, ack);
+      this.#sendBack(now, route, ack);
       return;
     }
     const { kind, rounds } = route.series;
@@ -170,18 +190,41 @@ export class Polls {
 
   /** @returns false if the ack must wait */
   #acknowledge(now: number, poll: Poll, deferred: DeferredAck): boolean {
-    const { feed, table, flushTo, ownHead } = this.#sources;
+    const { table, flushTo, ownHead } = this.#sources;
     const { nonce, kind } = poll;
     if (kind !== "read" && !table.has(poll)) return false;
     // Requests take another way than the ack. A peer that drains must get them first, so that it can refuse them.
     if (kind === "drain") deferred.isFlushed ??= flushTo(now, poll.id);
     if (deferred.isFlushed?.() === false) return false;
     const back = this.#routes.get(nonce);
-    if (back !== undefined && !("series" in back)) feed.sendAck(now, back, { nonce, ...ownHead() });
+    if (back !== undefined && !("series" in back)) this.#sendBack(now, back, { nonce, ...ownHead() });
+    return true;
+  }
+
+  #sendBack(now: number, { from: to, kind }: Route, ack: PollAck): void {
+    if (kind !== "drain") {
+      this.#sources.feed.sendAck(now, to, ack);
+      return;
+    }
+    const isFetched = this.#sources.fetchMessages(now, { origin: ack.id, epoch: ack.epoch });
+    const held = { to, until: now + deferredMaxMs, isFetched };
+    if (!this.#release(now, ack, held)) setRecent(this.#held, ack, held, routesMax);
+  }
+
+  /** @returns false if the ack must wait */
+  #release(now: number, ack: PollAck, { to, until, isFetched }: HeldAck): boolean {
+    if (!this.#io.neighbors.includes(to)) return true;
+    if (now < until && !isFetched()) {
+      this.#timer.setBy(now + lookMs);
+      return false;
+    }
+    this.#sources.offerMessages(now, to, { origin: ack.id, epoch: ack.epoch });
+    this.#sources.feed.sendAck(now, to, ack);
     return true;
   }
 
   #timeout(now: number): void {
+    for (const [ack, held] of this.#held) if (this.#release(now, ack, held)) this.#held.delete(ack);
     for (const [poll, deferred] of this.#deferred) {
       const isOver = this.#acknowledge(now, poll, deferred) || (now >= deferred.until && !deferred.isFlushed);
       if (isOver) this.#deferred.delete(poll);

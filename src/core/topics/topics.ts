@@ -37,7 +37,7 @@ export type TopicsEvent =
   | { readonly type: "mixed-changed" };
 
 /** What the table needs of the other parts. */
-export interface TopicsSources extends Pick<PollSources, "flushTo" | "links"> {
+export interface TopicsSources extends Pick<PollSources, "flushTo" | "links" | "fetchMessages" | "offerMessages"> {
   readonly directory: Pick<Directory, "table" | "news">;
   isDirectoryKnown(): boolean;
 }

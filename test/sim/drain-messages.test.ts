@@ -1,0 +1,53 @@
+/** A draining subscriber gets the messages that were published before, wherever they are delayed. */
+import { expect, test } from "vitest";
+import { peersOf } from "./calls/scene.js";
+
+/** A publisher on trees, and a subscriber that shares no neighbor with it. */
+async function distantPair() {
+  const tuning = { broadcast: { straightPeersMax: 0 } };
+  const { world, peers } = await peersOf(32, { tuning, isSettlingByItself: false });
+  const [publisher] = peers;
+  await world.until(publisher.publish("warm-up", ""));
+  await world.run(20_000);
+  const near = [publisher, ...publisher.neighbors()].map(({ id }) => id);
+  const leaver = peers.find((peer) => peer.neighbors().every(({ id }) => !near.includes(id)));
+  const heard = [];
+  await world.until(leaver.listen("t", (message) => void heard.push(message.text())).ready());
+  const drainMs = async () => {
+    const start = world.network.now;
+    await world.until(leaver.drain());
+    return world.network.now - start;
+  };
+  return { world, publisher, leaver, heard, drainMs };
+}
+
+test("messages that their tree has not brought to any of its neighbors", async () => {
+  const { world, publisher, heard, drainMs } = await distantPair();
+  world.alter = (frame) => (frame.type === "gossip" && frame.round > 1 ? { type: "beacons", beacons: [] } : frame);
+  for (const text of ["one", "two"]) await world.until(publisher.publish("t", text));
+  expect(heard).toEqual([]);
+  expect(await drainMs()).toBeLessThan(1_000);
+  expect(heard).toEqual(["one", "two"]);
+});
+
+test("a publisher that never stops does not prolong the drain", async () => {
+  const { world, publisher, heard, drainMs } = await distantPair();
+  let acked = 0;
+  let isOver = false;
+  const publishing = (async () => {
+    for (; !isOver; acked++) await publisher.publish("t", `${acked}`);
+  })();
+  await world.until(world.sleep(200));
+  const before = acked;
+  expect(await drainMs()).toBeLessThan(1_000);
+  isOver = true;
+  await world.until(publishing);
+  expect(heard).toContain(`${before - 1}`);
+});
+
+test("a frozen publisher is waited for only until it is suspect", async () => {
+  const { world, publisher, drainMs } = await distantPair();
+  await world.run(30_000);
+  world.of(publisher).process.freeze();
+  expect(await drainMs()).toBeLessThan(5_000);
+});
