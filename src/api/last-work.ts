@@ -41,7 +41,10 @@ export class LastWork {
     drainHooks.begin(limitMs!);
     server.withdraw("draining");
     const isSynced = schedule.isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
-    await this.#settle(() => server.isWithdrawalKnown && isSynced(), watchersMaxMs, watchersMaxMs);
+    // A frozen peer must not use up the time that handlers need.
+    const syncMs = Math.min(watchersMaxMs, Math.floor(limitMs! / 2));
+    await this.#settle(() => server.isWithdrawalKnown && isSynced(), syncMs, syncMs);
+    if (!server.isWithdrawalKnown) await this.#settle(() => server.isWithdrawalKnown, 0, watchersMaxMs - syncMs);
     const isCutOff = await this.#finishDownloads();
     // Until then the handlers may need what listeners keep up to date. Later calls may come from listeners, without end.
     const begun = [caller.watermark(), drainHooks.watermark()];

@@ -196,7 +196,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const hasDistantPeers = topics.knowsPeers && directory.table.present > this.neighbors().length + 1;
     const needsPoll = hasDistantPeers && straight.subscriptionTimes.isSubscribed;
     const poll = (end: () => void): void => topics.poll(now, "drain", end);
-    return catchUp.repeat(now, [...directory.table.ids()], needsPoll ? poll : undefined);
+    // The last origin marks the end of an answer. The lists that come with a poll's acks never name this peer.
+    const { id } = this.self.contact;
+    const origins = [...directory.table.ids()].filter((other) => other !== id);
+    return catchUp.repeat(now, [...origins, id], needsPoll ? poll : undefined);
   }
 
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */

@@ -1,6 +1,6 @@
 /** A draining subscriber gets the messages that were published before, wherever they are delayed. */
 import { expect, test } from "vitest";
-import { peersOf } from "./calls/scene.js";
+import { codeOf, peersOf } from "./calls/scene.js";
 
 /** A publisher on trees, and a subscriber that shares no neighbor with it. */
 async function distantPair() {
@@ -18,7 +18,7 @@ async function distantPair() {
     await world.until(leaver.drain());
     return world.network.now - start;
   };
-  return { world, publisher, leaver, heard, drainMs };
+  return { world, peers, publisher, leaver, heard, drainMs };
 }
 
 test("messages that their tree has not brought to any of its neighbors", async () => {
@@ -50,4 +50,29 @@ test("a frozen publisher is waited for only until it is suspect", async () => {
   await world.run(30_000);
   world.of(publisher).process.freeze();
   expect(await drainMs()).toBeLessThan(5_000);
+});
+
+test("a frozen publisher leaves the handlers their time in a short drain", async () => {
+  const { world, peers, publisher, leaver } = await distantPair();
+  const other = peers.find((peer) => peer.id === leaver.neighbors()[0].id);
+  await world.until(leaver.listen("work", () => world.sleep(50)).ready());
+  world.of(publisher).process.freeze();
+  const outcome = codeOf(leaver.drain({ timeoutMs: 1_000 }));
+  for (let count = 0; count < 40; count++) {
+    other.enqueue("work", "", { retain: false });
+    await world.until(world.sleep(40));
+  }
+  expect(await world.until(outcome)).toBe("resolved");
+});
+
+test.for([2, 5, 8, 32])("%i subscribers that drain together get all messages, before the time limit", async (count) => {
+  const { world, peers } = await peersOf(count, { isSettlingByItself: false });
+  let heard = 0;
+  await world.until(Promise.all(peers.map((peer) => peer.listen("t", () => void heard++).ready())));
+  await world.run(10_000);
+  await world.until(Promise.all(peers.map((peer) => peer.publish("t", ""))));
+  const start = world.network.now;
+  await world.until(Promise.all(peers.map((peer) => peer.drain())));
+  expect(heard).toBe(count * count);
+  expect(world.network.now - start).toBeLessThan(2_500);
 });

@@ -88,6 +88,12 @@ interface Sent {
   mark: number;
 }
 
+/** An unretained batch that no reader has acknowledged yet. */
+interface Unretained extends Pick<Sent, "token" | "allowAlone" | "batch" | "deadline"> {
+  /** The later deadline of a slow reader. Finding it takes a pass over all sessions. */
+  extendedTo?: number;
+}
+
 /** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
 const lazyReceiptMs = 2_500;
 
@@ -106,7 +112,7 @@ export class Publisher {
   readonly #sent = new Map<number, Sent>();
   #sentBytes = 0;
   /** By sequence number. They take no room in the window: their only reader may be frozen. */
-  readonly #unretained = new Map<number, Pick<Sent, "token" | "allowAlone" | "batch" | "deadline">>();
+  readonly #unretained = new Map<number, Unretained>();
   /** The neighbor that sent the last acknowledgement: it is alive and fast. */
   #lastTaker: Neighbor | undefined;
   #lastMark = 0;
@@ -238,14 +244,13 @@ export class Publisher {
     while (this.#waiting.first !== undefined && this.#dueAt(this.#waiting.first) <= now) this.#endWait(now, code);
     if (this.#waiting.first !== undefined) this.#deadlineTimer.setBy(this.#dueAt(this.#waiting.first));
     for (const sent of this.#unconfirmed()) {
-      let dueAt = this.#dueAt(sent);
-      if (dueAt <= now && this.#unretained.has(sent.batch.seq)) {
+      const unretained = this.#unretained.get(sent.batch.seq);
+      let dueAt = Math.max(this.#dueAt(sent), unretained?.extendedTo ?? -never);
+      if (dueAt <= now && unretained !== undefined) {
         const { publishTimeoutMs } = this.#config;
-        dueAt = this.#parts.straight.dispatch.readersDeadline(
-          sent.batch,
-          sent.deadline - publishTimeoutMs,
-          publishTimeoutMs,
-        );
+        const since = sent.deadline - publishTimeoutMs;
+        dueAt = this.#parts.straight.dispatch.readersDeadline(sent.batch, since, publishTimeoutMs);
+        unretained.extendedTo = dueAt;
       }
       if (dueAt <= now) this.#giveUp(now, sent);
       else this.#deadlineTimer.setBy(this.#io.load.coalesce(dueAt));

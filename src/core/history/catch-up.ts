@@ -88,6 +88,7 @@ export class CatchUp extends InitialSync {
       const isHigher = past.last > (this.#past.get(key)?.last ?? 0);
       if (!isHigher || this.#past.size >= pastMax || this.#isHere(past)) continue;
       this.#past.set(key, past);
+      if (this.#isPolling) this.#parts.fetch.expedite(now, past);
       this.#stalledMs = 0;
     }
     if (!this.isDone) {
@@ -119,7 +120,7 @@ export class CatchUp extends InitialSync {
     poll?.(() => {
       this.#isPolling = false;
     });
-    const isAnswered = (): boolean => !this.#isPolling && !this.#asked.some((one) => this.#io.neighbors.includes(one));
+    const isAnswered = (): boolean => !this.#io.neighbors.some((one) => this.#isPolling || this.#asked.includes(one));
     return () => isAnswered() && [...this.#past.values()].every((past) => this.#isHere(past));
   }
 

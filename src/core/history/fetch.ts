@@ -290,7 +290,8 @@ export class Fetch {
       source.askedAt = now;
       source.dueAt = now + answerMs;
       this.#asked.set(neighbor, { open: this.#openAt(neighbor) + 1, sentAt: this.#asked.get(neighbor)?.sentAt ?? now });
-      requests.push({ neighbor, origin, epoch, seqs, tree, knownSince });
+      // An urgent request has not waited for the tree, so it does not show that the tree is broken.
+      requests.push({ neighbor, origin, epoch, seqs, tree: source.isUrgent ? untreed : tree, knownSince });
       open = union(open, seqs);
     }
     missing.dueAt = missing.sources.reduce((first, { dueAt }) => Math.min(first, dueAt), Number.POSITIVE_INFINITY);

@@ -3,7 +3,6 @@
  * to fetch, and what nobody has any more.
  */
 
-import type { EpochId } from "../batch.js";
 import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
 import { isCapable, type Neighbor, type PeerId } from "../identity.js";
 import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../message.js";
@@ -71,9 +70,10 @@ export class Inventory implements ComparedSet {
     return told;
   }
 
-  /** Tells a neighbor what this peer keeps of an epoch, if anything. */
-  offer(now: number, neighbor: Neighbor, { origin, epoch }: EpochId): void {
-    if (this.#parts.history.offered(origin, epoch, neighbor).length > 0) this.tell(now, neighbor, [origin], false);
+  /** Tells a neighbor what this peer has of those origins that have published. */
+  offer(now: number, neighbor: Neighbor, origins: readonly PeerId[]): void {
+    const publishers = origins.filter((id) => this.#parts.history.epochsOf(id).length > 0);
+    this.tell(now, neighbor, publishers, false);
   }
 
   /** Reads what a neighbor has. @returns false if the message makes no sense */

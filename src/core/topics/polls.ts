@@ -30,7 +30,9 @@ const acksPerSecond = 200;
 const acksBurst = 1_000;
 /** The pause between two looks at the budget, or at an ack that must wait. */
 const lookMs = 10;
-/** After this time, an ack that waits for messages goes on. One that waits for a log is dropped: its poller asks again. */
+/** An ack waits for messages until its poll is this old. A draining peer waits no longer for them. */
+const heldMaxMs = 5_000;
+/** An ack that waits for a log is given up after this time. Its poller asks again. */
 const deferredMaxMs = 10_000;
 /** The longest pause before a poll is repeated for missing acks. */
 const repeatMaxMs = 8_000;
@@ -50,7 +52,9 @@ export interface PollSources {
   flushTo(now: number, id: PeerId): () => boolean;
   /** Fetches the messages of a process that neighbors offer. @returns a function that says whether that has ended */
   fetchMessages(now: number, of: EpochId): () => boolean;
-  offerMessages(now: number, to: Neighbor, of: EpochId): void;
+  offerMessages(now: number, to: Neighbor, origins: readonly PeerId[]): void;
+  /** Whether a process may subscribe to anything. */
+  isSubscriber(process: TopicHead): boolean;
   readonly links: Pick<StandingLinks, "now" | "lastProgressWith">;
   /** The time in which gossip reaches all peers, if none is stopped. */
   spreadMs(): number;
@@ -82,15 +86,15 @@ interface DeferredAck {
 
 /** The ack of a `drain` that waits here for the messages of its sender. */
 interface HeldAck {
-  readonly to: Neighbor;
-  readonly until: number;
+  readonly route: Route;
   readonly isFetched: () => boolean;
 }
 
 /** The way back for the acks of another peer's poll. */
 interface Route {
   readonly from: Neighbor;
-  readonly kind: PollKind;
+  readonly poll: Poll;
+  readonly since: number;
 }
 
 /** The own polls of one kind. */
@@ -140,7 +144,7 @@ export class Polls {
 
   receive(now: number, from: Neighbor, poll: Poll): void {
     if (this.#routes.has(poll.nonce)) return;
-    setRecent(this.#routes, poll.nonce, { from, kind: poll.kind }, routesMax);
+    setRecent(this.#routes, poll.nonce, { from, poll, since: now }, routesMax);
     this.#sources.feed.spreadPoll(now, poll, from);
     if (poll.kind === "read") {
       this.#budget.spend(now, this.#sources.members.present);
@@ -201,30 +205,30 @@ export class Polls {
     return true;
   }
 
-  #sendBack(now: number, { from: to, kind }: Route, ack: PollAck): void {
-    if (kind !== "drain") {
-      this.#sources.feed.sendAck(now, to, ack);
-      return;
-    }
-    const isFetched = this.#sources.fetchMessages(now, { origin: ack.id, epoch: ack.epoch });
-    const held = { to, until: now + deferredMaxMs, isFetched };
-    if (!this.#release(now, ack, held)) setRecent(this.#held, ack, held, routesMax);
+  #sendBack(now: number, route: Route, ack: PollAck): void {
+    const { feed, fetchMessages, isSubscriber } = this.#sources;
+    if (route.poll.kind === "drain" && isSubscriber(route.poll)) {
+      const isFetched = fetchMessages(now, { origin: ack.id, epoch: ack.epoch });
+      setRecent(this.#held, ack, { route, isFetched }, routesMax);
+      this.#timer.setBy(now);
+    } else feed.sendAck(now, route.from, ack);
   }
 
-  /** @returns false if the ack must wait */
-  #release(now: number, ack: PollAck, { to, until, isFetched }: HeldAck): boolean {
-    if (!this.#io.neighbors.includes(to)) return true;
-    if (now < until && !isFetched()) {
-      this.#timer.setBy(now + lookMs);
-      return false;
+  #releaseHeld(now: number): void {
+    const offers = new Map(this.#io.neighbors.map((neighbor) => [neighbor, new Set<PeerId>()]));
+    for (const [ack, { route, isFetched }] of this.#held) {
+      if (now < route.since + heldMaxMs && !isFetched()) continue;
+      this.#held.delete(ack);
+      offers.get(route.from)?.add(ack.id);
+      this.#sources.feed.sendAck(now, route.from, ack);
     }
-    this.#sources.offerMessages(now, to, { origin: ack.id, epoch: ack.epoch });
-    this.#sources.feed.sendAck(now, to, ack);
-    return true;
+    // The feed sends later, so these go first.
+    for (const [neighbor, origins] of offers) this.#sources.offerMessages(now, neighbor, [...origins]);
+    if (this.#held.size > 0) this.#timer.setBy(now + lookMs);
   }
 
   #timeout(now: number): void {
-    for (const [ack, held] of this.#held) if (this.#release(now, ack, held)) this.#held.delete(ack);
+    if (this.#held.size > 0) this.#releaseHeld(now);
     for (const [poll, deferred] of this.#deferred) {
       const isOver = this.#acknowledge(now, poll, deferred) || (now >= deferred.until && !deferred.isFlushed);
       if (isOver) this.#deferred.delete(poll);

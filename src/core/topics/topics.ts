@@ -112,6 +112,7 @@ export class Topics implements ComparedSet {
         feed: this.#feed,
         ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
         isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
+        isSubscriber: ({ id, epoch }) => this.of(id, epoch)?.subscribedBits !== 0,
         writeChanges: (now) => {
           if (!this.#isHeld || this.own.hasChanged) this.#write(now);
         },
