@@ -8,7 +8,7 @@ import type { PeerRunner } from "./runner.js";
 const patienceMs = 500;
 
 /**
- * Longest wait until callers know that this peer drains, and neighbors have answered. A frozen one is dead before that.
+ * Longest wait until callers know that this peer drains. A frozen one is dead before that.
  * It begins again while data arrives, because a caller's ack comes behind its earlier messages.
  */
 const watchersMaxMs = 5_000;
@@ -40,11 +40,7 @@ export class LastWork {
     const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
     drainHooks.begin(limitMs!);
     server.withdraw("draining");
-    const isSynced = schedule.isEnded ? () => true : this.#runner.call((core, now) => core.syncBeforeLeaving(now));
-    // A frozen peer must not use up the time that handlers need.
-    const syncMs = Math.min(watchersMaxMs, Math.floor(limitMs! / 2));
-    await this.#settle(() => server.isWithdrawalKnown && isSynced(), syncMs, syncMs);
-    if (!server.isWithdrawalKnown) await this.#settle(() => server.isWithdrawalKnown, 0, watchersMaxMs - syncMs);
+    if (!schedule.isEnded) await this.#sync();
     const isCutOff = await this.#finishDownloads();
     // Until then the handlers may need what listeners keep up to date. Later calls may come from listeners, without end.
     const begun = [caller.watermark(), drainHooks.watermark()];
@@ -91,6 +87,17 @@ export class LastWork {
     }
     // More may have come during the waits above.
     if (schedule.queue.isBehind) await this.#finishListeners();
+  }
+
+  /** Waits until callers know of the drain, and the messages that were published before it are here. */
+  async #sync(): Promise<void> {
+    const isKnown = (): boolean => this.#inbox.server.isWithdrawalKnown;
+    const { isDone, limitMs } = this.#runner.call((core, now) => core.syncBeforeLeaving(now));
+    // A frozen publisher must not use up the time that handlers need.
+    const syncMs = Math.min(limitMs, Math.floor(this.#leftMs! / 2));
+    await this.#settle(() => isKnown() && isDone(), syncMs, syncMs);
+    const restMs = watchersMaxMs - syncMs;
+    if (restMs > 0 && !isKnown()) await this.#settle(isKnown, restMs, restMs);
   }
 
   /** From now on, the core confirms only such direct messages. The senders of others get `gone`. */

@@ -14,6 +14,7 @@ import type { ClassicMessage, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
 import { EventRouter } from "./event-router.js";
+import type { SyncWait } from "./history/final-sync.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
@@ -189,17 +190,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.sessions.context.questions;
   }
 
-  /** See {@link CatchUp.repeat}. */
-  syncBeforeLeaving(now: number): () => boolean {
-    const { directory, topics, straight, catchUp } = this.#parts;
+  /** Fetches the messages that were published so far. */
+  syncBeforeLeaving(now: number): SyncWait {
     this.#linksAt(now);
-    const hasDistantPeers = topics.knowsPeers && directory.table.present > this.neighbors().length + 1;
-    const needsPoll = hasDistantPeers && straight.subscriptionTimes.isSubscribed;
-    const poll = (end: () => void): void => topics.poll(now, "drain", end);
-    // The last origin marks the end of an answer. The lists that come with a poll's acks never name this peer.
-    const { id } = this.self.contact;
-    const origins = [...directory.table.ids()].filter((other) => other !== id);
-    return catchUp.repeat(now, [...origins, id], needsPoll ? poll : undefined);
+    return this.#parts.finalSync.begin(now);
   }
 
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
@@ -568,7 +562,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         break;
       case "inventory":
         if (parts.inventory.told(now, neighbor, message)) {
-          parts.catchUp.told(now, neighbor, message);
+          parts.catchUp.told(now, message);
+          parts.finalSync.told(now, neighbor, message);
           parts.serve.told(neighbor, message);
           parts.straight.told(neighbor, message);
           parts.publisher.told(now, message);

@@ -16,6 +16,7 @@ import { FlapDamping, type FlapDampingEvent } from "./failure/flap-damping.js";
 import { Suspicion, type SuspicionEvent } from "./failure/suspicion.js";
 import { CatchUp, type CatchUpEvent } from "./history/catch-up.js";
 import { Fetch, type IsComing } from "./history/fetch.js";
+import { FinalSync } from "./history/final-sync.js";
 import { Gaps, type GapsEvent, type IsRunning } from "./history/gaps.js";
 import { History } from "./history/history.js";
 import { Inventory } from "./history/inventory.js";
@@ -116,6 +117,7 @@ export class PeerParts {
   readonly comparison: Comparison;
   readonly inventory: Inventory;
   readonly catchUp: CatchUp;
+  readonly finalSync: FinalSync;
   readonly watermarks: Watermarks;
   readonly serve: Serve;
   readonly gaps: Gaps;
@@ -228,6 +230,18 @@ export class PeerParts {
       offerMessages: this.inventory.offer.bind(this.inventory),
     };
     this.topics = new Topics(self, config.directory, { ...shared, ...draining, directory: this.directory }, io);
+    this.finalSync = new FinalSync(
+      contact.id,
+      {
+        ...past,
+        catchUp: this.catchUp,
+        origins: () => this.directory.table.ids(),
+        isSubscribed: () => this.straight.subscriptionTimes.isSubscribed,
+        hasDistantPeers: () => this.topics.knowsPeers && members.present > io.neighbors.length + 1,
+        poll: (now, end) => this.topics.poll(now, "drain", end),
+      },
+      io,
+    );
     const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
     this.comparison = new Comparison(config.reconcile.reconcileIntervalMs, sets, io);
     this.suspicion = new Suspicion(self, config.directory, shared, io);

@@ -76,3 +76,17 @@ test.for([2, 5, 8, 32])("%i subscribers that drain together get all messages, be
   expect(heard).toBe(count * count);
   expect(world.network.now - start).toBeLessThan(2_500);
 });
+
+test.for([1, 4, 15])("a subscriber that joins %i peers, and drains before it has caught up", async (count) => {
+  const { world, peers } = await peersOf(count, { latencyMs: [20, 20], isSettlingByItself: false });
+  await world.run(10_000);
+  // As in a mass start, no neighbor says where the history ends.
+  world.alter = (frame) => (frame.type === "inventory" ? { ...frame, isAll: false } : frame);
+  const leaver = world.add();
+  const heard = [];
+  await world.until(leaver.listen("t", (message) => void heard.push(message.text())).ready());
+  const published = peers[0].publish("t", "last");
+  await world.until(leaver.drain());
+  await world.until(published);
+  expect(heard).toEqual(["last"]);
+});

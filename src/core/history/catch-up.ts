@@ -3,15 +3,12 @@
  *
  * A neighbor that has caught up lists what it keeps. This peer has caught up when each of these messages was released
  * to subscribers, has expired, or was reported as a gap.
- *
- * A draining peer catches up once more. While trees change, or under overload, a batch can be seconds late. A peer that
- * stays gets it then, but one that leaves never would. Even its neighbors may lack that batch, so it polls all publishers.
  */
 
 import type { EpochId, MessageId } from "../batch.js";
 import { lastOf, subtract } from "../collections/ranges.js";
 import type { ReconcileConfig } from "../config.js";
-import { isCapable, type Neighbor, type PeerId } from "../identity.js";
+import { isCapable, type Neighbor } from "../identity.js";
 import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
 import type { PartIo } from "../part.js";
 import type { PeerEventOf } from "../peer-events.js";
@@ -25,7 +22,7 @@ const rules: SyncRules = { timer: "check-catch-up", distanceMin: 0, distanceMax:
 /** Without progress, neighbors are asked again after this time. A multiple of `checkMs`. */
 const askMs = 1_000;
 /** Limit for the epochs of the past. No history holds more. */
-const pastMax = 160_000;
+export const pastMax = 160_000;
 
 /** This peer has the past. Emitted once. */
 export type CatchUpEvent = PeerEventOf<"caught-up">;
@@ -41,7 +38,7 @@ interface CatchUpParts extends HistoryParts {
 }
 
 /** The past of one epoch: its numbers up to `last`. */
-interface Past extends EpochId {
+export interface Past extends EpochId {
   readonly last: number;
 }
 
@@ -54,10 +51,6 @@ export class CatchUp extends InitialSync {
   readonly #listed = new WeakSet<Neighbor>();
   /** Time since a message of the past has come, counted in checks, because this process may be stopped. */
   #stalledMs = 0;
-  /** The neighbors that a draining peer waits for, and the origin that ends their answers. */
-  #asked: readonly Neighbor[] = [];
-  #lastOrigin: PeerId | undefined;
-  #isPolling = false;
 
   constructor(config: ReconcileConfig, parts: CatchUpParts, io: PartIo<CatchUpEvent>) {
     super(rules, io.timers, parts.isSearching);
@@ -80,21 +73,18 @@ export class CatchUp extends InitialSync {
   }
 
   /** The inventory has read a neighbor's list. */
-  told(now: number, neighbor: Neighbor, { isAll, epochs }: InventoryList): void {
-    if (this.isDone ? !this.#isPolling && !this.#asked.includes(neighbor) : this.isVouchedFor) return;
+  told(now: number, { isAll, epochs }: InventoryList): void {
+    if (this.isDone || this.isVouchedFor) return;
     for (const { origin, epoch, kept } of epochs) {
       const past = { origin, epoch, last: lastOf(kept) };
       const key = epochKey(past);
       const isHigher = past.last > (this.#past.get(key)?.last ?? 0);
-      if (!isHigher || this.#past.size >= pastMax || this.#isHere(past)) continue;
+      if (!isHigher || this.#past.size >= pastMax || this.isHere(past)) continue;
       this.#past.set(key, past);
-      if (this.#isPolling) this.#parts.fetch.expedite(now, past);
       this.#stalledMs = 0;
     }
-    if (!this.isDone) {
-      this.isVouchedFor = isAll;
-      this.decide(now);
-    } else if (epochs.at(-1)?.origin === this.#lastOrigin) this.#asked = this.#asked.filter((one) => one !== neighbor);
+    this.isVouchedFor = isAll;
+    this.decide(now);
   }
 
   /** A batch is new here. Only that is progress: a gap in one epoch must not prolong the wait for another. */
@@ -102,31 +92,9 @@ export class CatchUp extends InitialSync {
     if (id.seq <= (this.#past.get(epochKey(id))?.last ?? 0)) this.#stalledMs = 0;
   }
 
-  /**
-   * Asks all neighbors what they have of these peers.
-   *
-   * @param poll - calls back when neighbors have also listed the messages that were still on their way to them
-   * @returns a function that says whether all of that is here
-   */
-  repeat(now: number, origins: readonly PeerId[], poll?: (end: () => void) => void): () => boolean {
-    const { fetch, gaps } = this.#parts;
-    // A peer that lacks the past would wait for all of it.
-    if (!this.isDone || origins.length === 0) return () => true;
-    this.#lastOrigin = origins.at(-1);
-    this.#asked = [...this.#io.neighbors];
-    fetch.hurry(now);
-    gaps.askAbout(origins.map((origin) => ({ origin, epoch: 0 })));
-    this.#isPolling = poll !== undefined;
-    poll?.(() => {
-      this.#isPolling = false;
-    });
-    const isAnswered = (): boolean => !this.#io.neighbors.some((one) => this.#isPolling || this.#asked.includes(one));
-    return () => isAnswered() && [...this.#past.values()].every((past) => this.#isHere(past));
-  }
-
   protected override check(now: number): void {
     const { gaps } = this.#parts;
-    for (const [key, past] of this.#past) if (this.#isHere(past)) this.#past.delete(key);
+    for (const [key, past] of this.#past) if (this.isHere(past)) this.#past.delete(key);
     this.#stalledMs += checkMs;
     if (this.#stalledMs % askMs === 0) {
       const past = [...this.#past.values()];
@@ -171,7 +139,8 @@ export class CatchUp extends InitialSync {
     return subtract(subtract([1, past.last], history.seen(past.origin, past.epoch)), gaps.settled(past));
   }
 
-  #isHere(past: Past): boolean {
+  /** Whether each of these messages was released to subscribers, has expired, or was reported as a gap. */
+  isHere(past: Past): boolean {
     return this.#missingOf(past).length === 0 && !this.#parts.sequencer.holdsUpTo(past, past.last);
   }
 

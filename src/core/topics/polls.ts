@@ -217,7 +217,7 @@ export class Polls {
   #releaseHeld(now: number): void {
     const offers = new Map(this.#io.neighbors.map((neighbor) => [neighbor, new Set<PeerId>()]));
     for (const [ack, { route, isFetched }] of this.#held) {
-      if (now < route.since + heldMaxMs && !isFetched()) continue;
+      if (now < route.since + this.#io.load.scale(heldMaxMs) && !isFetched()) continue;
       this.#held.delete(ack);
       offers.get(route.from)?.add(ack.id);
       this.#sources.feed.sendAck(now, route.from, ack);

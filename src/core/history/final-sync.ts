@@ -1,0 +1,92 @@
+/**
+ * How a draining peer gets the messages that were published before it leaves. While trees change, or under overload, a
+ * batch can be seconds late. A peer that stays gets it then, but one that leaves never would.
+ *
+ * It asks its neighbors what they have. They may lack such a batch too, so a subscriber also polls all other peers.
+ */
+import { lastOf } from "../collections/ranges.js";
+import type { Neighbor, PeerId } from "../identity.js";
+import { epochKey, type InventoryList } from "../message.js";
+import type { PartIo } from "../part.js";
+import { type CatchUp, type Past, pastMax } from "./catch-up.js";
+import type { HistoryParts } from "./gaps.js";
+
+/** A frozen neighbor is dead before this time. */
+const syncMaxMs = 5_000;
+
+/** The parts that the final sync uses. */
+export interface FinalSyncParts extends Pick<HistoryParts, "fetch" | "gaps"> {
+  readonly catchUp: Pick<CatchUp, "isDone" | "isHere">;
+  /** All peers in the directory. */
+  origins(): Iterable<PeerId>;
+  isSubscribed(): boolean;
+  /** Whether some peer is not a neighbor. */
+  hasDistantPeers(): boolean;
+  /** Calls back when neighbors have also listed the messages that were still on their way to them. */
+  poll(now: number, end: () => void): void;
+}
+
+/** A sync that has begun. */
+export interface SyncWait {
+  isDone(): boolean;
+  /** How long it is worth waiting for. */
+  readonly limitMs: number;
+}
+
+/** The last sync of one peer's history. */
+export class FinalSync {
+  readonly #self: PeerId;
+  readonly #parts: FinalSyncParts;
+  readonly #io: PartIo<never>;
+  readonly #missing = new Map<string, Past>();
+  /** The neighbors that have yet to answer. */
+  readonly #asked = new Set<Neighbor>();
+  #isPolling = false;
+
+  constructor(self: PeerId, parts: FinalSyncParts, io: PartIo<never>) {
+    this.#self = self;
+    this.#parts = parts;
+    this.#io = io;
+  }
+
+  begin(now: number): SyncWait {
+    const { catchUp, fetch, gaps, origins, isSubscribed, hasDistantPeers, poll } = this.#parts;
+    // Nothing would read the whole history that such a peer waited for.
+    if (!catchUp.isDone && !isSubscribed()) return { isDone: () => true, limitMs: syncMaxMs };
+    for (const neighbor of this.#io.neighbors) this.#asked.add(neighbor);
+    fetch.hurry(now);
+    // This peer marks the end of an answer, because the lists that come with a poll's acks never name it.
+    const others = [...origins()].filter((id) => id !== this.#self);
+    gaps.askAbout([...others, this.#self].map((origin) => ({ origin, epoch: 0 })));
+    const isDone = (): boolean => this.#isDone;
+    if (!isSubscribed() || !hasDistantPeers()) return { isDone, limitMs: syncMaxMs };
+    this.#isPolling = true;
+    poll(now, () => {
+      this.#isPolling = false;
+    });
+    return { isDone, limitMs: this.#io.load.scale(syncMaxMs) };
+  }
+
+  /** The inventory has read a neighbor's list. */
+  told(now: number, neighbor: Neighbor, { epochs }: InventoryList): void {
+    if (!this.#isAwaited(neighbor)) return;
+    for (const { origin, epoch, kept } of epochs) {
+      const past = { origin, epoch, last: lastOf(kept) };
+      const key = epochKey(past);
+      const isHigher = past.last > (this.#missing.get(key)?.last ?? 0);
+      if (!isHigher || this.#missing.size >= pastMax || this.#parts.catchUp.isHere(past)) continue;
+      this.#missing.set(key, past);
+      if (this.#isPolling) this.#parts.fetch.expedite(now, past);
+    }
+    if (epochs.at(-1)?.origin === this.#self) this.#asked.delete(neighbor);
+  }
+
+  #isAwaited(neighbor: Neighbor): boolean {
+    return this.#isPolling || this.#asked.has(neighbor);
+  }
+
+  get #isDone(): boolean {
+    if (this.#io.neighbors.some((one) => this.#isAwaited(one))) return false;
+    return [...this.#missing.values()].every((past) => this.#parts.catchUp.isHere(past));
+  }
+}
