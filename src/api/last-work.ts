@@ -40,7 +40,7 @@ export class LastWork {
     const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
     drainHooks.begin(limitMs!);
     server.withdraw("draining");
-    if (!schedule.isEnded) await this.#sync();
+    const callersMs = schedule.isEnded ? 0 : await this.#sync();
     const isCutOff = await this.#finishDownloads();
     // Until then the handlers may need what listeners keep up to date. Later calls may come from listeners, without end.
     const begun = [caller.watermark(), drainHooks.watermark()];
@@ -50,6 +50,7 @@ export class LastWork {
     const areCalled = schedule.queue.watermark();
     await this.#settle(() => areCalled() && calls() + listeners.pending === 0, Number.POSITIVE_INFINITY);
     await this.#finishBacklog(() => drainHooks.backlog);
+    if (callersMs > 0) await this.#settle(() => server.isWithdrawalKnown, callersMs, callersMs);
     this.#admitMessages(() => false);
     await this.#finishBacklog(() => this.#inbox.directBacklog);
     await this.#settle(() => calls() + listeners.running === 0, Number.POSITIVE_INFINITY);
@@ -89,15 +90,18 @@ export class LastWork {
     if (schedule.queue.isBehind) await this.#finishListeners();
   }
 
-  /** Waits until callers know of the drain, and the messages that were published before it are here. */
-  async #sync(): Promise<void> {
+  /**
+   * Waits until callers know of the drain, and the messages that were published before it are here.
+   *
+   * @returns how much longer to wait for callers, once the handlers have had their time
+   */
+  async #sync(): Promise<number> {
     const isKnown = (): boolean => this.#inbox.server.isWithdrawalKnown;
     const { isDone, limitMs } = this.#runner.call((core, now) => core.syncBeforeLeaving(now));
     // A frozen publisher must not use up the time that handlers need.
     const syncMs = Math.min(limitMs, Math.floor(this.#leftMs! / 2));
     await this.#settle(() => isKnown() && isDone(), syncMs, syncMs);
-    const restMs = watchersMaxMs - syncMs;
-    if (restMs > 0 && !isKnown()) await this.#settle(isKnown, restMs, restMs);
+    return isKnown() ? 0 : watchersMaxMs - syncMs;
   }
 
   /** From now on, the core confirms only such direct messages. The senders of others get `gone`. */

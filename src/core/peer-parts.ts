@@ -231,7 +231,6 @@ export class PeerParts {
     };
     this.topics = new Topics(self, config.directory, { ...shared, ...draining, directory: this.directory }, io);
     this.finalSync = new FinalSync(
-      contact.id,
       {
         ...past,
         catchUp: this.catchUp,

@@ -52,18 +52,22 @@ test("a frozen publisher is waited for only until it is suspect", async () => {
   expect(await drainMs()).toBeLessThan(5_000);
 });
 
-test("a frozen publisher leaves the handlers their time in a short drain", async () => {
-  const { world, peers, publisher, leaver } = await distantPair();
-  const other = peers.find((peer) => peer.id === leaver.neighbors()[0].id);
-  await world.until(leaver.listen("work", () => world.sleep(50)).ready());
-  world.of(publisher).process.freeze();
-  const outcome = codeOf(leaver.drain({ timeoutMs: 1_000 }));
-  for (let count = 0; count < 40; count++) {
-    other.enqueue("work", "", { retain: false });
-    await world.until(world.sleep(40));
-  }
-  expect(await world.until(outcome)).toBe("resolved");
-});
+test.for([false, true])(
+  "a frozen peer leaves handlers their time in a short drain (responder: %s)",
+  async (responds) => {
+    const { world, peers, publisher, leaver } = await distantPair();
+    const other = peers.find((peer) => peer.id === leaver.neighbors()[0].id);
+    if (responds) leaver.answer("service", () => "");
+    await world.until(leaver.listen("work", () => world.sleep(50)).ready());
+    world.of(publisher).process.freeze();
+    const outcome = codeOf(leaver.drain({ timeoutMs: 1_000 }));
+    for (let count = 0; count < 40; count++) {
+      other.enqueue("work", "", { retain: false });
+      await world.until(world.sleep(40));
+    }
+    expect(await world.until(outcome)).toBe("resolved");
+  },
+);
 
 test.for([2, 5, 8, 32])("%i subscribers that drain together get all messages, before the time limit", async (count) => {
   const { world, peers } = await peersOf(count, { isSettlingByItself: false });
@@ -89,4 +93,24 @@ test.for([1, 4, 15])("a subscriber that joins %i peers, and drains before it has
   await world.until(leaver.drain());
   await world.until(published);
   expect(heard).toEqual(["last"]);
+});
+
+test("a newcomer that wants no history fetches a late message that follows a delivered one", async () => {
+  const tuning = { broadcast: { straightPeersMax: 0 }, reconcile: { history: "none" } };
+  const { world, peers } = await peersOf(2, { tuning, isSettlingByItself: false });
+  await world.until(peers[0].publish("t", "old"));
+  await world.run(10_000);
+  world.alter = (frame) => (frame.type === "inventory" ? { ...frame, isAll: false } : frame);
+  const leaver = world.add();
+  const heard = [];
+  await world.until(leaver.listen("t", (message) => void heard.push(message.text())).ready());
+  // What the first list of each neighbor names is history.
+  await world.run(200);
+  await world.until(peers[0].publish("t", "first"));
+  await world.run(100);
+  const neverEnds = world.alter;
+  world.alter = (frame) => (frame.type === "gossip" ? { type: "beacons", beacons: [] } : neverEnds(frame));
+  await world.until(peers[0].publish("t", "late", { ack: false }));
+  await world.until(leaver.drain());
+  expect(heard).toEqual(["first", "late"]);
 });

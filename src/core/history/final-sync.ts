@@ -35,16 +35,14 @@ export interface SyncWait {
 
 /** The last sync of one peer's history. */
 export class FinalSync {
-  readonly #self: PeerId;
   readonly #parts: FinalSyncParts;
   readonly #io: PartIo<never>;
   readonly #missing = new Map<string, Past>();
-  /** The neighbors that have yet to answer. */
-  readonly #asked = new Set<Neighbor>();
+  /** The origins that each neighbor has yet to list. */
+  readonly #asked = new Map<Neighbor, Set<PeerId>>();
   #isPolling = false;
 
-  constructor(self: PeerId, parts: FinalSyncParts, io: PartIo<never>) {
-    this.#self = self;
+  constructor(parts: FinalSyncParts, io: PartIo<never>) {
     this.#parts = parts;
     this.#io = io;
   }
@@ -53,11 +51,9 @@ export class FinalSync {
     const { catchUp, fetch, gaps, origins, isSubscribed, hasDistantPeers, poll } = this.#parts;
     // Nothing would read the whole history that such a peer waited for.
     if (!catchUp.isDone && !isSubscribed()) return { isDone: () => true, limitMs: syncMaxMs };
-    for (const neighbor of this.#io.neighbors) this.#asked.add(neighbor);
+    for (const neighbor of this.#io.neighbors) this.#asked.set(neighbor, new Set(origins()));
     fetch.hurry(now);
-    // This peer marks the end of an answer, because the lists that come with a poll's acks never name it.
-    const others = [...origins()].filter((id) => id !== this.#self);
-    gaps.askAbout([...others, this.#self].map((origin) => ({ origin, epoch: 0 })));
+    gaps.askAbout(Array.from(origins(), (origin) => ({ origin, epoch: 0 })));
     const isDone = (): boolean => this.#isDone;
     if (!isSubscribed() || !hasDistantPeers()) return { isDone, limitMs: syncMaxMs };
     this.#isPolling = true;
@@ -71,6 +67,7 @@ export class FinalSync {
   told(now: number, neighbor: Neighbor, { epochs }: InventoryList): void {
     if (!this.#isAwaited(neighbor)) return;
     for (const { origin, epoch, kept } of epochs) {
+      this.#asked.get(neighbor)?.delete(origin);
       const past = { origin, epoch, last: lastOf(kept) };
       const key = epochKey(past);
       const isHigher = past.last > (this.#missing.get(key)?.last ?? 0);
@@ -78,11 +75,10 @@ export class FinalSync {
       this.#missing.set(key, past);
       if (this.#isPolling) this.#parts.fetch.expedite(now, past);
     }
-    if (epochs.at(-1)?.origin === this.#self) this.#asked.delete(neighbor);
   }
 
   #isAwaited(neighbor: Neighbor): boolean {
-    return this.#isPolling || this.#asked.has(neighbor);
+    return this.#isPolling || (this.#asked.get(neighbor)?.size ?? 0) > 0;
   }
 
   get #isDone(): boolean {

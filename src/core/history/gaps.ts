@@ -186,10 +186,19 @@ export class Gaps {
   forgive(now: number): void {
     if (!this.isNew) return;
     this.isNew = false;
-    for (const { origin, epoch, seen } of [...this.#history.holed]) {
-      this.#history.skip(now, origin, epoch, holesOf(seen.bounds));
-      this.#io.emit(now, { type: "skipped", origin, epoch });
-    }
+    for (const log of [...this.#history.holed]) this.skipPast(now, log, holesOf(log.seen.bounds));
+  }
+
+  /** Skips these numbers, as far as they are the past. A message that follows one that has arrived is only late. */
+  skipPast(now: number, { origin, epoch }: EpochId, seqs: Ranges): void {
+    const first = this.#history.epoch(origin, epoch)?.kept.bounds[0];
+    this.#history.skip(
+      now,
+      origin,
+      epoch,
+      first === undefined ? seqs : subtract(seqs, [first, Number.MAX_SAFE_INTEGER]),
+    );
+    this.#io.emit(now, { type: "skipped", origin, epoch });
   }
 
   /** Gives up lost messages. @returns the neighbors that must still tell what they have */

@@ -97,9 +97,8 @@ export class Inventory implements ComparedSet {
     const { history, fetch, gaps } = this.#parts;
     const { origin, epoch, seen, kept } = item;
     if (gaps.isNew) {
-      if (seen.length > 0) history.skip(now, origin, epoch, [1, lastOf(seen)]);
-      this.#io.emit(now, { type: "skipped", origin, epoch });
-      return;
+      gaps.skipPast(now, item, seen.length > 0 ? [1, lastOf(seen)] : noRanges);
+      if (!history.epoch(origin, epoch)?.kept.size) return;
     }
     fetch.told(now, neighbor, item, kept);
     const lacking = subtract(kept, history.seen(origin, epoch));

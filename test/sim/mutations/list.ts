@@ -133,7 +133,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: "the acks of a poll are not passed back",
     file: "core/topics/polls.js",
-    from: "this.#sources.feed.sendAck(now, route, ack);",
+    from: "this.#sendBack(now, route, ack);",
     to: "",
     promise: "all of it, or told",
     foundBy: 2,
