@@ -1,4 +1,5 @@
 /** The checker itself: its plans, and for each guarantee a bug that it must report. */
+
 import { afterEach, expect, test, vi } from "vitest";
 import { DispatchedJob } from "../../../src/api/calls/dispatched-job.js";
 import { Isolation } from "../../../src/api/calls/isolation.js";
@@ -7,6 +8,7 @@ import { WorkerSlots } from "../../../src/api/calls/worker-slots.js";
 import { PeerInbox } from "../../../src/api/inbox.js";
 import { Presence } from "../../../src/api/maps/views.js";
 import { Peer } from "../../../src/api/peer.js";
+import { FinalSync } from "../../../src/core/history/final-sync.js";
 import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
 import type { Call, Plan } from "../../../src/sim/checker/plan.js";
 import { shrinkPlan } from "../../../src/sim/checker/shrink.js";
@@ -187,4 +189,22 @@ test.each(bugs)("the checker finds that $bug", async ({ plan, plant, promise }) 
 test("the checker finds a peer that is declared dead while it computes", async () => {
   const { violations } = await simulate(planOf([0, 1, 1], [{ computeMs: 15_000, attempts: 1 }]));
   expect(violations.map(({ promise }) => promise)).toContain("alive means alive");
+});
+
+test("it is a violation if a drain ends before an acknowledged message has crossed a lossy link", async () => {
+  const plan: Plan = {
+    randomSeed: 1,
+    latencyMaxMs: 2,
+    seeds: 1,
+    contacts: 0,
+    slots: [0, 1, 2].map(() => ({ concurrency: 0 })),
+    steps: [
+      { atMs: 5_000, slot: 2, do: "loss", rate: 0.2, forMs: 1_100 },
+      { atMs: 6_000, slot: 0, do: "calls", stages: Array.from({ length: 10 }, () => [{ kind: "publish" }]) },
+      { atMs: 6_050, slot: 2, do: "drain", downMs: 100 },
+    ],
+  };
+  expect((await simulate(plan)).violations).toEqual([]);
+  vi.spyOn(FinalSync.prototype, "begin").mockReturnValue({ isDone: () => true, limitMs: 5_000 });
+  expect((await simulate(plan)).violations).toContainEqual(expect.objectContaining({ promise: "no silent loss" }));
 });

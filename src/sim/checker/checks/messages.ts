@@ -9,8 +9,11 @@ import {
 } from "../history.js";
 import type { Reader } from "../lines.js";
 import { isKind, messageKinds } from "../plan.js";
-import { areCurrent } from "./conditions.js";
+import { areCurrent, endedAbruptly, listedSince, wasDisconnected } from "./conditions.js";
 import { type Violation, violation } from "./violation.js";
+
+/** A drain that takes longer may have given up on late messages. */
+const drainSyncMs = 5_000;
 
 const readers: readonly Reader[] = ["listener", "subscriber"];
 
@@ -86,8 +89,9 @@ export function* acknowledgedMeansDelivered({ calls, byName, processes }: Histor
   }
 }
 
-/** A published message reaches each surviving reader, or that reader gets a `gap`. */
-export function* noSilentLoss({ calls, survivors }: History): Iterable<Violation> {
+/** A published message reaches each surviving or draining reader, or that reader gets a `gap`. */
+export function* noSilentLoss(history: History): Iterable<Violation> {
+  const { calls, survivors, processes } = history;
   for (const call of calls.values()) {
     const { caller, called, settled } = call;
     if (settled?.code !== "resolved" || !isKind(call.plan, "publish", "live", "enqueue")) continue;
@@ -95,7 +99,7 @@ export function* noSilentLoss({ calls, survivors }: History): Iterable<Violation
     const { seq } = settled;
     const covers = ({ subject, first, last, count }: LineOf<"gap">): boolean =>
       subject === caller.started!.name && (count === 0 || seq === undefined || (first <= seq && seq <= last));
-    for (const process of survivors) {
+    for (const process of [...survivors, ...processes.filter((one) => drainsAfter(history, call, one))]) {
       const isOwed = call.plan.kind === "live" ? owesLive : owesRetained;
       const reader = readers.find((one) => !runAt(call, process, one) && isOwed(call, process, one));
       if (reader === undefined || process.gaps.some(covers)) continue;
@@ -107,6 +111,17 @@ export function* noSilentLoss({ calls, survivors }: History): Iterable<Violation
       );
     }
   }
+}
+
+/** Whether a process's drain must fetch a message: it began after the ack, and could reach the publisher. */
+function drainsAfter(history: History, { plan, caller, called, settled }: CallRecord, process: ProcessRecord): boolean {
+  const { started, ending, closed } = process;
+  if (plan.kind !== "publish" || ending === undefined || closed === undefined || endedAbruptly(process)) return false;
+  if (!isBefore(started, called) || !isBefore(settled, ending) || !isBefore(closed, caller.ending)) return false;
+  if (closed.at - ending.at >= drainSyncMs || listedSince(process, caller, ending) === undefined) return false;
+  // Slow and lossy links are what makes a message late.
+  const outages = history.outages.filter(({ outage }) => outage.do !== "bandwidth" && outage.do !== "loss");
+  return areCurrent(...history.processes) && !wasDisconnected(history, called.at, closed.at, outages);
 }
 
 /** A retained message needs a surviving witness. Only the subscriber asks for a replay of earlier ones. */
