@@ -589,7 +589,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
           warnOfUnknown(`${reader}.ready`, options, {}, this.#runner.warn);
           if (ready !== undefined) return ready.promise;
           ready = deferred();
-          const told = this.#inbox.schedule.resuming(() => ready!.resolve());
+          const told = this.#inbox.schedule.resuming(() => {
+            if (!core.isSkippingHistory) ready!.resolve();
+            else this.#until(() => !core.isSkippingHistory, ["caught-up"], signal).then(ready!.resolve, failReady);
+          });
           if (isEnded) failReady();
           else this.#runner.call((_core, later) => straight.tellAll(later, told));
           return ready.promise;

@@ -76,7 +76,7 @@ export interface Subscription<Value = unknown>
   readonly dropped: number;
   /**
    * Resolves when all living peers know of this subscription. From then on it gets what they publish with
-   * `retain: false`. Other messages need no such wait.
+   * `retain: false`. Other messages need this wait only at a peer that has just started with `history: "none"`.
    *
    * @throws HearsayError as a rejection: `aborted` by the subscription's signal; `closed` if it ends first
    */

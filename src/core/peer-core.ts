@@ -241,6 +241,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#parts.catchUp.isDone;
   }
 
+  /** Whether this peer wants no history, and may still mistake new messages for it. That ends by `caught-up`. */
+  get isSkippingHistory(): boolean {
+    return this.#parts.gaps.isNew;
+  }
+
   /** Whether this peer has got the directory of the network, or has found no other peer. `joined` tells when. */
   get isDirectoryKnown(): boolean {
     return this.#parts.isDirectoryKnown;

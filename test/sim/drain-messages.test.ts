@@ -103,9 +103,9 @@ test("a newcomer that wants no history fetches a late message that follows a del
   world.alter = (frame) => (frame.type === "inventory" ? { ...frame, isAll: false } : frame);
   const leaver = world.add();
   const heard = [];
-  await world.until(leaver.listen("t", (message) => void heard.push(message.text())).ready());
-  // What the first list of each neighbor names is history.
-  await world.run(200);
+  leaver.listen("t", (message) => void heard.push(message.text()));
+  // It never catches up, so `ready()` would not resolve. This lets each neighbor's first list arrive.
+  await world.run(1_000);
   await world.until(peers[0].publish("t", "first"));
   await world.run(100);
   const neverEnds = world.alter;
@@ -113,4 +113,25 @@ test("a newcomer that wants no history fetches a late message that follows a del
   await world.until(peers[0].publish("t", "late", { ack: false }));
   await world.until(leaver.drain());
   expect(heard).toEqual(["first", "late"]);
+});
+
+test("a newcomer that wants no history takes no message for history after ready()", async () => {
+  const tuning = { broadcast: { straightPeersMax: 0 }, reconcile: { history: "none" } };
+  const { world, peers } = await peersOf(2, { tuning, isSettlingByItself: false });
+  await world.run(10_000);
+  // As in a mass start, the end of the history is listed late, and messages are late on their trees.
+  const calmAt = world.network.now + 2_000;
+  world.alter = (frame) => {
+    if (world.network.now >= calmAt) return frame;
+    if (frame.type === "inventory") return { ...frame, isAll: false };
+    return frame.type === "gossip" ? { type: "beacons", beacons: [] } : frame;
+  };
+  const heard = [];
+  const listening = world.add().listen("t", (message) => void heard.push(message.text()));
+  const published = listening.ready().then(() => peers[0].publish("t", "new", { ack: false }));
+  await world.run(2_000);
+  world.add();
+  await world.until(published);
+  await world.run(20_000);
+  expect(heard).toEqual(["new"]);
 });
