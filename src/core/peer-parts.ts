@@ -22,7 +22,7 @@ import { History } from "./history/history.js";
 import { Inventory } from "./history/inventory.js";
 import { Sequencer } from "./history/sequencer.js";
 import { Serve, type ServeEvent } from "./history/serve.js";
-import { Watermarks } from "./history/watermarks.js";
+import { Watermarks, type WatermarksEvent } from "./history/watermarks.js";
 import type { Contact, Neighbor, PeerId } from "./identity.js";
 import { Keepalive, type KeepaliveEvent } from "./links/keepalive.js";
 import { RequestedDials } from "./links/requested-dials.js";
@@ -93,6 +93,7 @@ export type PartEvent =
   | JoinEvent
   | StraightEvent
   | ServeEvent
+  | WatermarksEvent
   /** The batches that publishers held have come. `end` needs them in the history, so it waits behind their events. */
   | { readonly type: "held-collected"; readonly end: (now: number) => void };
 

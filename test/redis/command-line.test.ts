@@ -23,6 +23,8 @@ describe("three peers with clients", () => {
         await Promise.all(publishers.map((publisher, number) => publisher.call("PUBLISH", "a", number + payload)));
         if (index === 101) expect(await asker.call("PUBSUB", "NUMSUB", "a")).toEqual(["a", 2]);
       }
+      // A server logs why it has disconnected a subscriber.
+      for (const { running } of [one!, other!]) expect(running.stdout() + running.stderr()).not.toMatch(/disconnected/);
       for (const listener of listeners) {
         const heard = ((await listener.take(800)) as string[][]).map(([, , payload]) => payload!.trim());
         for (const number of ["0", "1"]) {

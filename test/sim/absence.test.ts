@@ -175,3 +175,29 @@ test.each(["cut off", "frozen"])("a peer that is %s just after a newcomer came g
   }
   expect(all).toEqual([]);
 });
+
+describe.each(["freezes", "is cut off"])("if a peer %s soon after a third one joined", (how) => {
+  test.each(["idle", "busy"])("the others get no gap, with %s links", async (load) => {
+    const all: string[] = [];
+    for (let randomSeed = 1; randomSeed <= 12; randomSeed++) {
+      const network = await createTestNetwork({ peers: 2, randomSeed });
+      const [survivor, victim] = network.peers as [Peer, Peer];
+      const run = async (forMs: number) => {
+        for (let ms = 0; ms < forMs; ms += 100) {
+          if (load === "busy") void victim.publish("t", "x", { ack: false });
+          await network.advance(100);
+        }
+      };
+      await run(5_000 + 300 * randomSeed);
+      const newcomer = network.addPeer();
+      const gaps = [survivor, newcomer].map(gapsOf);
+      while (newcomer.neighbors().length < 2) await run(100);
+      await run(300);
+      if (how === "freezes") network.freeze(victim);
+      else network.partition([victim]);
+      await network.advance(20_000);
+      all.push(...gaps.flat());
+    }
+    expect(all).toEqual([]);
+  });
+});

@@ -84,6 +84,16 @@ export class Absence {
   }
 
   /**
+   * The neighbors whose last answer is older than another neighbor's knowledge. They must be probed: if one fell silent
+   * now, the other would not count as its witness, although this peer was in touch with both.
+   */
+  unwitnessed(): Neighbor[] {
+    let since = Number.NEGATIVE_INFINITY;
+    for (const { knowledge = wholePast } of this.#watched.values()) since = Math.max(since, knowledge.since);
+    return [...this.#watched.keys()].filter((neighbor) => this.#watched.get(neighbor)!.confirmedAt < since);
+  }
+
+  /**
    * A neighbor has answered the probe that was sent at `askedAt`.
    *
    * @returns the process whose last messages nobody knows; once

@@ -27,6 +27,9 @@ const lookMs = 500;
 /** Neighbors have this many looks to offer missing messages. Looks are counted, because this process may be stopped. */
 const looksMin = 4;
 
+/** The neighbor must be probed. */
+export type WatermarksEvent = { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
+
 interface Mark extends Omit<Watermark, "ageMs" | "last"> {
   last: number;
   /** When the message `last` entered the network, by this peer's clock. */
@@ -39,7 +42,7 @@ export class Watermarks {
   readonly #ownKey: string;
   readonly #config: PeerConfig;
   readonly #parts: HistoryParts;
-  readonly #io: PartIo<never>;
+  readonly #io: PartIo<WatermarksEvent>;
   readonly #timer: Timer;
   /** The one that changed last is at the end. */
   readonly #marks = new Map<string, Mark>();
@@ -52,7 +55,7 @@ export class Watermarks {
   /** The earliest start of all processes whose watermarks have reached this one. */
   #knownSince = 0;
 
-  constructor(self: PeerSelf, config: PeerConfig, parts: HistoryParts, io: PartIo<never>) {
+  constructor(self: PeerSelf, config: PeerConfig, parts: HistoryParts, io: PartIo<WatermarksEvent>) {
     this.#ownKey = epochKey({ origin: self.contact.id, epoch: self.epoch });
     this.#config = config;
     this.#parts = parts;
@@ -82,6 +85,7 @@ export class Watermarks {
   confirmed(now: number, neighbor: Neighbor, askedAt: number): void {
     const lost = this.absence.confirmed(neighbor, askedAt);
     if (lost !== undefined) this.#learn(now, { ...lost, last: 0 });
+    this.#probeUnwitnessed(now);
   }
 
   /** The history has dropped a batch. `isLast`: it keeps no later one, which would show others a hole. */
@@ -104,6 +108,7 @@ export class Watermarks {
 
   receive(now: number, neighbor: Neighbor, list: WatermarkList): void {
     this.absence.told(neighbor, list, this.#knownSince);
+    this.#probeUnwitnessed(now);
     this.#knownSince = Math.min(this.#knownSince, now - list.knownForMs);
     for (const { origin, epoch, last, ageMs } of list.marks) {
       const mark = { origin, epoch, last, at: now - ageMs };
@@ -139,6 +144,10 @@ export class Watermarks {
       if (first <= last) gaps.report(now, mark, [first, last]);
     }
     gaps.askAbout(unasked);
+  }
+
+  #probeUnwitnessed(now: number): void {
+    for (const neighbor of this.absence.unwitnessed()) this.#io.emit(now, { type: "unconfirmed", neighbor });
   }
 
   #learn(now: number, mark: Mark): void {
