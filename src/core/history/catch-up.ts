@@ -9,7 +9,14 @@ import type { EpochId, MessageId } from "../batch.js";
 import { lastOf, subtract } from "../collections/ranges.js";
 import type { ReconcileConfig } from "../config.js";
 import { isCapable, type Neighbor } from "../identity.js";
-import { type CatchingUp, epochKey, historyCapability, type InventoryList, type Ranges } from "../message.js";
+import {
+  type CatchingUp,
+  type EpochInventory,
+  epochKey,
+  historyCapability,
+  type InventoryList,
+  type Ranges,
+} from "../message.js";
 import type { PartIo } from "../part.js";
 import type { PeerEventOf } from "../peer-events.js";
 import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
@@ -22,7 +29,7 @@ const rules: SyncRules = { timer: "check-catch-up", distanceMin: 0, distanceMax:
 /** Without progress, neighbors are asked again after this time. A multiple of `checkMs`. */
 const askMs = 1_000;
 /** Limit for the epochs of the past. No history holds more. */
-export const pastMax = 160_000;
+const pastMax = 160_000;
 
 /** This peer has the past. Emitted once. */
 export type CatchUpEvent = PeerEventOf<"caught-up">;
@@ -75,16 +82,19 @@ export class CatchUp extends InitialSync {
   /** The inventory has read a neighbor's list. */
   told(now: number, { isAll, epochs }: InventoryList): void {
     if (this.isDone || this.isVouchedFor) return;
-    for (const { origin, epoch, kept } of epochs) {
-      const past = { origin, epoch, last: lastOf(kept) };
-      const key = epochKey(past);
-      const isHigher = past.last > (this.#past.get(key)?.last ?? 0);
-      if (!isHigher || this.#past.size >= pastMax || this.isHere(past)) continue;
-      this.#past.set(key, past);
-      this.#stalledMs = 0;
-    }
+    for (const item of epochs) if (this.addMissing(this.#past, item)) this.#stalledMs = 0;
     this.isVouchedFor = isAll;
     this.decide(now);
+  }
+
+  /** Notes what a neighbor keeps of an epoch, unless that is here or noted already. @returns whether it was noted */
+  addMissing(missing: Map<string, Past>, { origin, epoch, kept }: EpochInventory): boolean {
+    const past = { origin, epoch, last: lastOf(kept) };
+    const key = epochKey(past);
+    const isHigher = past.last > (missing.get(key)?.last ?? 0);
+    if (!isHigher || missing.size >= pastMax || this.isHere(past)) return false;
+    missing.set(key, past);
+    return true;
   }
 
   /** A batch is new here. Only that is progress: a gap in one epoch must not prolong the wait for another. */

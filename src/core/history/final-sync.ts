@@ -1,14 +1,7 @@
-/**
- * How a draining peer gets the messages that were published before it leaves. While trees change, or under overload, a
- * batch can be seconds late. A peer that stays gets it then, but one that leaves never would.
- *
- * It asks its neighbors what they have. They may lack such a batch too, so a subscriber also polls all other peers.
- */
-import { lastOf } from "../collections/ranges.js";
 import type { Neighbor, PeerId } from "../identity.js";
-import { epochKey, type InventoryList } from "../message.js";
+import type { InventoryList } from "../message.js";
 import type { PartIo } from "../part.js";
-import { type CatchUp, type Past, pastMax } from "./catch-up.js";
+import type { CatchUp, Past } from "./catch-up.js";
 import type { HistoryParts } from "./gaps.js";
 
 /** A frozen neighbor is dead before this time. */
@@ -16,7 +9,7 @@ const syncMaxMs = 5_000;
 
 /** The parts that the final sync uses. */
 export interface FinalSyncParts extends Pick<HistoryParts, "fetch" | "gaps"> {
-  readonly catchUp: Pick<CatchUp, "isDone" | "isHere">;
+  readonly catchUp: Pick<CatchUp, "isDone" | "isHere" | "addMissing">;
   /** All peers in the directory. */
   origins(): Iterable<PeerId>;
   isSubscribed(): boolean;
@@ -66,14 +59,10 @@ export class FinalSync {
   /** The inventory has read a neighbor's list. */
   told(now: number, neighbor: Neighbor, { epochs }: InventoryList): void {
     if (!this.#isAwaited(neighbor)) return;
-    for (const { origin, epoch, kept } of epochs) {
-      this.#asked.get(neighbor)?.delete(origin);
-      const past = { origin, epoch, last: lastOf(kept) };
-      const key = epochKey(past);
-      const isHigher = past.last > (this.#missing.get(key)?.last ?? 0);
-      if (!isHigher || this.#missing.size >= pastMax || this.#parts.catchUp.isHere(past)) continue;
-      this.#missing.set(key, past);
-      if (this.#isPolling) this.#parts.fetch.expedite(now, past);
+    const { catchUp, fetch } = this.#parts;
+    for (const item of epochs) {
+      this.#asked.get(neighbor)?.delete(item.origin);
+      if (catchUp.addMissing(this.#missing, item) && this.#isPolling) fetch.expedite(now, item);
     }
   }
 
