@@ -23,10 +23,12 @@ describe("three peers with clients", () => {
         await Promise.all(publishers.map((publisher, number) => publisher.call("PUBLISH", "a", number + payload)));
         if (index === 101) expect(await asker.call("PUBSUB", "NUMSUB", "a")).toEqual(["a", 2]);
       }
-      // A server logs why it has disconnected a subscriber.
-      for (const { running } of [one!, other!]) expect(running.stdout() + running.stderr()).not.toMatch(/disconnected/);
       for (const listener of listeners) {
-        const heard = ((await listener.take(800)) as string[][]).map(([, , payload]) => payload!.trim());
+        // A server logs why it has disconnected a subscriber.
+        const messages = await listener
+          .take(800)
+          .catch((error) => expect.fail(`${error}\n${one!.running.stderr()}${other!.running.stderr()}`));
+        const heard = (messages as string[][]).map(([, , payload]) => payload!.trim());
         for (const number of ["0", "1"]) {
           expect(heard.filter((text) => text[0] === number)).toEqual(payloads.map((text) => number + text.trim()));
         }

@@ -53,6 +53,16 @@ const repeatedOutage: Pattern = (dice, slots) => {
   return dice.repeat(1, 4, round).flat();
 };
 
+/** A process has only just joined when another one falls silent. */
+const outageAfterRestart: Pattern = (dice, slots) => {
+  const [restarted, atMs] = [dice.pick(slots), dice.between(400, 2_000)];
+  const slot = dice.pick(slots.filter((other) => other !== restarted)) ?? restarted;
+  return [
+    { atMs: 0, slot: restarted, do: dice.pick(["crash", "drain"]), downMs: 300 },
+    { atMs, slot, do: dice.pick(["freeze", "suspend"]), forMs: dice.between(4_000, 20_000) },
+  ];
+};
+
 const flapping: Pattern = (dice, slots) => {
   const [how, forMs] = [dice.pick(["freeze", "suspend", "suspend"]), dice.between(4_000, 20_000)];
   const [slot, relapses] = [dice.pick(slots), dice.between(1, 2)];
@@ -98,6 +108,7 @@ const patterns: readonly Pattern[] = [
   scaleDown,
   repeatedOutage,
   repeatedOutage,
+  outageAfterRestart,
   flapping,
   flapping,
   split,

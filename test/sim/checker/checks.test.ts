@@ -8,6 +8,7 @@ import { WorkerSlots } from "../../../src/api/calls/worker-slots.js";
 import { PeerInbox } from "../../../src/api/inbox.js";
 import { Presence } from "../../../src/api/maps/views.js";
 import { Peer } from "../../../src/api/peer.js";
+import { Absence } from "../../../src/core/history/absence.js";
 import { FinalSync } from "../../../src/core/history/final-sync.js";
 import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
 import type { Call, Plan } from "../../../src/sim/checker/plan.js";
@@ -207,4 +208,30 @@ test("it is a violation if a drain ends before an acknowledged message has cross
   expect((await simulate(plan)).violations).toEqual([]);
   vi.spyOn(FinalSync.prototype, "begin").mockReturnValue({ isDone: () => true, limitMs: 5_000 });
   expect((await simulate(plan)).violations).toContainEqual(expect.objectContaining({ promise: "no silent loss" }));
+});
+
+test("it is a violation if a freeze just after a restart causes a gap", async () => {
+  // The freeze meets each phase of the probe interval, at each of the older peers.
+  const plans = Array.from(
+    { length: 8 },
+    (_, index): Plan => ({
+      randomSeed: 1,
+      latencyMaxMs: 2,
+      seeds: 1,
+      contacts: 0,
+      slots: [0, 1, 2].map(() => ({ concurrency: 0 })),
+      steps: [
+        { atMs: 5_000 + 125 * index, slot: 2, do: "drain", downMs: 300 },
+        { atMs: 5_800 + 125 * index, slot: index % 2, do: "freeze", forMs: 10_000 },
+      ],
+    }),
+  );
+  const violated = async () => {
+    const promises = new Set();
+    for (const plan of plans) for (const { promise } of (await simulate(plan)).violations) promises.add(promise);
+    return [...promises];
+  };
+  expect(await violated()).toEqual([]);
+  vi.spyOn(Absence.prototype, "unwitnessed").mockReturnValue([]);
+  expect(await violated()).toEqual(["no false gap"]);
 });

@@ -9,7 +9,7 @@ import {
 } from "../history.js";
 import type { Reader } from "../lines.js";
 import { isKind, messageKinds } from "../plan.js";
-import { areCurrent, endedAbruptly, listedSince, wasDisconnected } from "./conditions.js";
+import { areCurrent, computedMs, endedAbruptly, listedSince, wasDisconnected } from "./conditions.js";
 import { type Violation, violation } from "./violation.js";
 
 /** A drain that takes longer may have given up on late messages. */
@@ -111,6 +111,31 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
       );
     }
   }
+}
+
+/** A `gap` without a count says that no witness is left. That takes a process that joined while others were out of reach. */
+export function* noFalseGap(history: History): Iterable<Violation> {
+  const { processes } = history;
+  if (!areCurrent(...processes)) return;
+  for (const gap of processes.flatMap(({ gaps }) => gaps)) {
+    // A gap of unretained messages has a range, even without a count.
+    if (gap.first <= gap.last) continue;
+    const joinedApart = (one: ProcessRecord): boolean =>
+      isBefore(one.spawned, gap) && wasDisconnected(history, one.spawned.at, witnessAt(history, one, gap));
+    if (processes.some(joinedApart)) continue;
+    const message = `peer ${gap.peer} reported a loss of unknown size, although all processes had met`;
+    yield violation("no false gap", message, history.outages.findLast((one) => isBefore(one, gap)) ?? gap, gap);
+  }
+}
+
+/** When a process had met all older ones, and they had probed each other. An earlier probe may have to end first. */
+function witnessAt({ plan, byName, processes }: History, process: ProcessRecord, until: LineOf): number {
+  const lastMet = process.memberEvents.findLast(
+    (one) =>
+      one.event === "join" && isBefore(one, until) && isBefore(byName.get(one.subject)?.spawned, process.spawned),
+  );
+  const probedAt = Math.max((process.ready ?? until).at, lastMet?.at ?? 0) + 4 * plan.latencyMaxMs;
+  return probedAt + computedMs(processes, process.spawned.at, probedAt);
 }
 
 /** Whether a process's drain must fetch a message: it began after the ack, and could reach the publisher. */

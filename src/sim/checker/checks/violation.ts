@@ -9,6 +9,7 @@ export const guarantees = [
   "arrival order",
   "acknowledged means delivered",
   "no silent loss",
+  "no false gap",
   "at most once",
   "result or stated error",
   "first result counts",
