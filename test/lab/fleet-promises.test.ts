@@ -5,6 +5,8 @@ import { seededRuns } from "../seeded.js";
 
 const isLong = process.env.HEARSAY_LONG !== undefined;
 const twoCores = { cores: 2 };
+// With these costs the join takes about as long as that of real processes, whose caches are cold at each turn.
+const twoSlowCores = { cores: 2, costs: { handshakeMs: 8, verifyMs: 0.5, frameMs: 0.15 } };
 const coreEach = { cores: "each" } as const;
 
 function expectNoLoss({ joinMs, failed, missing, falseDeaths }: FleetReport): void {
@@ -59,17 +61,26 @@ seededRuns(
 );
 
 seededRuns("a slow start of 128 peers takes few dials and frames of news", 3, async (randomSeed) => {
-  // With these costs the join takes about as long as that of real processes, whose caches are cold at each turn.
-  const costs = { handshakeMs: 8, verifyMs: 0.5, frameMs: 0.15 };
   const { join, falseDeaths } = await runFleet({
     peers: 128,
-    processors: { cores: 2, costs },
+    processors: twoSlowCores,
     randomSeed,
     forMs: 1_000,
   });
   expect(falseDeaths).toBe(0);
   expect(join.dials / 128, "dials of a peer").toBeLessThan(8.5);
   expect((join.frames.news! + join.frames.topics!) / 128, "frames of a peer").toBeLessThan(150);
+});
+
+seededRuns("128 peers that start together batch their news before any round trip is late", 3, async (randomSeed) => {
+  const { join } = await runFleet({ peers: 128, processors: twoCores, randomSeed, forMs: 1_000 });
+  expect((join.frames.news! + join.frames.topics!) / 128, "frames of a peer").toBeLessThan(100);
+});
+
+seededRuns("a saturated fleet delivers its queued broadcasts before it builds links", 3, async (randomSeed) => {
+  const { last, failed, falseDeaths } = await runFleet({ peers: 128, processors: twoSlowCores, randomSeed });
+  expect({ failed, falseDeaths }).toEqual({ failed: {}, falseDeaths: 0 });
+  expect(last.delays.publish!.p99Ms, "p99 in the last 10 s").toBeLessThan(9_000);
 });
 
 seededRuns("a caller has links to its neighbors and to responders only", 3, async (randomSeed) => {
