@@ -198,7 +198,7 @@ export class Directory implements ComparedSet {
   /** A peer is accused. Its list of accusations may grow while it is suspect. */
   accused(now: number, { record, accusation, accusations, from }: Extract<SuspicionEvent, { type: "accused" }>): void {
     this.table.accuse(now, record, accusations);
-    if (this.#holdsAll) this.news.tellAccusation(now, accusation, from);
+    if (this.#holdsAll) this.news.tellAccusation(now, accusation, from, accusations);
   }
 
   /** This process was stopped or blocked for `forMs`. */

@@ -4,7 +4,7 @@
  * time is collected and sent together. Comparisons find what gets lost: see `sync/`.
  */
 
-import { saysGone } from "../failure/suspicion.js";
+import { isSurplus, saysGone } from "../failure/suspicion.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import { type Ended, listMax, type News } from "../message.js";
 import type { PartIo } from "../part.js";
@@ -75,10 +75,13 @@ export class NewsSpreader {
     if (rumor !== undefined && !isNewer(rumor.word, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);
   }
 
-  /** Passes an accusation on to all neighbors but `from`. */
-  tellAccusation(now: number, accusation: Accusation, from?: Neighbor): void {
+  /** Passes an accusation on to all neighbors but `from`. `all` are the known accusations of its subject. */
+  tellAccusation(now: number, accusation: Accusation, from?: Neighbor, all: readonly Accusation[] = []): void {
     const key = `${accusation.subject}${accusation.accuser}`;
-    const at = this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);
+    // Every peer with a link to a killed process may accuse it. A flood for each would delay the two that decide.
+    const at = isSurplus(accusation, all)
+      ? now + this.holdMs
+      : this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);
     this.#spread(at, this.#accusations, key, accusation, from);
   }
 

@@ -64,6 +64,8 @@ interface Case {
   repeatAt: number;
   /** When enough accusers first said that the process is gone. */
   goneAt: number;
+  /** The grace period from then on. It is fixed at that time, because the news of a death itself slows round trips. */
+  goneGraceMs: number;
   /** Since when this peer could have heard a refutation. */
   hearingSince: number;
   /** When bulk data last moved between the accused and this peer. A refutation may wait behind it. */
@@ -228,7 +230,7 @@ export class Suspicion {
       if (one === undefined && this.#cases.size >= casesMax) return undefined;
       const maxPauseMs = maxPauseMsOf(this.#sources.members.get(subject)!);
       const checkAt = this.#nextCheckAt(now);
-      const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never, goneAt: never };
+      const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never, goneAt: never, goneGraceMs: 0 };
       one = {
         incarnation,
         since: now,
@@ -261,6 +263,7 @@ export class Suspicion {
       one.firstAgreedAt = Math.min(one.firstAgreedAt, now);
       if (one.goneAt === never && this.#isGone(one.accusations)) {
         one.goneAt = now;
+        one.goneGraceMs = this.#io.delays.pathTimeoutMs(this.#config.refusedGraceMs, refutationTrips);
         this.#verifyRefusal(now, one);
       }
     }
@@ -290,9 +293,9 @@ export class Suspicion {
       const latestAt = load.after(since, unheardFactor * suspicionMaxMs);
       return Math.max(pauseEndsAt, Math.min(latestAt, load.after(Math.max(one.hearingSince, progressAt), timeoutMs)));
     }
-    const { refusedGraceMs, silentGraceMs } = this.#config;
+    const { silentGraceMs } = this.#config;
     const isGone = goneAt !== never;
-    const graceMs = delays.pathTimeoutMs(isGone ? refusedGraceMs : silentGraceMs, refutationTrips);
+    const graceMs = isGone ? one.goneGraceMs : delays.pathTimeoutMs(silentGraceMs, refutationTrips);
     const silentSince = Math.max(firstAgreedAt, progressAt);
     const silentMs = delays.timeoutMs(accusations[0]!.subject, silentSince, silentGraceMs, refutationTrips);
     const usualAt = isGone
@@ -385,6 +388,11 @@ function decisive({ accusations, maxPauseMs }: Case): readonly Accusation[] {
 /** Whether the accuser has found the process gone. Lateness never causes that. */
 export function saysGone({ evidence }: Accusation): boolean {
   return evidence === "refused" || evidence === "replaced";
+}
+
+/** Whether the other accusations in `all` already give the earliest possible verdict. */
+export function isSurplus(accusation: Accusation, all: readonly Accusation[]): boolean {
+  return all.filter((other) => other !== accusation && saysGone(other)).length >= goneAccusersMin;
 }
 
 const weights: Readonly<Record<Evidence, number>> = { refused: 2, replaced: 2, unresponsive: 1, silent: 0 };

@@ -42,3 +42,18 @@ test.each<[string, number, (news: NewsSpreader) => void]>([
   tell(new NewsSpreader(50, { present: 64 } as DirectoryTable, io));
   expect(io.timers.next).toBe(at);
 });
+
+test("two refused connections are sent at once, and further ones share a frame", () => {
+  const { io, neighbors, sent, run } = partIo<never>();
+  neighbors.push({ link: 1 } as Neighbor);
+  const news = new NewsSpreader(50, { present: 64 } as DirectoryTable, io);
+  const all = [];
+  for (const accuser of "bcdefghi") {
+    all.push({ ...accusation("refused"), accuser });
+    news.tellAccusation(0, all.at(-1), undefined, all);
+    run(0);
+  }
+  expect(sent.splice(0)).toHaveLength(2);
+  run(news.holdMs);
+  expect(sent).toMatchObject([[1, { accusations: all.slice(2) }]]);
+});

@@ -220,6 +220,18 @@ describe("an accused peer", () => {
     expect(scene.told.filter(({ type }) => type === "unclear")).toHaveLength(dials);
   });
 
+  test.each([
+    ["before", 600],
+    ["after", refusedGraceMs],
+  ])("that refuses connections, with a slow round trip %s the accusations, is dead at %i ms", (when, at) => {
+    const scene = new Scene();
+    scene.delays.measured(0, idOf(1), when === "before" ? 150 : 1);
+    for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
+    scene.delays.measured(150, idOf(1), 150);
+    scene.run(1_000);
+    expect(scene.died).toEqual([[subject, at]]);
+  });
+
   test("that answers this peer is suspected no longer", () => {
     const record = { id: subject, epoch: 5, incarnation: 7 } as PeerRecord;
     const scene = new Scene();
