@@ -167,7 +167,10 @@ export class PeerDelays {
 
   /** A timeout that depends on distance alone, for evidence that load can't cause. */
   pathTimeoutMs(configuredMs: number, trips: number): number {
-    return bounded(trips * (this.#pathMs ?? 0), configuredMs);
+    // A prompt reply from a near peer can still be mostly queueing. Up to twice the base counts as the path's jitter.
+    const bases = [...this.#peers.values()].map(({ baseMs }) => baseMs);
+    const limitMs = bases.length === 0 ? never : 2 * Math.max(...bases);
+    return bounded(trips * Math.min(limitMs, this.#pathMs ?? 0), configuredMs);
   }
 
   /** How long gossip takes to arrive. `maxMs` suits any network that is not overloaded. */

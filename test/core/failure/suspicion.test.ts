@@ -227,9 +227,17 @@ describe("an accused peer", () => {
     const scene = new Scene();
     scene.delays.measured(0, idOf(1), when === "before" ? 150 : 1);
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
-    scene.delays.measured(150, idOf(1), 150);
+    scene.delays.measured(150, idOf(2), 150);
     scene.run(1_000);
     expect(scene.died).toEqual([[subject, at]]);
+  });
+
+  test("that refuses connections gets no more time because a near neighbor is busy", () => {
+    const scene = new Scene();
+    for (const rttMs of [1, 150]) scene.delays.measured(0, idOf(1), rttMs);
+    for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
+    scene.run(1_000);
+    expect(scene.died).toEqual([[subject, refusedGraceMs]]);
   });
 
   test("that answers this peer is suspected no longer", () => {
