@@ -390,7 +390,7 @@ export function saysGone({ evidence }: Accusation): boolean {
   return evidence === "refused" || evidence === "replaced";
 }
 
-/** Whether the other accusations in `all` already give the earliest possible verdict. */
+/** Whether the other accusations in `all` are enough to say that the process is gone. */
 export function isSurplus(accusation: Accusation, all: readonly Accusation[]): boolean {
   return all.filter((other) => other !== accusation && saysGone(other)).length >= goneAccusersMin;
 }

@@ -56,8 +56,10 @@ export class PeerDelays {
   readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
   /** Lower bounds for round trips that have not ended. They outlast a neighbor's link, which such a delay often ends. */
   readonly #overdue = new Map<PeerId, { readonly ms: number; readonly until: number }>();
-  /** The round trip to the farthest neighbors, without queueing. It rises at once and falls gradually. */
+  /** The peak of the prompt round trips to all neighbors. It outlasts their links. */
   #pathMs: number | undefined;
+  /** The same, with each sample limited to twice its base: a near peer's prompt reply can be mostly queueing. */
+  #distanceMs = 0;
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -94,9 +96,11 @@ export class PeerDelays {
     const isPrompt = !isLate(rttMs, known?.baseMs ?? jitterMaxMs / 3);
     if (known === undefined) this.#peers.set(id, new RoundTrip(now, rttMs));
     else known.measured(now, rttMs);
-    if (isPrompt) this.#overdue.delete(id);
-    if (isPrompt) this.#pathMs = Math.max(rttMs, (7 * (this.#pathMs ?? 0) + rttMs) / 8);
-    else {
+    if (isPrompt) {
+      this.#overdue.delete(id);
+      this.#pathMs = decayingPeak(this.#pathMs ?? 0, rttMs);
+      this.#distanceMs = decayingPeak(this.#distanceMs, Math.min(rttMs, 2 * (known?.baseMs ?? rttMs)));
+    } else {
       // This process may get its turns in time, and still share the machine or the network of slow ones.
       const late = [...this.#peers.values()].filter((one) => isFresh(now, one) && isLate(one.lastMs, one.baseMs));
       if (late.length >= latePeersMin) this.#load.penalize(now);
@@ -167,10 +171,7 @@ export class PeerDelays {
 
   /** A timeout that depends on distance alone, for evidence that load can't cause. */
   pathTimeoutMs(configuredMs: number, trips: number): number {
-    // A prompt reply from a near peer can still be mostly queueing. Up to twice the base counts as the path's jitter.
-    const bases = [...this.#peers.values()].map(({ baseMs }) => baseMs);
-    const limitMs = bases.length === 0 ? never : 2 * Math.max(...bases);
-    return bounded(trips * Math.min(limitMs, this.#pathMs ?? 0), configuredMs);
+    return bounded(trips * this.#distanceMs, configuredMs);
   }
 
   /** How long gossip takes to arrive. `maxMs` suits any network that is not overloaded. */
@@ -213,6 +214,11 @@ export class PeerDelays {
 
 function bounded(estimateMs: number, floorMs: number): number {
   return Math.ceil(Math.min(capFactor * floorMs, Math.max(floorMs, estimateMs)));
+}
+
+/** Rises at once, and falls gradually. */
+function decayingPeak(peakMs: number, sampleMs: number): number {
+  return Math.max(sampleMs, (7 * peakMs + sampleMs) / 8);
 }
 
 function isLate(rttMs: number, baseMs: number): boolean {

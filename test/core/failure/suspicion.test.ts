@@ -240,6 +240,16 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, refusedGraceMs]]);
   });
 
+  test("that is far away keeps its longer grace period when its link has closed", () => {
+    const scene = new Scene();
+    scene.delays.measured(0, idOf(1), 1);
+    for (const rttMs of [250, 250]) scene.delays.measured(0, subject, rttMs);
+    scene.delays.forget(subject);
+    for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
+    scene.run(2_000);
+    expect(scene.died).toEqual([[subject, 1_000]]);
+  });
+
   test("that answers this peer is suspected no longer", () => {
     const record = { id: subject, epoch: 5, incarnation: 7 } as PeerRecord;
     const scene = new Scene();
