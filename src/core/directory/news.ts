@@ -78,7 +78,7 @@ export class NewsSpreader {
   /** Passes an accusation on to all neighbors but `from`. `all` are the known accusations of its subject. */
   tellAccusation(now: number, accusation: Accusation, from?: Neighbor, all: readonly Accusation[] = []): void {
     const key = `${accusation.subject}${accusation.accuser}`;
-    // Every peer with a link to a killed process may accuse it. A flood for each would delay the two that decide.
+    // A killed process has many accusers. Flooding each accusation would delay the two that decide the case.
     const at = isSurplus(accusation, all)
       ? now + this.holdMs
       : this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);

@@ -64,7 +64,7 @@ interface Case {
   repeatAt: number;
   /** When enough accusers first said that the process is gone. */
   goneAt: number;
-  /** The grace period from then on. It is fixed at that time, because the news of a death itself slows round trips. */
+  /** The grace period that starts at `goneAt`. It is fixed, because the news of a death itself slows round trips. */
   goneGraceMs: number;
   /** Since when this peer could have heard a refutation. */
   hearingSince: number;
