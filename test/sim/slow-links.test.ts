@@ -91,6 +91,23 @@ for (const bytesPerS of [60_000, 250_000, 2_500_000]) {
   });
 }
 
+for (const size of [2, 3, 5]) {
+  seededRuns(`jitter on a fast link is not taken for a queue among ${size} peers`, 9, async (randomSeed) => {
+    const downloadMs = async (latencyMs) => {
+      const { world, store, others } = await withNarrowUplink(randomSeed, size, 12.5 * megabyte);
+      world.network.setLatency(latencyMs);
+      store.answer("file", () => new Uint8Array(megabyte));
+      await world.run(1_000);
+      const began = world.network.now;
+      const download = (_none, index) => others[index % others.length].request("file", "", { timeoutMs: 100_000 });
+      await world.until(Promise.all(Array.from({ length: 8 }, download)));
+      return world.network.now - began;
+    };
+    // At the minimum window, the download takes 30 times as long.
+    expect(await downloadMs([1, 150])).toBeLessThan(4 * (await downloadMs([150, 150])));
+  });
+}
+
 seededRuns("small requests and a trickling stream pass a stream of small pieces", 3, async (randomSeed) => {
   const { world, store, others } = await withNarrowUplink(randomSeed, 2, 60_000);
   store.answer("ping", async function* () {

@@ -140,13 +140,20 @@ export class Flow {
       uplink.promptAt = now;
       this.#grow(now, bytes * gain);
     }
-    // A slow link spaces its acks. If a whole window has them at once, it has waited for a busy receiver.
+    // A slow link spaces its acks. If a whole window has them at once, a busy receiver or jitter has delayed it.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
-    // Small shares of a full uplink look the same, so they must not undo what other acks have just shown.
-    else if (now - uplink.queuedAt >= (uplink.isSlow ? standingMs : Math.min(delayMs, lastingMs)))
-      this.#grow(now, bytes);
+    else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)
       uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
+  }
+
+  /** A small share of a full uplink also has its acks at once. They must not undo what other acks have just shown. */
+  #mayHaveQueued(now: number, delayMs: number, queuedMs: number): boolean {
+    const { usedBytes, queuedAt, isSlow } = this.#uplink;
+    // At the speed of this bunch, the bytes of all flows take this long. Jitter explains more, up to a long round trip.
+    const drainMs = (bunchMs * usedBytes) / this.usedBytes;
+    if (drainMs < queuedMs && queuedMs <= baseDelayMaxMs) return false;
+    return now - queuedAt < (isSlow ? standingMs : Math.min(delayMs, lastingMs));
   }
 
   get #mayBurst(): boolean {
