@@ -27,6 +27,32 @@ test("a frozen peer is dead within 4.6 s, whoever's turn it is", async () => {
   }
 });
 
+test("the other neighbors confirm a freeze during its grace period", async () => {
+  const world = await idle();
+  const peers = [...world.peers];
+  const times = { suspect: [], dead: [] };
+  for (const type of ["suspect", "dead"]) peers.at(-1).on(type, () => times[type].push(world.network.now));
+  for (const victim of peers.slice(0, 8)) {
+    world.of(victim).process.freeze();
+    for (let ms = 0; ms < 5_000; ms += 10) await world.run(10);
+    await world.run(15_170);
+  }
+  expect(times.dead.map((at, index) => at - times.suspect[index])).toEqual(Array(8).fill(800));
+});
+
+test("a peer survives a stall of 2.5 s, whoever's turn it is", async () => {
+  const world = await idle();
+  const dead = [];
+  for (const peer of world.peers) peer.on("dead", ({ id }) => dead.push(id));
+  for (const victim of world.peers.slice(0, 12)) {
+    world.of(victim).process.freeze();
+    await world.run(2_500);
+    world.of(victim).process.thaw();
+    await world.run(30_170);
+  }
+  expect(dead).toEqual([]);
+});
+
 test("a killed peer costs each other peer few checks", async () => {
   const world = await idle();
   const [victim, ...peers] = world.peers;

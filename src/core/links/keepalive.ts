@@ -214,6 +214,11 @@ export class Keepalive {
     this.#setTimer(now);
   }
 
+  /** How long such confirmations take. In a small network all neighbors notice a silence by themselves. */
+  get confirmationMs(): number {
+    return this.#isLarge() ? this.#config.probeTimeoutMs : 0;
+  }
+
   /** Whether a neighbor has been sending messages for long without answering a probe. */
   isUnresponsive(now: number, neighbor: Neighbor): boolean {
     const watched = this.#all.get(neighbor);
