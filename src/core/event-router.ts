@@ -273,7 +273,8 @@ export class EventRouter {
         break;
       case "accused":
         parts.directory.accused(now, event);
-        if (event.from !== undefined) parts.keepalive.accused(now, event.record.id);
+        if (event.from !== undefined)
+          parts.keepalive.accused(now, event.record.id, parts.config.directory.checkTimeoutMs);
         break;
       case "unclear":
         parts.checker.probe(now, event.record.id, { indirect: true });

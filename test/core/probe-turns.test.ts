@@ -27,23 +27,32 @@ test("a frozen peer is dead within 4.6 s, whoever's turn it is", async () => {
   }
 });
 
-test("the other neighbors confirm a freeze during its grace period", async () => {
+test("a peer survives a stall of 1.9 s that begins when one broken link gets it accused", async () => {
   const world = await idle();
-  const peers = [...world.peers];
-  const times = { suspect: [], dead: [] };
-  for (const type of ["suspect", "dead"]) peers.at(-1).on(type, () => times[type].push(world.network.now));
-  for (const victim of peers.slice(0, 8)) {
+  const seen = { suspect: [], dead: [] };
+  for (const observer of world.peers)
+    for (const type of ["suspect", "dead"]) observer.on(type, ({ peer }) => seen[type].push(peer.id));
+  for (const victim of world.peers.slice(0, 8)) {
+    await world.run(30_170);
+    const { to } = world.frames.findLast(({ from, message }) => from === victim.address && message.type === "probe");
+    world.network.cut(to, victim.address);
+    world.network.cut(victim.address, to);
+    seen.suspect.length = 0;
+    for (let ms = 0; ms < 12_000 && !seen.suspect.includes(victim.id); ms += 5) await world.run(5);
+    expect(seen.suspect).toContain(victim.id);
     world.of(victim).process.freeze();
-    for (let ms = 0; ms < 5_000; ms += 10) await world.run(10);
-    await world.run(15_170);
+    await world.run(1_900);
+    world.of(victim).process.thaw();
+    await world.run(3_000);
+    world.network.heal();
   }
-  expect(times.dead.map((at, index) => at - times.suspect[index])).toEqual(Array(8).fill(800));
+  expect(seen.dead).toEqual([]);
 });
 
 test("a peer survives a stall of 2.5 s, whoever's turn it is", async () => {
   const world = await idle();
   const dead = [];
-  for (const peer of world.peers) peer.on("dead", ({ id }) => dead.push(id));
+  for (const peer of world.peers) peer.on("dead", (event) => dead.push(event.peer.id));
   for (const victim of world.peers.slice(0, 12)) {
     world.of(victim).process.freeze();
     await world.run(2_500);

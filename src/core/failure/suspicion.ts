@@ -41,7 +41,7 @@ export type SuspicionEvent =
 /** Parts of the peer that the suspicion reads. */
 export interface SuspicionSources {
   readonly members: Members;
-  readonly keepalive: Pick<Keepalive, "lastHeardAt" | "confirmationMs">;
+  readonly keepalive: Pick<Keepalive, "lastHeardAt">;
   readonly links: Pick<StandingLinks, "lastProgressWith">;
   isDirectoryKnown(): boolean;
 }
@@ -296,8 +296,7 @@ export class Suspicion {
     const { silentGraceMs } = this.#config;
     const isGone = goneAt !== never;
     const graceMs = isGone ? one.goneGraceMs : delays.pathTimeoutMs(silentGraceMs, refutationTrips);
-    // The accused can refute from the first accusation on, also while its other neighbors confirm it.
-    const silentSince = Math.max(since, firstAgreedAt - this.#sources.keepalive.confirmationMs, progressAt);
+    const silentSince = Math.max(firstAgreedAt, progressAt);
     const silentMs = delays.timeoutMs(accusations[0]!.subject, silentSince, silentGraceMs, refutationTrips);
     const usualAt = isGone
       ? load.afterTurns(goneAt, graceMs, goneTurns)

@@ -203,20 +203,17 @@ export class Keepalive {
 
   /**
    * Another peer accuses a neighbor. Neighbors that take turns notice a silence one after the other, so the later ones
-   * confirm the first one's check with a missed probe alone.
+   * confirm the first one's check with a missed probe alone. But if this peer has heard from the neighbor during the
+   * accuser's probe and check, only the accuser's link was at fault, and a later silence needs a check of its own.
    */
-  accused(now: number, id: PeerId): void {
+  accused(now: number, id: PeerId, checkTimeoutMs: number): void {
     const watched = [...this.#all.values()].find(({ neighbor }) => neighbor.contact.id === id);
     if (watched === undefined || !watched.takesTurns || watched.isAccused) return;
-    watched.isAccused = true;
+    watched.isAccused = now - watched.heardAt >= this.#config.probeTimeoutMs + checkTimeoutMs;
     watched.expectedAt = -never;
-    if (watched.silences > 0) this.#io.emit(now, { type: "confirmed-silent", neighbor: watched.neighbor });
+    if (watched.isAccused && watched.silences > 0)
+      this.#io.emit(now, { type: "confirmed-silent", neighbor: watched.neighbor });
     this.#setTimer(now);
-  }
-
-  /** How long such confirmations take. In a small network all neighbors notice a silence by themselves. */
-  get confirmationMs(): number {
-    return this.#isLarge() ? this.#config.probeTimeoutMs : 0;
   }
 
   /** Whether a neighbor has been sending messages for long without answering a probe. */

@@ -28,7 +28,7 @@ class Scene {
   });
   readonly timers = this.#io.io.timers;
   readonly delays = this.#io.io.delays;
-  readonly keepalive = { lastHeardAt: -Infinity, confirmationMs: 0 };
+  readonly keepalive = { lastHeardAt: -Infinity };
   isDirectoryKnown = true;
   progressAt = Number.NEGATIVE_INFINITY;
   #now = 0;
