@@ -94,7 +94,7 @@ interface Watched {
   /** Whether the neighbor probes in turn, and when its next such probe is overdue. Until then, silence is normal. */
   takesTurns: boolean;
   expectedAt: number;
-  /** Whether another peer has accused it since its last ack. */
+  /** Whether another peer has accused it since its last ack, of a silence that this peer has seen too. */
   isAccused: boolean;
 }
 
