@@ -221,13 +221,17 @@ export class Trees {
         tree.distance = Number.POSITIVE_INFINITY;
         for (const edge of tree.edges) edge.distance = Number.POSITIVE_INFINITY;
       }
-      edgeTo(tree, neighbor).distance = distance;
+      const edge = edgeTo(tree, neighbor);
+      edge.distance = distance;
       const pathMs = distance + latencyMs(neighbor);
       if (pathMs < tree.distance * (1 - differenceShare)) {
         tree.distance = pathMs;
         if (tree.parent !== neighbor) this.#turnTo(now, tree, neighbor);
         changed.push(tree);
-      } else if (tree.parent === neighbor && this.#findParent(now, tree)) changed.push(tree);
+      } else if (tree.parent === neighbor || (tree.parent === undefined && !edge.isChild)) {
+        // Without a parent, the distance is that of a lost path. Kept, it would draw other peers off the tree.
+        if (this.#findParent(now, tree)) changed.push(tree);
+      }
     }
     this.#tell(changed);
   }
@@ -277,9 +281,9 @@ export class Trees {
     if (tree === undefined) return;
     const edge = edgeTo(tree, neighbor);
     if (now - edge.graftedAt < settlingMs) return;
-    edge.isEager = false;
-    edge.isChild = false;
-    if (tree.parent === neighbor) tree.parent = undefined;
+    // No peer prunes a child, so the parent had not seen the graft. Under load, that can take any time.
+    if (tree.parent === neighbor) this.#ask(now, tree, edge);
+    else edge.isEager = edge.isChild = false;
   }
 
   /** Prunes the former parents that are due. */
