@@ -83,9 +83,8 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   prepare(now: number, session: Session, dialers = 0): void {
     session.usefulUntil = now + usefulMs;
     if (dialers > 0) {
-      const startupMs = Math.max(0, this.io.delays.startupEndsAt(session.process.id) - now);
-      session.prepareAt ??=
-        now + Math.ceil(startupMs / 2) + acceptPauseMs + this.io.random.below(acceptPauseMs * dialers);
+      const firstAt = Math.max(now, this.io.delays.caughtUpAt(session.process.id));
+      session.prepareAt ??= firstAt + acceptPauseMs + this.io.random.below(acceptPauseMs * dialers);
     }
     if (!this.io.admission.dials.isWaiting(session)) this.connect(now, session);
   }

@@ -45,7 +45,7 @@ export class DialQueue {
       check: laneOf(16, 16, () => load.scale(250)),
       call: laneOf(64, 1, () => 0),
       broadcast: laneOf(32, 1, () => dialTrips * (1 + load.lagMs)),
-      maintenance: laneOf(32, 1, () => Math.max(pausePerPeerMs * peerCount(), dialTrips * delays.queueingMs)),
+      maintenance: laneOf(32, 1, () => pausePerPeerMs * peerCount()),
     };
     this.#byUrgency = Object.values(this.#lanes);
   }
@@ -114,8 +114,9 @@ export class DialQueue {
     let at = lane.throttle.nextAt(now);
     if (lane !== this.#lanes.maintenance) return at;
     const yieldMs = this.#timers.load.scale(quickDialMs);
-    // Maintenance yields to messages in long queues, and to other dials.
-    if (this.#delays.hasLongQueues) at = Math.max(at, now + yieldMs);
+    // One dial at a time slows down with the queues, so they need no pause of their own: a lack of links causes them.
+    // That fails only if a handshake would outlast the wait for it.
+    if (dialTrips * this.#delays.queueingMs > yieldMs) at = Math.max(at, now + yieldMs);
     for (const { running } of this.#byUrgency) {
       for (const begunAt of running.values()) at = Math.max(at, begunAt + yieldMs);
     }

@@ -140,6 +140,11 @@ export class PeerDelays {
     return this.#newcomers.get(id) ?? -never;
   }
 
+  /** When a newcomer has had time to fetch the history. Peers that started with this one have none to fetch. */
+  caughtUpAt(id: PeerId): number {
+    return this.startupEndsAt(id) - startupMs / 2;
+  }
+
   /** The timeout for `trips` round trips to a peer, or to any peer, in a wait that began at `since`. */
   timeoutMs(id: PeerId | undefined, since: number, configuredMs: number, trips = 1): number {
     const floorMs = this.#load.scale(configuredMs, since);

@@ -133,6 +133,18 @@ test("publishers leave a newcomer time to catch up, and then dial it one after t
   expect(got.length).toBeGreaterThanOrEqual(21 * 20);
 });
 
+test("publishers do not wait for a peer that has started at about the same time", async () => {
+  const { world } = await settled(20);
+  const publishers = world.peers;
+  await world.run(8_000);
+  const last = world.add();
+  for (let second = 0; second < 6; second++) {
+    for (const peer of publishers) void world.publish(peer, "news");
+    await world.run(1_000);
+  }
+  expect(new Set(world.of(last).process.linked()).size).toBe(20);
+});
+
 test("a starved caller sends its requests on the links that stand, and opens one more at a time", async () => {
   const { world, other: caller } = await settled(30);
   for (const peer of world.peers) if (peer !== caller) peer.answer("price", () => "");

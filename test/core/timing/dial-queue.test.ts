@@ -90,3 +90,15 @@ test("maintenance waits until long queues have drained, and calls do not", () =>
   run(10_000);
   expect(started).toEqual(["call", "spare"]);
 });
+
+test("maintenance goes on, one dial at a time, behind the queues of a fleet that lacks links", () => {
+  const { io, dials, run, started, request } = scene();
+  io.load.penalize(0);
+  for (const rttMs of [1, 800]) io.delays.measured(0, "neighbor", rttMs);
+  for (const key of ["first", "second"]) request(key, "maintenance");
+  run(1_000);
+  expect(started).toEqual(["first"]);
+  dials.release(1_000, "first");
+  run(1_001);
+  expect(started).toEqual(["first", "second"]);
+});
