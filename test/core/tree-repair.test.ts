@@ -152,6 +152,16 @@ test("a peer that has lost its parent accepts a longer path", () => {
   expect(overlay.reached(isTwoWay).size).toBe(4);
 });
 
+test("on a tree that has carried a message, it does not risk a loop for such a path", () => {
+  const { overlay, near, far } = grown();
+  near.trees.heard(overlay.now, treeOf(near), treeOf(near).parent);
+  overlay.disconnect(near.ends[0]);
+  overlay.run(5_000);
+  overlay.connect(near, far, 400);
+  overlay.run(5_000);
+  expect(treeOf(near).parent).toBeUndefined();
+});
+
 test("a prune that has crossed a graft does not cut the tree, however late it is", () => {
   const { overlay, near } = grown();
   near.trees.pruned(overlay.now, treeOf(near).parent, root);
@@ -159,7 +169,7 @@ test("a prune that has crossed a graft does not cut the tree, however late it is
   expect(overlay.reached(isTwoWay).size).toBe(4);
 });
 
-// Stale distances can still form a loop of parents. The first missing message repairs that.
+// Stale distances can still form a loop that cuts peers off. The first missing message repairs that.
 test("a tree is still connected after three of four mass starts", () => {
   const overlays = Array.from({ length: 100 }, (_, index) => massStart(index + 1, 300));
   const connected = overlays.filter((overlay) => overlay.reached(isTwoWay).size === overlay.reached().size);

@@ -196,7 +196,7 @@ export class Trees {
 
   /**
    * A second neighbor has sent the same message, so the tree has a link too many. Links to a parent or a child stay:
-   * these form no loop. It would be wrong to cut the link of the later copy: two peers could each cut another link of
+   * these seldom form a loop. It would be wrong to cut the link of the later copy: two peers could each cut another link of
    * the same loop.
    *
    * @param from - the neighbor that sent the first copy; undefined for this peer's own message
@@ -228,8 +228,7 @@ export class Trees {
         tree.distance = pathMs;
         if (tree.parent !== neighbor) this.#turnTo(now, tree, neighbor);
         changed.push(tree);
-      } else if (tree.parent === neighbor || (tree.parent === undefined && !edge.isChild)) {
-        // Without a parent, the distance is that of a lost path. Kept, it would draw other peers off the tree.
+      } else if (tree.parent === neighbor || (acceptsAnyPath(tree) && !edge.isChild)) {
         if (this.#findParent(now, tree)) changed.push(tree);
       }
     }
@@ -476,6 +475,14 @@ export class Trees {
     this.#trees.set(id, tree);
     return tree;
   }
+}
+
+/**
+ * Without a parent, the distance is that of a lost path, and draws other peers off the tree. But a longer path may lead
+ * through a descendant, and such a loop is never pruned. So a tree that has carried messages leaves its repair to them.
+ */
+function acceptsAnyPath({ parent, activeAt, publishedAt }: Tree): boolean {
+  return parent === undefined && activeAt === never && publishedAt === never;
 }
 
 /** The edge with the shortest path to the root, if any path is known. */

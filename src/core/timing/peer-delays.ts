@@ -140,7 +140,7 @@ export class PeerDelays {
     return this.#newcomers.get(id) ?? -never;
   }
 
-  /** When a newcomer has had time to fetch the history. Peers that started with this one have none to fetch. */
+  /** When a newcomer has had time to fetch the history. A peer that has just started itself does not wait. */
   caughtUpAt(id: PeerId): number {
     return this.startupEndsAt(id) - startupMs / 2;
   }
