@@ -152,7 +152,7 @@ test("a peer that has lost its parent accepts a longer path", () => {
   expect(overlay.reached(isTwoWay).size).toBe(4);
 });
 
-test("on a tree that has carried a message, it does not risk a loop for such a path", () => {
+test("a peer rejects a longer path on a tree that has carried a message", () => {
   const { overlay, near, far } = grown();
   near.trees.heard(overlay.now, treeOf(near), treeOf(near).parent);
   overlay.disconnect(near.ends[0]);

@@ -196,8 +196,8 @@ export class Trees {
 
   /**
    * A second neighbor has sent the same message, so the tree has a link too many. Links to a parent or a child stay:
-   * these seldom form a loop. It would be wrong to cut the link of the later copy: two peers could each cut another link of
-   * the same loop.
+   * these seldom form a loop. It would be wrong to cut the link of the later copy: two peers could each cut another
+   * link of the same loop.
    *
    * @param from - the neighbor that sent the first copy; undefined for this peer's own message
    */
@@ -478,8 +478,9 @@ export class Trees {
 }
 
 /**
- * Without a parent, the distance is that of a lost path, and draws other peers off the tree. But a longer path may lead
- * through a descendant, and such a loop is never pruned. So a tree that has carried messages leaves its repair to them.
+ * Whether this peer replaces a lost parent with a path of any length. Its stale distance would otherwise attract
+ * neighbors. A longer path can form a loop that is never pruned, so a tree that has carried messages relies on
+ * announcements for its repair.
  */
 function acceptsAnyPath({ parent, activeAt, publishedAt }: Tree): boolean {
   return parent === undefined && activeAt === never && publishedAt === never;

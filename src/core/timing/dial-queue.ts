@@ -114,8 +114,8 @@ export class DialQueue {
     let at = lane.throttle.nextAt(now);
     if (lane !== this.#lanes.maintenance) return at;
     const yieldMs = this.#timers.load.scale(quickDialMs);
-    // One dial at a time slows down with the queues, so they need no pause of their own: a lack of links causes them.
-    // That fails only if a handshake would outlast the wait for it.
+    // Missing links cause queues, so maintenance continues behind them, one dial at a time.
+    // It pauses only if a handshake would take longer than `yieldMs`, because dials would then overlap.
     if (dialTrips * this.#delays.queueingMs > yieldMs) at = Math.max(at, now + yieldMs);
     for (const { running } of this.#byUrgency) {
       for (const begunAt of running.values()) at = Math.max(at, begunAt + yieldMs);
