@@ -478,8 +478,8 @@ export class Trees {
 }
 
 /**
- * Whether this peer replaces a lost parent with a path of any length. Its stale distance would otherwise attract
- * neighbors. A longer path can form a loop that is never pruned, so a tree that has carried messages relies on
+ * Whether a beacon with a path of any length replaces a lost parent. The stale distance would otherwise attract
+ * neighbors. A longer path can form a loop that is never pruned, so a tree that this peer has used relies on
  * announcements for its repair.
  */
 function acceptsAnyPath({ parent, activeAt, publishedAt }: Tree): boolean {
