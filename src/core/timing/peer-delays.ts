@@ -50,7 +50,6 @@ export class PeerDelays {
   readonly tree = new TreeDelay();
   readonly #timers: Timers;
   readonly #load: LocalLoad;
-  readonly #peerCount: () => number;
   readonly #peers = new Map<PeerId, RoundTrip>();
   /** When the startup of each newcomer ends. */
   readonly #newcomers = new Map<PeerId, number>();
@@ -61,11 +60,8 @@ export class PeerDelays {
   #pathMs: number | undefined;
   /** The same, with each sample limited to twice its base: a near peer's prompt reply can be mostly queueing. */
   #distanceMs = 0;
-  /** Its last value without overload. */
-  #calmDistanceMs = 0;
 
-  constructor(timers: Timers, peerCount: () => number) {
-    this.#peerCount = peerCount;
+  constructor(timers: Timers) {
     this.#timers = timers;
     this.#load = timers.load;
   }
@@ -103,24 +99,13 @@ export class PeerDelays {
     if (isPrompt) {
       this.#overdue.delete(id);
       this.#pathMs = decayingPeak(this.#pathMs ?? 0, rttMs);
-      const distanceMs = Math.min(rttMs, 2 * (known?.baseMs ?? rttMs), this.#distanceMaxMs);
-      this.#distanceMs = decayingPeak(this.#distanceMs, distanceMs);
-      if (!this.#load.isOverloaded) this.#calmDistanceMs = this.#distanceMs;
+      this.#distanceMs = decayingPeak(this.#distanceMs, Math.min(rttMs, 2 * (known?.baseMs ?? rttMs)));
     } else {
       // This process may get its turns in time, and still share the machine or the network of slow ones.
       const late = [...this.#peers.values()].filter((one) => isFresh(now, one) && isLate(one.lastMs, one.baseMs));
       if (late.length >= latePeersMin) this.#load.penalize(now);
     }
     return isPrompt;
-  }
-
-  /**
-   * In an overloaded fleet, even the base of a new link can be mostly queueing, so only the lowest base raises the
-   * distance. A small network keeps its links, and slow handlers can overload it from the start.
-   */
-  get #distanceMaxMs(): number {
-    if (!this.#load.isOverloaded || this.#peerCount() <= smallNetworkMax) return Number.POSITIVE_INFINITY;
-    return Math.max(this.#calmDistanceMs, 2 * Math.min(...Array.from(this.#peers.values(), ({ baseMs }) => baseMs)));
   }
 
   /** A peer is no longer probed. From now on it counts as a typical one. */

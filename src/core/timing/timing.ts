@@ -17,6 +17,6 @@ export interface Timing {
 
 /** Makes the timing model of a peer. `peerCount` returns the size of its network. */
 export function createTiming(timers: Timers = new Timers(), peerCount: () => number = () => 1): Timing {
-  const delays = new PeerDelays(timers, peerCount);
+  const delays = new PeerDelays(timers);
   return { timers, load: timers.load, delays, admission: new Admission(timers, delays, peerCount) };
 }

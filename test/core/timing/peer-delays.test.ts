@@ -5,8 +5,8 @@ import { impose } from "./loads.js";
 
 const [slow, quick, third, stranger] = [1, 2, 3, 4].map(idOf);
 
-function scene(peerCount = 4) {
-  const timing = createTiming(undefined, () => peerCount);
+function scene() {
+  const timing = createTiming();
   for (const id of [slow, quick, third]) timing.delays.measured(0, id, 0);
   return { ...timing, timeoutOf: (id, since = 1_000) => timing.delays.timeoutMs(id, since, 600) };
 }
@@ -36,32 +36,6 @@ test("three late peers are an overload, and two are not", () => {
   });
   expect(factors).toEqual([1, 1, 4]);
   expect(delays.pathTimeoutMs(400, 4)).toBe(400);
-});
-
-test.each([
-  [64, 400],
-  [5, 1_200],
-])("with %i peers under overload, one slow new link gives a refusal %i ms of grace", (peerCount, graceMs) => {
-  const { delays, load } = scene(peerCount);
-  load.penalize(1_000);
-  for (const now of [1_000, 2_000]) delays.measured(now, stranger, 300);
-  expect(delays.pathTimeoutMs(400, 4)).toBe(graceMs);
-});
-
-test("a distance measured before an overload still counts during it", () => {
-  const { delays, load } = scene(64);
-  for (const now of [500, 1_000]) delays.measured(now, stranger, 300);
-  load.penalize(1_000);
-  for (let now = 1_100; now < 2_000; now += 100) delays.measured(now, quick, 1);
-  delays.measured(2_000, stranger, 300);
-  expect(delays.pathTimeoutMs(400, 4)).toBe(1_200);
-});
-
-test("an overloaded peer measures its distance if all neighbors are far", () => {
-  const { delays, load } = createTiming(undefined, () => 64);
-  load.penalize(1_000);
-  for (const now of [1_000, 2_000]) for (const id of [slow, third]) delays.measured(now, id, 300);
-  expect(delays.pathTimeoutMs(400, 4)).toBe(1_200);
 });
 
 test.each([
