@@ -2,7 +2,8 @@
  * The one path from the network to the application's code: messages, events, changes of maps, questions and replies.
  *
  * A call never overtakes an earlier one of its sender. Questions and replies may pass those of other senders, or one
- * peer's burst would make the requests to and from all others time out.
+ * peer's burst would make the requests to and from all others time out. They share the time equally with the oldest
+ * calls. Alternating by count would slow a stream of cheap calls down to the rate of an expensive one.
  */
 import { Queue } from "../core/collections/queue.js";
 import type { HandlerSlices } from "./handler-slices.js";
@@ -32,6 +33,9 @@ interface Place {
   next: Place | undefined;
 }
 
+/** Which call runs next. `only` is the oldest one, if no other competes with it. */
+type Choice = "passing" | "oldest" | "only";
+
 /**
  * Code that awaits a promise runs within this many microtasks, also through generators, interceptors and some async
  * functions of its own. No runtime tells when the microtask queue is empty, and a turn per reply would cost too much.
@@ -51,9 +55,12 @@ export class HandlerQueue {
   readonly #slices: HandlerSlices;
   /** In the order of arrival. The first is never done. */
   readonly #places = new Queue<Place>();
-  /** Those that may pass, and are the first of their sender. They take turns with the oldest place. */
+  /** Those that may pass, and are the first of their sender. */
   readonly #passing = new Queue<Place>();
   readonly #lastOfSender = new Map<string, Place>();
+  /** How much longer the passing calls have run than the oldest ones. At most one group's time, either way. */
+  #passingLeadMs = 0;
+  /** Breaks ties, which are the rule without a clock. */
   #isPassingNext = false;
   #count = 0;
   #bytes = 0;
@@ -128,9 +135,15 @@ export class HandlerQueue {
   readonly #work = async (): Promise<void> => {
     let grouped = 0;
     let follower: Place | undefined;
+    let choice: Choice = "only";
+    let chosenAt = 0;
     // Calls that the handlers themselves cause wait for the next task.
     for (let left = this.#places.size; left > 0 || follower !== undefined; left--) {
-      const place = follower ?? this.#next();
+      if (follower === undefined) {
+        choice = this.#choose();
+        chosenAt = this.#slices.checkedAt;
+      }
+      const place = follower ?? (choice === "passing" ? this.#passing : this.#places).first;
       if (place === undefined) break;
       const call = place.call!;
       this.#isCalling = true;
@@ -146,15 +159,26 @@ export class HandlerQueue {
       } while (microtasks);
       this.#isCalling = false;
       if (!call.hasMore) this.#finish(place, call);
-      if (follower === undefined && this.#slices.isOver()) break;
+      if (follower !== undefined) continue;
+      const isOver = this.#slices.isOver();
+      this.#charge(choice, this.#slices.checkedAt - chosenAt);
+      if (isOver) break;
     }
     this.#isScheduled = false;
     this.#schedule();
   };
 
-  #next(): Place | undefined {
-    this.#isPassingNext = !this.#isPassingNext;
-    return (this.#isPassingNext ? this.#passing.first : undefined) ?? this.#places.first;
+  #choose(): Choice {
+    this.#isPassingNext = this.#passingLeadMs === 0 ? !this.#isPassingNext : this.#passingLeadMs < 0;
+    const passing = this.#passing.first;
+    if (passing === undefined || passing === this.#places.first) return "only";
+    return this.#isPassingNext ? "passing" : "oldest";
+  }
+
+  #charge(choice: Choice, tookMs: number): void {
+    this.#passingLeadMs += choice === "passing" ? tookMs : -tookMs;
+    // Neither side saves up time while it has nothing to run.
+    if (this.isEmpty || (choice === "only" && this.#passingLeadMs < 0)) this.#passingLeadMs = 0;
   }
 
   #nextOfGroup(place: Place): Place | undefined {

@@ -54,6 +54,11 @@ export class HandlerSlices {
     return this.#host.runner?.monotonicMs !== undefined;
   }
 
+  /** The time of the last check, which precedes each task. Reading it saves a call of the clock. */
+  get checkedAt(): number {
+    return this.#checkedAt;
+  }
+
   /** While true, no slice ends. The core may call this. */
   setUnlimited(isUnlimited: boolean): void {
     this.#isUnlimited = isUnlimited;
