@@ -42,6 +42,10 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       },
     ],
   },
+  starvation: {
+    violates: "no starvation",
+    edits: [{ file: "src/api/handler-queue.ts", from: "this.#slices.checkedAt - chosenAt", to: "0" }],
+  },
   "dropped-send": {
     violates: "acknowledged means delivered",
     edits: [

@@ -42,7 +42,7 @@ type Choice = "passing" | "oldest" | "only";
  */
 export const resumeMicrotasks = 32;
 /** A group shares one write to the socket, but no slice ends within it. */
-const groupMax = 8;
+export const groupMax = 8;
 
 /**
  * Beyond these limits, calls no longer wait for the next slice. The peer then reads its sockets only as fast as the

@@ -1,7 +1,7 @@
 /** Generates a plan from a random seed. Each plan leaves some features out: swarm testing (Groce et al., ISSTA 2012). */
 import { Dice } from "./dice.js";
 import { drawFaults } from "./draw-faults.js";
-import { drawWorkload, parallelDownloads } from "./draw-workload.js";
+import { competingBacklogs, drawWorkload, parallelDownloads } from "./draw-workload.js";
 import type { Plan, Slot, Step } from "./plan.js";
 
 /** Whether `hearsay sim --swarm` gives this random seed to the checker. */
@@ -41,7 +41,8 @@ export function drawPlan(randomSeed: number, without: readonly string[] = []): P
   const workload = drawWorkload(dice, { ...deployment, steps: faults }, !without.includes("crash"));
   const isWanted = (step: Step): boolean => !without.includes(["drain", "close"].includes(step.do) ? "leave" : step.do);
   const downloads = count > 2 && dice.oneIn(12) ? parallelDownloads(dice, count) : [];
-  const steps = [...workload, ...faults.filter(isWanted), ...downloads.filter(isWanted)].sort(
+  const backlogs = count > 2 && dice.oneIn(12) ? competingBacklogs(dice, count) : [];
+  const steps = [...workload, ...backlogs, ...faults.filter(isWanted), ...downloads.filter(isWanted)].sort(
     (one, other) => one.atMs - other.atMs,
   );
   return { ...deployment, steps };

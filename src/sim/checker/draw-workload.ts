@@ -82,6 +82,17 @@ export function parallelDownloads(dice: Dice, slots: number): Step[] {
   ];
 }
 
+/** A process has a backlog of quick messages when slow questions arrive from another sender. */
+export function competingBacklogs(dice: Dice, slots: number): Step[] {
+  const [atMs, slot] = [dice.between(3_000, 10_000), dice.between(0, slots - 1)];
+  const messages: Call = { kind: "send", to: (slot + 1) % slots, times: 100, computeMs: 3 };
+  const questions: Call = { kind: "ask", times: 60, computeMs: 30, timeoutMs: 30_000 };
+  return [
+    { atMs, slot, do: "calls", stages: [[messages]] },
+    { atMs: atMs + 100, slot: (slot + 2) % slots, do: "calls", stages: [[questions]] },
+  ];
+}
+
 /** All replicas keep requesting a service that does not exist. */
 function missingService(slots: number, atMs: number): Step[] {
   const stages = [[{ kind: "poll", key: "request", waitMs: 6_000 }]] as const;

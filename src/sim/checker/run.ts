@@ -3,7 +3,14 @@ import { atMostOnce, callsSettle, resultOrStatedError } from "./checks/calls.js"
 import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
 import { latestConverges, presenceConverges } from "./checks/maps.js";
 import { aliveMeansAlive, failuresAreNoticed, membersConverge } from "./checks/members.js";
-import { acknowledgedMeansDelivered, arrivalOrder, noFalseGap, noSilentLoss, onceInOrder } from "./checks/messages.js";
+import {
+  acknowledgedMeansDelivered,
+  arrivalOrder,
+  noFalseGap,
+  noSilentLoss,
+  noStarvation,
+  onceInOrder,
+} from "./checks/messages.js";
 import { gracefulShutdown, nothingLeftOver, recordedFailures } from "./checks/processes.js";
 import type { Check, Eventually, Phase, Violation } from "./checks/violation.js";
 import type { Cluster } from "./cluster.js";
@@ -17,6 +24,7 @@ import { Supervisor } from "./supervisor.js";
 const safety: readonly Check[] = [
   onceInOrder,
   arrivalOrder,
+  noStarvation,
   noFalseGap,
   atMostOnce,
   resultOrStatedError,

@@ -1,4 +1,5 @@
 /** Checks of messages: order, acknowledgements and losses. */
+import { groupMax } from "../../../api/handler-queue.js";
 import {
   type CallRecord,
   type HandlerRun,
@@ -57,6 +58,28 @@ export function* arrivalOrder(history: History): Iterable<Violation> {
       const cause = line.peer === run.process.number ? causeOf(history, line) : undefined;
       if (cause?.peer !== send.caller.number || !isBefore(send.settled, cause)) continue;
       yield violation("arrival order", `at peer ${line.peer}, a later frame overtook ${send.name}`, line, run.began);
+      break;
+    }
+  }
+}
+
+/** While an acknowledged message waits for its listener, later requests get at most half of the handler time. */
+export function* noStarvation({ processes }: History): Iterable<Violation> {
+  const costOf = ({ call }: HandlerRun): number => call.plan.computeMs ?? 0;
+  for (const process of processes.filter((one) => areCurrent(one))) {
+    const computing = process.runs.filter((run) => run.began.reader !== "subscriber" && costOf(run) > 0);
+    // A group of calls is not interrupted, and there is one at each end of the wait.
+    const slackMs = 2 * groupMax * Math.max(0, ...computing.map(costOf));
+    for (const { call: send, began } of process.runs) {
+      if (began.reader !== "listener" || !isConfirmedSend(send)) continue;
+      const isLater = (run: HandlerRun): boolean =>
+        run.began.reader === "responder" && isBefore(send.settled, run.call.called);
+      const leadMs = computing
+        .filter((run) => isBefore(send.settled, run.began) && isBefore(run.began, began))
+        .reduce((sum, run) => sum + (isLater(run) ? costOf(run) : -costOf(run)), 0);
+      if (leadMs <= slackMs) continue;
+      const message = `at peer ${process.number}, later requests ran ${leadMs} ms beyond their share before ${send.name}`;
+      yield violation("no starvation", message, send.settled!, began);
       break;
     }
   }

@@ -7,6 +7,7 @@ export const guarantees = [
   "intact",
   "once, in order",
   "arrival order",
+  "no starvation",
   "acknowledged means delivered",
   "no silent loss",
   "no false gap",
