@@ -37,8 +37,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     edits: [
       {
         file: "src/api/handler-queue.ts",
-        from: "const { sender } = call;",
-        to: "const sender = call.mayPass ? undefined : call.sender;",
+        from: "this.#order.push(call);",
+        to: "this.#order.push(call.mayPass ? Object.assign(call, { sender: undefined }) : call);",
       },
     ],
   },

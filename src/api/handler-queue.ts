@@ -1,23 +1,14 @@
 /**
  * The one path from the network to the application's code: messages, events, changes of maps, questions and replies.
- *
- * A call never overtakes an earlier one of its sender. Questions and replies may pass those of other senders, or one
- * peer's burst would make the requests to and from all others time out. They share the time equally with the oldest
- * calls. Alternating by count would slow a stream of cheap calls down to the rate of an expensive one.
+ * `call-order.ts` decides their order.
  */
-import { Queue } from "../core/collections/queue.js";
+import { CallOrder, type OrderedCall, type Place } from "./call-order.js";
 import type { HandlerSlices } from "./handler-slices.js";
 
 /** A call that waits. */
-export interface QueuedCall {
-  /** The id of the peer that has caused it, if any. */
-  readonly sender?: string | undefined;
-  /** Whether it waits for the calls of its sender only. Its owner limits the number of such calls. */
-  readonly mayPass?: boolean;
+export interface QueuedCall extends OrderedCall {
   /** The payload that it keeps in memory. */
   readonly bytes: number;
-  /** Calls of one group reach the application after equally many microtasks, so they need none between them. */
-  readonly group?: object | undefined;
   /** Read after {@link run} and its microtasks: whether it keeps its place, and runs again. */
   readonly hasMore?: boolean;
   /** Calls a handler or settles a promise, and never throws. @returns the microtasks that the next call must wait */
@@ -25,16 +16,6 @@ export interface QueuedCall {
   /** Called after these microtasks. @returns further ones */
   settle?(): number | undefined;
 }
-
-interface Place {
-  /** Undefined when it is done. */
-  call: QueuedCall | undefined;
-  /** The next place of the same sender. */
-  next: Place | undefined;
-}
-
-/** Which call runs next. `only` is the oldest one, if no other competes with it. */
-type Choice = "passing" | "oldest" | "only";
 
 /**
  * Code that awaits a promise runs within this many microtasks, also through generators, interceptors and some async
@@ -53,18 +34,9 @@ export const backlogMax = { count: 100_000, bytes: 67_108_864 } as const;
 /** The queue of one peer. */
 export class HandlerQueue {
   readonly #slices: HandlerSlices;
-  /** In the order of arrival. The first is never done. */
-  readonly #places = new Queue<Place>();
-  /** Those that may pass, and are the first of their sender. */
-  readonly #passing = new Queue<Place>();
-  readonly #lastOfSender = new Map<string, Place>();
-  /** How much longer the passing calls have run than the oldest ones. At most one group's time, either way. */
-  #passingLeadMs = 0;
-  /** Breaks ties, which are the rule without a clock. */
-  #isPassingNext = false;
+  readonly #order = new CallOrder<QueuedCall>();
   #count = 0;
   #bytes = 0;
-  #finished = 0;
   #isScheduled = false;
   #isCalling = false;
 
@@ -74,8 +46,7 @@ export class HandlerQueue {
 
   /** Makes a function that says whether all calls that wait now have been made. */
   watermark(): () => boolean {
-    const count = this.#finished + this.#places.size;
-    return () => this.#finished >= count;
+    return this.#order.watermark();
   }
 
   /** Resolves when all calls that wait now have been made. */
@@ -84,28 +55,22 @@ export class HandlerQueue {
   }
 
   get isEmpty(): boolean {
-    return this.#places.size === 0;
+    return this.#order.size === 0;
   }
 
   /** Whether calls wait, besides the one that runs. */
   get isBehind(): boolean {
-    return this.#places.size > (this.#isCalling ? 1 : 0);
+    return this.#order.size > (this.#isCalling ? 1 : 0);
   }
 
   /** The call that was pushed last, unless it is done. */
   get last(): QueuedCall | undefined {
-    return this.#places.at(this.#places.size - 1)?.call;
+    return this.#order.last;
   }
 
   /** The core may call this. */
   push(call: QueuedCall): void {
-    const { sender } = call;
-    const place: Place = { call, next: undefined };
-    const before = sender === undefined ? undefined : this.#lastOfSender.get(sender);
-    if (sender !== undefined) this.#lastOfSender.set(sender, place);
-    if (before !== undefined) before.next = place;
-    else if (call.mayPass) this.#passing.push(place);
-    this.#places.push(place);
+    this.#order.push(call);
     if (!call.mayPass) this.addBacklog(1, call.bytes);
     this.#schedule();
   }
@@ -134,24 +99,22 @@ export class HandlerQueue {
 
   readonly #work = async (): Promise<void> => {
     let grouped = 0;
-    let follower: Place | undefined;
-    let choice: Choice = "only";
+    let follower: Place<QueuedCall> | undefined;
     let chosenAt = 0;
     // Calls that the handlers themselves cause wait for the next task.
-    for (let left = this.#places.size; left > 0 || follower !== undefined; left--) {
-      if (follower === undefined) {
-        choice = this.#choose();
-        chosenAt = this.#slices.checkedAt;
-      }
-      const place = follower ?? (choice === "passing" ? this.#passing : this.#places).first;
+    for (let left = this.#order.size; left > 0 || follower !== undefined; left--) {
+      if (follower === undefined) chosenAt = this.#slices.checkedAt;
+      const place = follower ?? this.#order.next();
       if (place === undefined) break;
       const call = place.call!;
       this.#isCalling = true;
       let microtasks = call.run();
       const mayGroup = call.group !== undefined && !call.hasMore && ++grouped < groupMax;
-      follower = mayGroup ? this.#nextOfGroup(place) : undefined;
+      follower = mayGroup ? this.#order.nextOfGroup(place) : undefined;
       if (follower === undefined) grouped = 0;
       else microtasks = 0;
+      // An async handler may compute after some awaits, and that time must not be charged to the other side.
+      if (microtasks && this.#order.isContended) microtasks = resumeMicrotasks;
       do {
         if (microtasks) this.#slices.markActive();
         for (let count = microtasks ?? 0; count > 0; count--) await undefined;
@@ -161,47 +124,15 @@ export class HandlerQueue {
       if (!call.hasMore) this.#finish(place, call);
       if (follower !== undefined) continue;
       const isOver = this.#slices.isOver();
-      this.#charge(choice, this.#slices.checkedAt - chosenAt);
+      this.#order.charge(this.#slices.checkedAt - chosenAt);
       if (isOver) break;
     }
     this.#isScheduled = false;
     this.#schedule();
   };
 
-  #choose(): Choice {
-    this.#isPassingNext = this.#passingLeadMs === 0 ? !this.#isPassingNext : this.#passingLeadMs < 0;
-    const passing = this.#passing.first;
-    if (passing === undefined || passing === this.#places.first) return "only";
-    return this.#isPassingNext ? "passing" : "oldest";
-  }
-
-  #charge(choice: Choice, tookMs: number): void {
-    this.#passingLeadMs += choice === "passing" ? tookMs : -tookMs;
-    // Neither side saves up time while it has nothing to run.
-    if (this.isEmpty || (choice === "only" && this.#passingLeadMs < 0)) this.#passingLeadMs = 0;
-  }
-
-  #nextOfGroup(place: Place): Place | undefined {
-    const { group } = place.call!;
-    if (place.next?.call?.group === group) return place.next;
-    const other = this.#passing.at(this.#passing.first === place ? 1 : 0);
-    return other?.call?.group === group ? other : undefined;
-  }
-
-  #finish(place: Place, { sender, mayPass, bytes }: QueuedCall): void {
-    const { next } = place;
-    place.call = place.next = undefined;
-    if (next?.call?.mayPass) this.#passing.push(next);
-    if (next === undefined && sender !== undefined) this.#lastOfSender.delete(sender);
+  #finish(place: Place<QueuedCall>, { mayPass, bytes }: QueuedCall): void {
+    this.#order.finish(place);
     if (!mayPass) this.addBacklog(-1, -bytes);
-    dropDone(this.#passing);
-    this.#finished += dropDone(this.#places);
   }
-}
-
-/** Removes the places at the front that are done. @returns their number */
-function dropDone(places: Queue<Place>): number {
-  const { size } = places;
-  while (places.first !== undefined && places.first.call === undefined) places.shift();
-  return size - places.size;
 }

@@ -9,7 +9,7 @@ import { Queue } from "../core/collections/queue.js";
 import type { PeerRunner } from "./runner.js";
 
 /** Far below a probe's timeout, and long enough that the turns between slices cost less than 1 % of the time. */
-const sliceMs = 10;
+export const sliceMs = 10;
 /** Handlers may take this long in total before a slice begins. */
 const untimedMs = 2;
 /**

@@ -63,23 +63,23 @@ export function* arrivalOrder(history: History): Iterable<Violation> {
   }
 }
 
-/** While an acknowledged message waits for its listener, later requests get at most half of the handler time. */
-export function* noStarvation({ processes }: History): Iterable<Violation> {
+/** While an acknowledged message waits for its listener, later requests and jobs get about half of the time at most. */
+export function* noStarvation(history: History): Iterable<Violation> {
   const costOf = ({ call }: HandlerRun): number => call.plan.computeMs ?? 0;
-  for (const process of processes.filter((one) => areCurrent(one))) {
-    const computing = process.runs.filter((run) => run.began.reader !== "subscriber" && costOf(run) > 0);
-    // A group of calls is not interrupted, and there is one at each end of the wait.
-    const slackMs = 2 * groupMax * Math.max(0, ...computing.map(costOf));
+  for (const process of history.processes.filter((one) => areCurrent(one))) {
+    const questions = process.runs.filter((run) => !readers.includes(run.began.reader) && costOf(run) > 0);
+    // A listener or a group of questions is not interrupted, and there is one at each end of the wait.
+    const slackMs = 2 * Math.max(0, ...process.runs.map(costOf), ...questions.map((run) => groupMax * costOf(run)));
     for (const { call: send, began } of process.runs) {
-      if (began.reader !== "listener" || !isConfirmedSend(send)) continue;
-      const isLater = (run: HandlerRun): boolean =>
-        run.began.reader === "responder" && isBefore(send.settled, run.call.called);
-      const leadMs = computing
-        .filter((run) => isBefore(send.settled, run.began) && isBefore(run.began, began))
-        .reduce((sum, run) => sum + (isLater(run) ? costOf(run) : -costOf(run)), 0);
-      if (leadMs <= slackMs) continue;
-      const message = `at peer ${process.number}, later requests ran ${leadMs} ms beyond their share before ${send.name}`;
-      yield violation("no starvation", message, send.settled!, began);
+      if (began.reader !== "listener" || !isConfirmedSend(send) || !isBefore(send.settled, began)) continue;
+      const settled = send.settled!;
+      const waitedMs = began.at - settled.at;
+      const laterMs = questions
+        .filter((run) => isBefore(settled, run.call.called) && isBefore(run.began, began))
+        .reduce((sum, run) => sum + costOf(run), 0);
+      if (2 * laterMs <= waitedMs + slackMs || wasDisconnected(history, settled.at, began.at)) continue;
+      const message = `${send.name} waited ${waitedMs} ms at peer ${process.number}, ${laterMs} ms of it for later calls`;
+      yield violation("no starvation", message, settled, began);
       break;
     }
   }
