@@ -24,7 +24,6 @@ export class App {
     this.#host = host;
     this.#concurrency = concurrency;
     this.#client = new Client(peer, host, () => this.#reload());
-    host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
     for (const event of ["join", "alive", "dead", "leave"] as const) {
       peer.on(event, (told) => host.record({ event, subject: nameOf(told.peer) }));
     }
@@ -36,6 +35,8 @@ export class App {
     this.#listen();
     if (concurrency > 0) peer.answer("question", (question) => this.#answer(question));
     this.#startWorker();
+    // Last, because the listener is owed every message after this line, and a real process takes time to get here.
+    host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
   }
 
   execute(command: Command): void {

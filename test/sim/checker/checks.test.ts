@@ -14,6 +14,7 @@ import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
 import type { Call, Plan } from "../../../src/sim/checker/plan.js";
 import { shrinkPlan } from "../../../src/sim/checker/shrink.js";
 import { simulate } from "../../../src/sim/checker/virtual-cluster.js";
+import { VirtualHost } from "../../../src/sim/checker/virtual-host.js";
 import { seededRuns } from "../../seeded.js";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -28,6 +29,13 @@ seededRuns("random plans keep the guarantees", 9, async (randomSeed) => {
 test("a plan determines its run, also after a round trip through JSON", async () => {
   const [one, other] = [await simulate(drawPlan(1)), await simulate(JSON.parse(JSON.stringify(drawPlan(1))))];
   expect([other.hash, other.history.lines]).toEqual([one.hash, one.history.lines]);
+});
+
+test("an application listens before it records its start", async () => {
+  const [listen, record] = [vi.spyOn(Peer.prototype, "listen"), vi.spyOn(VirtualHost.prototype, "record")];
+  await simulate({ randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: [{ concurrency: 1 }], steps: [] });
+  const started = record.mock.calls.findIndex(([{ event }]) => event === "started");
+  expect(listen.mock.invocationCallOrder[0]).toBeLessThan(record.mock.invocationCallOrder[started]);
 });
 
 test("most plans have up to four peers, half have no seeds, and payloads range from 0 to 1 MiB", () => {
