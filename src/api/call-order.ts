@@ -42,7 +42,7 @@ export class CallOrder<Call extends OrderedCall> {
   #share: "ordered" | "passing" | undefined;
   /** How much longer the passing calls have run than the ordered ones. At most one group's time, either way. */
   #passingLeadMs = 0;
-  /** Breaks ties, which are the rule without a clock. */
+  /** Alternates on a tie. Without a clock, every choice is a tie. */
   #isPassingNext = false;
   /** The passing call that continues its sender's turn, and the length of that turn so far. */
   #inTurn: Place<Call> | undefined;
