@@ -158,7 +158,7 @@ export class EventRouter {
         break;
       case "doubted":
         parts.flapDamping.silent(now, event.neighbor);
-        parts.checker.check(now, event.neighbor.contact.id);
+        parts.checker.probeMissed(now, event.neighbor.contact.id, parts.config.links.probeTimeoutMs);
         break;
       case "confirmed-silent":
         parts.checker.confirm(now, event.neighbor.contact.id);
