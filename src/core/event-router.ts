@@ -65,6 +65,7 @@ export class EventRouter {
       this.#route(now, event);
       if (depth >= chainMax && outbox.length > 0) cyclic = [...(cyclic ?? []), event.type];
     }
+    this.#parts.directory.news.flushUrgent(now);
     if (cyclic === undefined) return;
     const report = this.#parts.effects.brokenInvariant ?? broken;
     report(`one input does bounded work (endless loop of the event ${cyclic.join(", ")})`);

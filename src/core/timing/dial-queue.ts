@@ -35,6 +35,8 @@ export class DialQueue {
   readonly #timers: Timers;
   readonly #delays: PeerDelays;
   readonly #timer: Timer;
+  /** When maintenance may follow the dials that have ended. */
+  #idleUntil = -never;
 
   constructor(timers: Timers, delays: PeerDelays, peerCount: () => number) {
     const { load } = timers;
@@ -79,7 +81,14 @@ export class DialQueue {
 
   /** A dial has ended, and its permit is free. */
   release(now: number, key: unknown): void {
-    for (const { running } of this.#byUrgency) running.delete(key);
+    for (const { running } of this.#byUrgency) {
+      const begunAt = running.get(key);
+      if (begunAt === undefined) continue;
+      running.delete(key);
+      // On a saturated machine, back-to-back handshakes finish no sooner and lengthen every queue.
+      const queuedMs = Math.min(now - begunAt, dialTrips * this.#delays.queueingMs, this.#yieldMs);
+      this.#idleUntil = Math.max(this.#idleUntil, now + queuedMs);
+    }
     this.#setTimer(now);
   }
 
@@ -109,18 +118,22 @@ export class DialQueue {
     this.#timer.set(next);
   }
 
+  get #yieldMs(): number {
+    return this.#timers.load.scale(quickDialMs);
+  }
+
   #permitAt(lane: Lane, now: number): number {
     if (lane.running.size >= lane.runningMax) return never;
     let at = lane.throttle.nextAt(now);
     if (lane !== this.#lanes.maintenance) return at;
-    const yieldMs = this.#timers.load.scale(quickDialMs);
+    const yieldMs = this.#yieldMs;
     // Missing links cause queues, so maintenance continues behind them, one dial at a time.
     // It pauses only if a handshake would take longer than `yieldMs`, because dials would then overlap.
     if (dialTrips * this.#delays.queueingMs > yieldMs) at = Math.max(at, now + yieldMs);
     for (const { running } of this.#byUrgency) {
       for (const begunAt of running.values()) at = Math.max(at, begunAt + yieldMs);
     }
-    return at;
+    return Math.max(at, this.#idleUntil);
   }
 }
 
