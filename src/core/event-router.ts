@@ -65,7 +65,6 @@ export class EventRouter {
       this.#route(now, event);
       if (depth >= chainMax && outbox.length > 0) cyclic = [...(cyclic ?? []), event.type];
     }
-    this.#parts.directory.news.flushUrgent(now);
     if (cyclic === undefined) return;
     const report = this.#parts.effects.brokenInvariant ?? broken;
     report(`one input does bounded work (endless loop of the event ${cyclic.join(", ")})`);
@@ -159,7 +158,7 @@ export class EventRouter {
         break;
       case "doubted":
         parts.flapDamping.silent(now, event.neighbor);
-        parts.checker.probeMissed(now, event.neighbor.contact.id, parts.config.links.probeTimeoutMs);
+        parts.checker.check(now, event.neighbor.contact.id);
         break;
       case "confirmed-silent":
         parts.checker.confirm(now, event.neighbor.contact.id);

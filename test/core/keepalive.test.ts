@@ -19,15 +19,7 @@ interface Scene {
 
 /** By slot. */
 const neighbors = [0, 1, 2].map(
-  (slot): Neighbor => ({
-    slot,
-    link: slot + 7,
-    since: 0,
-    epoch: 0,
-    ip: "",
-    rttMs: 0,
-    contact: { address: "10.0.0.1:5000" } as Contact,
-  }),
+  (slot): Neighbor => ({ slot, link: slot + 7, since: 0, epoch: 0, ip: "", rttMs: 0, contact: {} as Contact }),
 );
 
 function scene(): Scene {

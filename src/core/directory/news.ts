@@ -43,7 +43,6 @@ export class NewsSpreader {
   readonly #records = new Map<string, Rumor<PeerRecord>>();
   readonly #accusations = new Map<string, Rumor<Accusation>>();
   readonly #throttle = new Throttle(urgentBurst);
-  #hasUrgent = false;
 
   /** @param holdMs - the shortest time between two sends. News is collected meanwhile */
   constructor(holdMs: number, table: DirectoryTable, io: PartIo<never>) {
@@ -68,7 +67,6 @@ export class NewsSpreader {
   tellRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
     const at = this.#throttle.nextAt(now, kind === "refutation" ? urgentBurst : burst);
     this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
-    this.#hasUrgent ||= kind === "refutation" && at <= now;
   }
 
   /** A neighbor has sent a record that was known. It need not be told. */
@@ -85,17 +83,10 @@ export class NewsSpreader {
       ? now + this.holdMs
       : this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);
     this.#spread(at, this.#accusations, key, accusation, from);
-    this.#hasUrgent ||= saysGone(accusation) && at <= now;
-  }
-
-  /** Sends what a verdict waits for at the end of its input. On a busy machine, the timer would be late at every hop. */
-  flushUrgent(now: number): void {
-    if (this.#hasUrgent) this.flush(now);
   }
 
   flush(now: number): void {
     this.#timer.clear();
-    this.#hasUrgent = false;
     if (this.#records.size + this.#accusations.size === 0) return;
     this.#throttle.passed(now, this.holdMs);
     // Pages of topics that wait share these writes.

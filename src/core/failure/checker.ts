@@ -70,8 +70,6 @@ interface Check extends Conversation {
   isUnreachable: boolean;
   /** Connections that the other side has closed without a word. */
   hangUps: number;
-  /** How much overload has lengthened the missed probe that started this check. */
-  grantedMs: number;
   redialAt: number;
   greetedAt: number;
 }
@@ -176,13 +174,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (check === undefined) return;
     check.isUrgent = check.isFirstHand = true;
     check.hasSpoken ||= hasSpoken;
-  }
-
-  /** Checks a neighbor that has missed a probe. Both wait out the same silence, so they share one allowance for overload. */
-  probeMissed(now: number, id: PeerId, probeTimeoutMs: number): void {
-    this.check(now, id);
-    const check = this.all.find(({ record }) => record.id === id);
-    if (check?.begunAt === now) check.grantedMs = this.io.load.scale(probeTimeoutMs, now) - probeTimeoutMs;
   }
 
   /** A neighbor has missed a probe, and another peer's check. The running check may still find it, or better evidence. */
@@ -318,7 +309,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
     // Load must not hide a frozen peer from those whose links to it are silent. Others know only of a slow handshake.
     return (isFirstHand || isLinked || !this.isConnected(check)) && !links.wasHeardSince(record.id, begunAt)
-      ? this.io.delays.deadline(record.id, progressAt, timeoutMs, trips, progressAt > begunAt ? 0 : check.grantedMs)
+      ? this.io.delays.deadline(record.id, progressAt, timeoutMs, trips)
       : this.io.delays.handshakeDeadline(record.id, progressAt, timeoutMs, trips);
   }
 
@@ -394,7 +385,6 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       isRoutine: false,
       isUnreachable: false,
       hangUps: 0,
-      grantedMs: 0,
       redialAt,
       greetedAt: now,
       timeoutMs,

@@ -13,7 +13,6 @@
  * `failure/checker.ts` checks peers by new connections.
  */
 
-import { splitAddress } from "../address.js";
 import type { LinkConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../identity.js";
 import type { Ack, Probe } from "../message.js";
@@ -288,7 +287,7 @@ export class Keepalive {
     // TCP loses nothing, so this ack answers the first copy of the probe.
     const rttMs = now - askedAt;
     if (watched.sentAt === askedAt || watched.rttMs === never) watched.rttMs = rttMs;
-    const isInTime = delays.measured(now, neighbor.contact.id, rttMs, hostOf(neighbor)) && watched.silences === 0;
+    const isInTime = delays.measured(now, neighbor.contact.id, rttMs) && watched.silences === 0;
     neighbor.rttMs = delays.baseRttMs(neighbor.contact.id)!;
     watched.nonce = watched.silences = watched.mark = watched.nextMark = 0;
     watched.ackedAt = now;
@@ -412,11 +411,6 @@ export class Keepalive {
     this.#io.send(watched.neighbor.link, { type: "probe", nonce: watched.nonce });
     this.#setTimer(now);
   }
-}
-
-/** Undefined unless the link ends where the neighbor says it is. Behind a proxy or NAT, neither address identifies a host. */
-function hostOf({ ip, contact }: Neighbor): string | undefined {
-  return splitAddress(contact.address).ip === ip ? ip : undefined;
 }
 
 function isCongested({ congestedSince }: Watched): boolean {

@@ -35,8 +35,6 @@ export class DialQueue {
   readonly #timers: Timers;
   readonly #delays: PeerDelays;
   readonly #timer: Timer;
-  /** When maintenance may follow the dials that have ended. */
-  #idleUntil = -never;
 
   constructor(timers: Timers, delays: PeerDelays, peerCount: () => number) {
     const { load } = timers;
@@ -81,14 +79,7 @@ export class DialQueue {
 
   /** A dial has ended, and its permit is free. */
   release(now: number, key: unknown): void {
-    for (const { running } of this.#byUrgency) {
-      const begunAt = running.get(key);
-      if (begunAt === undefined) continue;
-      running.delete(key);
-      // On a saturated machine, back-to-back handshakes finish no sooner and lengthen every queue.
-      const queuedMs = Math.min(now - begunAt, dialTrips * this.#delays.queueingMs, this.#yieldMs);
-      this.#idleUntil = Math.max(this.#idleUntil, now + queuedMs);
-    }
+    for (const { running } of this.#byUrgency) running.delete(key);
     this.#setTimer(now);
   }
 
@@ -118,22 +109,18 @@ export class DialQueue {
     this.#timer.set(next);
   }
 
-  get #yieldMs(): number {
-    return this.#timers.load.scale(quickDialMs);
-  }
-
   #permitAt(lane: Lane, now: number): number {
     if (lane.running.size >= lane.runningMax) return never;
     let at = lane.throttle.nextAt(now);
     if (lane !== this.#lanes.maintenance) return at;
-    const yieldMs = this.#yieldMs;
+    const yieldMs = this.#timers.load.scale(quickDialMs);
     // Missing links cause queues, so maintenance continues behind them, one dial at a time.
     // It pauses only if a handshake would take longer than `yieldMs`, because dials would then overlap.
     if (dialTrips * this.#delays.queueingMs > yieldMs) at = Math.max(at, now + yieldMs);
     for (const { running } of this.#byUrgency) {
       for (const begunAt of running.values()) at = Math.max(at, begunAt + yieldMs);
     }
-    return Math.max(at, this.#idleUntil);
+    return at;
   }
 }
 

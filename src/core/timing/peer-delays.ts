@@ -58,7 +58,7 @@ export class PeerDelays {
   readonly #overdue = new Map<PeerId, { readonly ms: number; readonly until: number }>();
   /** The peak of the prompt round trips to all neighbors. It outlasts their links. */
   #pathMs: number | undefined;
-  /** The same, with each sample limited by base round trips: a near peer's prompt reply can be mostly queueing. */
+  /** The same, with each sample limited to twice its base: a near peer's prompt reply can be mostly queueing. */
   #distanceMs = 0;
 
   constructor(timers: Timers) {
@@ -90,41 +90,22 @@ export class PeerDelays {
     return sample && at < sample.until ? sample.ms : 0;
   }
 
-  /**
-   * Records the round trip of a probe.
-   *
-   * @param host - the peer's host, if that is known
-   * @returns whether the reply was prompt
-   */
-  measured(now: number, id: PeerId, rttMs: number, host?: string): boolean {
+  /** Records the round trip of a probe. @returns whether the reply was prompt */
+  measured(now: number, id: PeerId, rttMs: number): boolean {
     const known = this.#peers.get(id);
     const isPrompt = !isLate(rttMs, known?.baseMs ?? jitterMaxMs / 3);
-    if (known === undefined) this.#peers.set(id, new RoundTrip(now, rttMs, host));
+    if (known === undefined) this.#peers.set(id, new RoundTrip(now, rttMs));
     else known.measured(now, rttMs);
     if (isPrompt) {
       this.#overdue.delete(id);
       this.#pathMs = decayingPeak(this.#pathMs ?? 0, rttMs);
-      const distanceMs = Math.min(rttMs, 2 * (known?.baseMs ?? rttMs), this.#sharedBaseMs(id, host));
-      this.#distanceMs = decayingPeak(this.#distanceMs, distanceMs);
+      this.#distanceMs = decayingPeak(this.#distanceMs, Math.min(rttMs, 2 * (known?.baseMs ?? rttMs)));
     } else {
       // This process may get its turns in time, and still share the machine or the network of slow ones.
       const late = [...this.#peers.values()].filter((one) => isFresh(now, one) && isLate(one.lastMs, one.baseMs));
       if (late.length >= latePeersMin) this.#load.penalize(now);
     }
     return isPrompt;
-  }
-
-  /**
-   * A link that opens under load has no sample without queueing, so it shares the base of other links to its host.
-   * Without load its own base is better, because one address can forward to several places.
-   */
-  #sharedBaseMs(id: PeerId, host: string | undefined): number {
-    let lowestMs = Number.POSITIVE_INFINITY;
-    if (host === undefined || !this.#load.isBusy) return lowestMs;
-    for (const [otherId, other] of this.#peers) {
-      if (otherId !== id && other.host === host) lowestMs = Math.min(lowestMs, other.baseMs);
-    }
-    return lowestMs;
   }
 
   /** A peer is no longer probed. From now on it counts as a typical one. */
@@ -164,13 +145,9 @@ export class PeerDelays {
     return this.startupEndsAt(id) - startupMs / 2;
   }
 
-  /**
-   * The timeout for `trips` round trips to a peer, or to any peer, in a wait that began at `since`.
-   *
-   * @param grantedMs - how much overload has lengthened an earlier wait in the same silence. That is not granted twice
-   */
-  timeoutMs(id: PeerId | undefined, since: number, configuredMs: number, trips = 1, grantedMs = 0): number {
-    const scaledMs = this.#load.scale(configuredMs, since);
+  /** The timeout for `trips` round trips to a peer, or to any peer, in a wait that began at `since`. */
+  timeoutMs(id: PeerId | undefined, since: number, configuredMs: number, trips = 1): number {
+    const floorMs = this.#load.scale(configuredMs, since);
     // A slow start and an overload mostly have the same cause, so their allowances do not multiply.
     const newcomerMs = id !== undefined && since < this.startupEndsAt(id) ? capFactor * configuredMs : 0;
     const { srttMs, rttvarMs } = (id && this.#peers.get(id)) || this.#typical;
@@ -178,14 +155,13 @@ export class PeerDelays {
     const overdueMs = this.#overdue.size === 0 ? 0 : (trips + 2) * this.#overdueMs(id, since);
     return bounded(
       Math.max(newcomerMs, overdueMs, trips * Math.max(srttMs, this.#pathMs ?? 0) + 4 * rttvarMs),
-      Math.max(configuredMs, scaledMs - grantedMs),
-      capFactor * scaledMs,
+      floorMs,
     );
   }
 
   /** When a wait for a peer times out, given its last progress. New delays move that time, so ask again then. */
-  deadline(id: PeerId | undefined, progressAt: number, configuredMs: number, trips = 1, grantedMs = 0): number {
-    return this.#load.afterTurns(progressAt, this.timeoutMs(id, progressAt, configuredMs, trips, grantedMs));
+  deadline(id: PeerId | undefined, progressAt: number, configuredMs: number, trips = 1): number {
+    return this.#load.afterTurns(progressAt, this.timeoutMs(id, progressAt, configuredMs, trips));
   }
 
   /**
@@ -241,8 +217,8 @@ export class PeerDelays {
   }
 }
 
-function bounded(estimateMs: number, floorMs: number, capMs = capFactor * floorMs): number {
-  return Math.ceil(Math.min(capMs, Math.max(floorMs, estimateMs)));
+function bounded(estimateMs: number, floorMs: number): number {
+  return Math.ceil(Math.min(capFactor * floorMs, Math.max(floorMs, estimateMs)));
 }
 
 /** Rises at once, and falls gradually. */

@@ -13,8 +13,6 @@ const baseGain = 1 / 32;
 
 /** The round trips to one peer. */
 export class RoundTrip {
-  /** The peer's host, if that is known. */
-  readonly host: string | undefined;
   srttMs: number;
   rttvarMs: number;
   /** The round trip without queueing. */
@@ -24,8 +22,7 @@ export class RoundTrip {
   /** When the oldest unanswered probe was sent. */
   probedAt: number | undefined = undefined;
 
-  constructor(now: number, firstMs: number, host?: string) {
-    this.host = host;
+  constructor(now: number, firstMs: number) {
     this.srttMs = this.baseMs = this.lastMs = firstMs;
     this.rttvarMs = firstMs / 2;
     this.measuredAt = now;

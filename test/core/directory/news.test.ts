@@ -57,18 +57,3 @@ test("two refused connections are sent at once, and further ones share a frame",
   run(news.holdMs);
   expect(sent).toMatchObject([[1, { accusations: all.slice(2) }]]);
 });
-
-test.each([
-  ["a refused connection", 6, (news) => news.tellAccusation(0, accusation("refused"))],
-  ["a refutation", 6, (news) => news.tellRecord(0, record, undefined, "refutation")],
-  ["another record", 0, (news) => news.tellRecord(0, record)],
-])("of ten inputs with %s, %i send it without a timer", (_name, count, tell) => {
-  const { io, neighbors, sent } = partIo();
-  neighbors.push({ link: 1 });
-  const news = new NewsSpreader(50, { present: 64 }, io);
-  for (let left = 10; left > 0; left--) {
-    tell(news);
-    news.flushUrgent(0);
-  }
-  expect(sent).toHaveLength(count);
-});

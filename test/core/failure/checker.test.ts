@@ -81,40 +81,6 @@ function scene() {
 /** The first link that is dialed. */
 const link = 0 as LinkId;
 
-describe("a check after a missed probe", () => {
-  function durationMs({ checker, io, accused }, state, probeTimeoutMs = 600, missedAt = 1_000) {
-    let endedAt = 0;
-    runUnder(state, io.timers, 1_000, 25_000, (now) => {
-      if (now === missedAt) checker.probeMissed(now, record.id, probeTimeoutMs);
-      if (accused.length === 0) endedAt = now;
-    });
-    return endedAt - 1_000;
-  }
-
-  test.each([
-    ["calm", 600, 1_200],
-    ["overloaded", 600, 3_000],
-    ["overloaded", 10_000, 1_200],
-  ])("in a peer that is %s, with a probe timeout of %i ms, lasts %i ms", (state, probeTimeoutMs, expectedMs) => {
-    expect(durationMs(scene(), state, probeTimeoutMs)).toBe(expectedMs);
-  });
-
-  test.each([
-    ["a newcomer", 4_800, ({ io }) => io.delays.joined(1_000, record.id, 64, 60_000)],
-    ["long round trips", 16_000, ({ io }) => io.delays.measured(1_000, record.id, 2_000)],
-  ])("keeps the whole allowance for %s", (_name, expectedMs, prepare) => {
-    const one = scene();
-    prepare(one);
-    expect(durationMs(one, "overloaded")).toBe(expectedMs);
-  });
-
-  test("keeps the whole allowance if it began before the overload", () => {
-    const one = scene();
-    one.checker.probeMissed(1_000, record.id, 600);
-    expect(durationMs(one, "overloaded", 600, 1_500)).toBe(4_800);
-  });
-});
-
 describe("a check", () => {
   test("finds a peer that says hello, and leaves it in peace", () => {
     const { checker, found, accused, closed, run } = scene();

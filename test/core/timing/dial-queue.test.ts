@@ -91,7 +91,7 @@ test("maintenance waits until long queues have drained, and calls do not", () =>
   expect(started).toEqual(["call", "spare"]);
 });
 
-test("maintenance goes on for half of the time behind the queues of a fleet that lacks links", () => {
+test("maintenance goes on, one dial at a time, behind the queues of a fleet that lacks links", () => {
   const { io, dials, run, started, request } = scene();
   io.load.penalize(0);
   for (const rttMs of [1, 800]) io.delays.measured(0, "neighbor", rttMs);
@@ -99,18 +99,6 @@ test("maintenance goes on for half of the time behind the queues of a fleet that
   run(1_000);
   expect(started).toEqual(["first"]);
   dials.release(1_000, "first");
-  run(1_999);
-  expect(started).toEqual(["first"]);
-  run(2_000);
-  expect(started).toEqual(["first", "second"]);
-});
-
-test("maintenance does not pause after a dial that was slow because of distance", () => {
-  const { io, dials, run, started, request } = scene();
-  io.load.penalize(0);
-  io.delays.measured(0, "neighbor", 250);
-  for (const key of ["first", "second"]) request(key, "maintenance");
-  dials.release(1_000, "first");
-  run(1_000);
+  run(1_001);
   expect(started).toEqual(["first", "second"]);
 });
