@@ -116,12 +116,10 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   readonly #sightings = new Map<PeerId, Sighting>();
   /**
    * The peer last dialed at each address, and a budget for dialing another one there. Invented peers may all claim the
-   * address of a victim. It must not be dialed for each of them. An address that refuses, or where a peer of this
-   * network answers, has no such victim: that is what a crash loop looks like, so its entry is dropped.
+   * address of a victim. It must not be dialed for each of them. An address that accepts no connection, or where a
+   * peer of this network answers, has no such victim: that is what a crash loop looks like, so its entry is dropped.
    */
   readonly #dials = new Map<Address, { readonly id: PeerId; readonly changes: TokenBucket }>();
-  /** Peers that are new at their address, and until when a failed dial says nothing about them. Oldest first. */
-  readonly #untested = new Map<PeerId, number>();
   #isSweepOffset = false;
   /** Turns of the sweep that are left to make in a hurry. */
   #hurried = 0;
@@ -136,6 +134,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   start(now: number): void {
     this.#isRunning = true;
+    this.appeared(now, this.self.contact);
     if (this.#config.directory === "full") this.#sweepTimer.set(now + this.#sweepPauseMs(now));
   }
 
@@ -150,13 +149,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   }
 
   /** A peer has joined or moved. If it dies right now, those that have links to it still notice. */
-  appeared(now: number, { id }: PeerRecord): void {
-    setRecent(
-      this.#untested,
-      id,
-      this.io.delays.deadline(id, now, untestedFactor * this.#config.checkTimeoutMs),
-      sightingsMax,
-    );
+  appeared(now: number, { id }: Contact): void {
+    const until = this.io.delays.deadline(undefined, now, untestedFactor * this.#config.checkTimeoutMs);
+    this.#sources.untested.add(id, until);
   }
 
   // Reasons for a check
@@ -187,18 +182,22 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { members } = this.#sources;
     const record = members.get(id);
     if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
-    if (this.#isUntested(now, record)) return;
+    if ((reason !== "refused" && reason !== "timeout") || this.#defersUntested(now, record)) return;
     if (reason === "refused") this.#accuse(now, record, "refused", true);
     // If many dials time out together, the cause is most likely this peer's path, or a relay.
-    else if (reason === "timeout" && this.all.length === 0) this.probe(now, id, { indirect: true });
+    else if (this.all.length === 0) this.probe(now, id, { indirect: true });
   }
 
   /**
    * Checks a peer that others find silent, or to which a dial has timed out, as soon as admission permits.
    *
-   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails
+   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: a later start
    */
-  probe(now: number, id: PeerId, { indirect }: { readonly indirect: boolean }): void {
+  probe(
+    now: number,
+    id: PeerId,
+    { indirect, notBefore }: { readonly indirect: boolean; readonly notBefore?: number },
+  ): void {
     const { members } = this.#sources;
     const record = members.get(id);
     if (record === undefined || !members.isPresent(id) || id === this.self.contact.id) return;
@@ -209,8 +208,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       check.isUrgent ||= indirect;
       return true;
     };
-    if (this.all.some((check) => check.record.id === id)) start(now);
-    else this.io.admission.dials.request(now, id, "check", start);
+    if (notBefore === undefined && this.all.some((check) => check.record.id === id)) start(now);
+    else this.io.admission.dials.request(now, id, "check", start, notBefore);
   }
 
   override remove(check: Check): void {
@@ -307,9 +306,11 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
     const isLinked = links.isStandingTo(record.id);
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
+    // The kernel answers a dial, so a slow process is no reason to wait for that.
+    const slowPeer = this.isConnected(check) ? record.id : undefined;
     // Load must not hide a frozen peer from those whose links to it are silent. Others know only of a slow handshake.
     return (isFirstHand || isLinked || !this.isConnected(check)) && !links.wasHeardSince(record.id, begunAt)
-      ? this.io.delays.deadline(record.id, progressAt, timeoutMs, trips)
+      ? this.io.delays.deadline(slowPeer, progressAt, timeoutMs, trips)
       : this.io.delays.handshakeDeadline(record.id, progressAt, timeoutMs, trips);
   }
 
@@ -322,10 +323,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const isHurried = this.#hurried > 0;
     if (isHurried) this.#hurried--;
     this.#sweepTimer.setWithSlack(now, now + this.#sweepPauseMs(now));
-    for (const [id, until] of this.#untested) {
-      if (until > now) break;
-      this.#untested.delete(id);
-    }
+    this.#sources.untested.expire(now);
     const record = this.#nextInSweep();
     if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
     // `#begin` takes a second request for a sign of trouble, but another turn of the sweep is not one.
@@ -344,9 +342,19 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     );
   }
 
-  /** Whether a dial by this record may fail only because its peer has yet to name its relays. */
-  #isUntested(now: number, record: PeerRecord): boolean {
-    return now < (this.#untested.get(record.id) ?? -never) && !isUndialable(record);
+  /**
+   * A dial may fail only because its peer has yet to name its relays. If so, the peer is checked once it has had time for
+   * that: it may also have died together with its only neighbors. @returns whether the failure says nothing yet
+   */
+  #defersUntested(now: number, record: PeerRecord): boolean {
+    if (isUndialable(record)) return false;
+    const { members, untested } = this.#sources;
+    const caughtUpAt = this.io.delays.caughtUpAt(record.id);
+    // A slow start delays the test. That is worth a longer wait only in a network that has a NAT.
+    const maySettle = now < caughtUpAt && [...members.records()].some(isUndialable);
+    const notBefore = Math.max(untested.until(record.id), maySettle ? caughtUpAt : -never);
+    if (now < notBefore) this.probe(now, record.id, { indirect: true, notBefore });
+    return now < notBefore;
   }
 
   // Steps of a check
@@ -406,6 +414,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
       this.#missed(now, check, "refused");
     } else if (silences.has(reason)) {
       check.isUnreachable ||= reason === "unreachable";
+      if (check.isUnreachable) this.#dials.delete(check.record.address);
       this.#missed(now, check, "silent");
     }
   }
@@ -416,7 +425,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { id, address, epoch } = record;
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
-    if (isRoutine && this.#isUntested(now, record)) return;
+    if (isRoutine && this.#defersUntested(now, record)) return;
     // Every peer verifies a refusal. If each one became a witness, all would gossip, sweep and report to the seeds.
     if (!check.isFirstHand && suspicion.isSaidGone(id)) return;
     // Without a neighbor no news comes, so only the sweep can find further deaths.
@@ -438,7 +447,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   #accuse(now: number, record: PeerRecord, evidence: Evidence, isUrgent: boolean): void {
     const { suspicion } = this.#sources;
     suspicion.accuse(now, record, evidence);
-    if (!isUrgent || suspicion.hasEnoughAccusers(record.id)) return;
+    if (!isUrgent || suspicion.hasEnoughAccusers(now, record.id)) return;
     const others = this.io.neighbors.filter(({ contact }) => contact.id !== record.id);
     for (const { link } of sample(this.io.random, others, indirectProbesMax)) {
       this.io.send(link, { type: "probe-request", subject: record.id });

@@ -20,6 +20,7 @@ import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import { never, type Timer } from "../timing/timers.js";
 import { isUndialable } from "../undialable.js";
 import { Credibility } from "./credibility.js";
+import type { UntestedPeers } from "./untested-peers.js";
 
 /** Events of the suspicion. */
 export type SuspicionEvent =
@@ -43,6 +44,7 @@ export interface SuspicionSources {
   readonly members: Members;
   readonly keepalive: Pick<Keepalive, "lastHeardAt">;
   readonly links: Pick<StandingLinks, "lastProgressWith">;
+  readonly untested: UntestedPeers;
   isDirectoryKnown(): boolean;
 }
 
@@ -52,6 +54,8 @@ interface Case {
   readonly since: number;
   /** How long the accused may stand still. Until then, silence alone decides nothing. */
   readonly maxPauseMs: number;
+  /** Whether the accused had only just appeared when the case was opened. */
+  readonly isUntested: boolean;
   /** One per accuser. */
   readonly accusations: Accusation[];
   /** Time of the latest accusation, once there are enough accusers. Undefined while there are too few. */
@@ -138,9 +142,9 @@ export class Suspicion {
   }
 
   /** Whether enough observers accuse a peer. */
-  hasEnoughAccusers(id: PeerId): boolean {
+  hasEnoughAccusers(now: number, id: PeerId): boolean {
     const one = this.#cases.get(id);
-    return one !== undefined && this.#isAgreed(decisive(one));
+    return one !== undefined && this.#isAgreed(now, decisive(one));
   }
 
   accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
@@ -177,7 +181,7 @@ export class Suspicion {
     const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === id && evidence !== "refused");
     if (wasWrong) this.credibility.wasWrong(now);
     if (hasRestarted || one.agreedAt === undefined) return;
-    this.credibility.refuted(now, record.id, this.#isGone(one.accusations));
+    this.credibility.refuted(now, record.id, this.#isGone(now, one.accusations));
   }
 
   clear(): void {
@@ -202,7 +206,7 @@ export class Suspicion {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
           // The missing witness may have ended meanwhile.
-          if (one.agreedAt === undefined && this.#isGone(one.accusations)) this.#schedule(now, one);
+          if (one.agreedAt === undefined && this.#isAgreed(now, one.accusations)) this.#schedule(now, one);
           if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record });
           else if (this.#hasLostAccusers(one)) this.found(now, record);
           else this.#repeat(now, record, one);
@@ -235,6 +239,7 @@ export class Suspicion {
         incarnation,
         since: now,
         maxPauseMs,
+        isUntested: now < this.#sources.untested.until(subject),
         ...unagreed,
         checkAt,
         repeatAt: now + repeatAfterMs,
@@ -258,10 +263,10 @@ export class Suspicion {
 
   /** Starts the time to refute if there are enough accusers. */
   #schedule(now: number, one: Case): void {
-    if (this.#isAgreed(one.accusations)) {
+    if (this.#isAgreed(now, one.accusations)) {
       one.agreedAt = now;
       one.firstAgreedAt = Math.min(one.firstAgreedAt, now);
-      if (one.goneAt === never && this.#isGone(one.accusations)) {
+      if (one.goneAt === never && this.#isGone(now, one.accusations)) {
         one.goneAt = now;
         one.goneGraceMs = this.#io.delays.pathTimeoutMs(this.#config.refusedGraceMs, refutationTrips);
         this.#verifyRefusal(now, one);
@@ -286,7 +291,7 @@ export class Suspicion {
   #deadlineOf(now: number, one: Case): number {
     const { since, agreedAt, firstAgreedAt, goneAt, progressAt, maxPauseMs, accusations } = one;
     const { delays, load } = this.#io;
-    const pauseEndsAt = this.#isAgreed(decisive(one)) ? since : load.after(since, maxPauseMs);
+    const pauseEndsAt = this.#isAgreed(now, decisive(one)) ? since : load.after(since, maxPauseMs);
     if (agreedAt === undefined) {
       // Checks get their time after an overload, and after this peer was cut off.
       const timeoutMs = load.scale(this.#unconfirmedMs(one), now - suspicionMaxMs / 2);
@@ -323,7 +328,7 @@ export class Suspicion {
     // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
     const isStale = agreedAt === undefined && now - since >= this.#unconfirmedMs(one) / 2;
     if (isStale && hearingSince < now) return true;
-    if (this.#isGone(accusations) && this.credibility.factor(now, true, observers) > 1) return true;
+    if (this.#isGone(now, accusations) && this.credibility.factor(now, true, observers) > 1) return true;
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
   }
 
@@ -348,33 +353,50 @@ export class Suspicion {
   }
 
   /** Whether these are enough accusers. */
-  #isAgreed(accusations: readonly Accusation[]): boolean {
+  #isAgreed(now: number, accusations: readonly Accusation[]): boolean {
     // A newcomer that knows only its slow first contact is not in a network of two.
-    const observers = this.#sources.isDirectoryKnown() ? this.#sources.members.observers : silentAccusersMin;
-    return accusations.length >= accusersNeeded(silentAccusersMin, observers) || this.#isGone(accusations);
+    const isKnown = this.#sources.isDirectoryKnown();
+    const isSilent = isKnown
+      ? this.#suffice(now, accusations, silentAccusersMin)
+      : accusations.length >= silentAccusersMin;
+    return isSilent || this.#isGone(now, accusations);
   }
 
   /** Whether enough accusers say that the process is gone. */
-  #isGone(accusations: readonly Accusation[]): boolean {
-    const needed = accusersNeeded(goneAccusersMin, this.#sources.members.observers);
-    const gone = accusations.filter(saysGone);
-    return gone.length >= needed || (gone.length > 0 && !this.#hasOtherWitness(gone[0]!));
+  #isGone(now: number, accusations: readonly Accusation[]): boolean {
+    return this.#suffice(now, accusations.filter(saysGone), goneAccusersMin);
+  }
+
+  /** @param most - the number of accusers needed in a large network */
+  #suffice(now: number, accusations: readonly Accusation[], most: number): boolean {
+    if (accusations.length >= accusersNeeded(most, this.#sources.members.observers)) return true;
+    return accusations.length > 0 && !this.#hasOtherWitness(now, accusations);
   }
 
   /**
-   * Whether any peer could confirm that a process is gone. Its successor can't, because it would dial itself. Nor can a
-   * peer that this one has found gone too. But if all peers of a large network refuse, the cause is more likely a firewall.
+   * Whether a peer that has not accused the suspect is likely to check it. Its successor would dial itself. In a crash
+   * loop, the others end before their checks do, so neither a peer that this one has found gone nor one that has only
+   * just appeared is waited for. But if all peers of a large network fail, the cause is more likely a firewall.
    */
-  #hasOtherWitness({ subject, accuser }: Accusation): boolean {
-    const { members } = this.#sources;
-    if (members.observers > smallNetworkMax) return true;
+  #hasOtherWitness(now: number, accusations: readonly Accusation[]): boolean {
+    const { members, untested } = this.#sources;
+    if (members.observers - this.#cases.size > smallNetworkMax) return true;
+    const { subject } = accusations[0]!;
+    const ownId = this.#self.contact.id;
     const address = members.get(subject)?.address;
-    const isOwnFinding = (one: Accusation): boolean => one.accuser === this.#self.contact.id && saysGone(one);
+    const isOwnFinding = (one: Accusation): boolean => one.accuser === ownId && saysGone(one);
+    // The ended processes of a crash loop do not make a network large.
+    const places = new Set<string>();
     for (const record of members.records()) {
       const { id } = record;
-      if (id === subject || id === accuser || !members.isPresent(id)) continue;
-      const sharesAddress = record.address === address && !isUndialable(record);
-      if (!sharesAddress && !this.#cases.get(id)?.accusations.some(isOwnFinding)) return true;
+      if (id === subject || !members.isPresent(id)) continue;
+      const place = isUndialable(record) ? id : record.address;
+      if (places.add(place).size > smallNetworkMax) return true;
+      if (place === address || accusations.some(({ accuser }) => accuser === id)) continue;
+      const its = this.#cases.get(id);
+      if (its?.isUntested || its?.accusations.some(isOwnFinding)) continue;
+      // All peers appear new to one that has just started.
+      if (now >= untested.until(id) || now < untested.until(ownId)) return true;
     }
     return false;
   }

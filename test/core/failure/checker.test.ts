@@ -5,6 +5,7 @@ import { DirectoryTable } from "../../../src/core/directory/table.js";
 import type { LinkId } from "../../../src/core/effects.js";
 import { Checker, type CheckerEvent, type CheckerSources } from "../../../src/core/failure/checker.js";
 import { Credibility } from "../../../src/core/failure/credibility.js";
+import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
 import type { Neighbor } from "../../../src/core/identity.js";
 import { parsePeerId } from "../../../src/core/identity.js";
 import type { Hello } from "../../../src/core/message.js";
@@ -51,6 +52,7 @@ function scene() {
     },
     keepalive: { isUnresponsive: () => false },
     stillness: new Stillness(),
+    untested: new UntestedPeers(),
     links: {
       isStandingTo: () => links.isStanding,
       now: 1_000,
@@ -202,8 +204,30 @@ describe("a check", () => {
     },
   );
 
-  test("takes a refused dial of a settling peer for evidence only after a link to it has ended", () => {
-    const { checker, io, accused } = scene();
+  test("of a newcomer that has refused a dial follows as soon as it has had time to name its relays", () => {
+    const { checker, io, dialed, accused, run } = scene();
+    io.delays.joined(1_000, record.id, 20, 60_000);
+    checker.appeared(1_000, record);
+    checker.dialFailed(1_500, record, "refused");
+    run(4_599);
+    expect([dialed, accused]).toEqual([[], []]);
+    run(4_600);
+    checker.linkDown(4_601, link, "refused");
+    expect([dialed, accused]).toEqual([[record.address], ["refused"]]);
+  });
+
+  test("of such a newcomer does not follow if it has named them", () => {
+    const { checker, table, dialed, run } = scene();
+    checker.appeared(1_000, record);
+    checker.dialFailed(1_500, record, "refused");
+    table.put(2_000, { ...record, incarnation: 2, tags: { [relaysTag]: addressOf(9) } });
+    run(60_000);
+    expect(dialed).toEqual([]);
+  });
+
+  test("takes a refused dial of a settling peer in a network with a NAT for evidence only after a link to it has ended", () => {
+    const { checker, io, table, accused } = scene();
+    table.put(1_000, { ...record, id: others[0], address: addressOf(8), tags: { [relaysTag]: addressOf(9) } });
     io.delays.joined(1_000, record.id, 20, 60_000);
     checker.appeared(1_000, record);
     checker.dialFailed(5_000, record, "refused");

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { Credibility } from "../../../src/core/failure/credibility.js";
 import { accusersNeeded, Suspicion, type SuspicionEvent, suspicionMaxMs } from "../../../src/core/failure/suspicion.js";
+import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
 import type { PeerId } from "../../../src/core/identity.js";
 import type { Members } from "../../../src/core/members.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
@@ -29,18 +30,28 @@ class Scene {
   readonly timers = this.#io.io.timers;
   readonly delays = this.#io.io.delays;
   readonly keepalive = { lastHeardAt: -Infinity };
+  readonly untested = new UntestedPeers();
+  /** The number of each peer's address, if that is not the peer's own number. */
+  readonly addresses = new Map<number, number>();
   isDirectoryKnown = true;
   progressAt = Number.NEGATIVE_INFINITY;
   #now = 0;
 
   constructor(observers = 100, hears = true, config = peerDefaults.directory) {
     const isPresent = (one: PeerId) => !this.died.some(([dead]) => dead === one);
+    const numbers = [0, ...Array.from({ length: observers - 1 }, (_none, index) => index + 1), 99];
+    const recordOf = (one: PeerId) => {
+      const number = numbers.find((other) => idOf(other) === one) ?? 0;
+      const address = addressOf(this.addresses.get(number) ?? number);
+      return { id: one, address, epoch: 5, incarnation: 7, tags: {} } as PeerRecord;
+    };
     const members: Members = {
       observers,
       present: observers + 1,
       summary: { type: "summary", set: "directory", lower: 0, upper: 0, count: 0 },
       next: () => undefined,
-      get: (one) => ({ id: one, epoch: 5, incarnation: 7, tags: {} }) as PeerRecord,
+      get: recordOf,
+      records: () => numbers.map((number) => recordOf(idOf(number))),
       isPresent,
       statusOf: (one) => (isPresent(one) ? "alive" : "dead"),
       accusationsOf: () => [],
@@ -53,7 +64,8 @@ class Scene {
       signatures: noSignatures,
     };
     const links = { lastProgressWith: () => this.progressAt };
-    const sources = { members, links, keepalive: this.keepalive, isDirectoryKnown: () => this.isDirectoryKnown };
+    const { keepalive, untested } = this;
+    const sources = { members, links, keepalive, untested, isDirectoryKnown: () => this.isDirectoryKnown };
     this.suspicion = new Suspicion(self, config, sources, this.#io.io);
   }
 
@@ -89,6 +101,54 @@ describe("how many must agree", () => {
     [2, 0, 1],
   ])("of %i that decide in a large network, with %i others: %i", (most, others, needed) => {
     expect(accusersNeeded(most, others)).toBe(needed);
+  });
+});
+
+describe("a silent peer that only this one accuses", () => {
+  const diedAt = (scene: Scene) => {
+    scene.accuse(by(99, "silent"));
+    scene.run(suspicionMaxMs);
+    return scene.died.find(([id]) => id === subject)?.[1];
+  };
+
+  test.each<[string, (scene: Scene) => void, number]>([
+    ["could confirm it", () => {}, suspicionMaxMs],
+    ["is its successor", (scene) => scene.addresses.set(1, 0), silentGraceMs],
+    ["has only just appeared", (scene) => scene.untested.add(idOf(1), 3_600), silentGraceMs],
+    ["is suspect too", (scene) => scene.accuse({ ...by(99, "silent"), subject: idOf(1) }), suspicionMaxMs],
+    [
+      "was accused when it had only just appeared",
+      (scene) => {
+        scene.untested.add(idOf(1), 1);
+        scene.accuse({ ...by(99, "silent"), subject: idOf(1) });
+        scene.untested.add(idOf(1), 0);
+      },
+      silentGraceMs,
+    ],
+    [
+      "has started together with this one",
+      (scene) => {
+        for (const number of [1, 99]) scene.untested.add(idOf(number), 3_600);
+      },
+      suspicionMaxMs,
+    ],
+  ])("is dead in time if the third peer %s", (_what, prepare, atMs) => {
+    const scene = new Scene(2);
+    prepare(scene);
+    expect(diedAt(scene)).toBe(atMs);
+  });
+
+  test("waits for newcomers to confirm it in a large network", () => {
+    const scene = new Scene(20);
+    for (let number = 1; number < 20; number++) scene.untested.add(idOf(number), 3_600);
+    expect(diedAt(scene)).toBe(suspicionMaxMs);
+  });
+
+  test("is dead soon after the only other witness has ended", () => {
+    const scene = new Scene(2);
+    scene.accuse(by(99, "silent"));
+    scene.died.push([idOf(1), 0]);
+    expect(diedAt(scene)).toBeLessThan(4_000);
   });
 });
 
