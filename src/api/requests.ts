@@ -116,7 +116,18 @@ interface HowToReply extends Pick<ReliableMessages, "isBulk"> {
   readonly wait?: Wait<undefined> | false;
 }
 
-const ignored: Wait<undefined> = { resolve() {}, reject() {} };
+/** The wait for an answer whose loss no caller is told of, so that `drain` has to report it. */
+export class AnswerWait implements Wait<undefined> {
+  readonly resolve: () => void;
+  readonly reject: () => void;
+
+  /** @param settled - called by the core when the answer has arrived, or never will */
+  constructor(settled: () => void) {
+    this.resolve = this.reject = settled;
+  }
+}
+
+const ignored = new AnswerWait(() => {});
 
 /** The direct messages that one peer sends. */
 export class Requests {
@@ -274,7 +285,7 @@ export class Requests {
       default: {
         const wait = this.#sending.get(event.token);
         this.#sending.delete(event.token);
-        if (event.type === "send-failed" && event.code === "left" && wait === ignored) this.lostAnswers++;
+        if (event.type === "send-failed" && event.code === "left" && wait instanceof AnswerWait) this.lostAnswers++;
         if (event.type === "sent") wait?.resolve(undefined);
         else wait?.reject(event.code === "left" ? closedError() : new HearsayError(event.code, failures[event.code]));
       }

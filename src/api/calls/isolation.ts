@@ -18,7 +18,7 @@ export class Isolation {
   #occupied = 0;
   /** The worker whose isolated job waits until no slot is occupied. */
   #next: { readonly wake: Wake; readonly since: number } | undefined;
-  /** From the credit for an isolated job until that job ends, or the credit comes back unused. */
+  /** From the credit for an isolated job until the reply to that job has arrived, or the credit comes back unused. */
   #current: { readonly dispatcher: string; since: number; job: LiveQuestion | undefined } | undefined;
   readonly #waiting = new Set<Wake>();
   #stopTimer: (() => void) | undefined;
@@ -76,7 +76,7 @@ export class Isolation {
     this.#current = { dispatcher: job.process, since: this.#schedule.now, job };
   }
 
-  /** A job has ended, or (undefined) the isolated credit is settled. */
+  /** The reply to a job has arrived, or (undefined) the isolated credit is settled. */
   end(job: LiveQuestion | undefined): void {
     if (this.#current === undefined || this.#current.job !== job) return;
     this.#current = undefined;

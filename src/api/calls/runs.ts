@@ -4,6 +4,7 @@ import { detailOf, HearsayError } from "../errors.js";
 import { isExpired, type Note, noteOf, writeNote } from "../message-note.js";
 import { joined, PayloadCopies, text } from "../payload.js";
 import { redactPayload } from "../redaction.js";
+import { AnswerWait } from "../requests.js";
 import { AbsentCallers } from "./absent-callers.js";
 import { defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
@@ -26,6 +27,8 @@ export interface Handler {
   admit?(job: LiveQuestion, start: () => void, refuse: () => void): void;
   /** Called when a run has ended, begun or not. @returns the `state` for its reply */
   ended?(job: LiveQuestion): "full" | undefined;
+  /** Called after `ended` for an isolated job, when a crash can no longer destroy its reply. */
+  settled?(job: LiveQuestion): void;
 }
 
 /** A question may wait for longer than its handler stays. */
@@ -294,9 +297,10 @@ export class Runs {
   }
 
   /** Sends a reply after which a job gets no further attempt. */
-  #finish({ handler, key, replyTo }: Run, reply: SentReply): void {
+  #finish(run: Run, reply: SentReply): void {
+    const { handler, key, replyTo } = run;
     if (handler.kind === "work" && key !== undefined) this.#results.add(key, reply);
-    this.#reply(replyTo, reply);
+    this.#reply(replyTo, reply, run);
   }
 
   /** Making a piece may compute, as a handler does. Undefined at the end of the stream. */
@@ -382,7 +386,7 @@ export class Runs {
     const detail = detailOf(error);
     if (!isOver) this.#report(run, error);
     const state = this.#end(run, true);
-    if (detail === undefined) this.#reply(to, this.#failure(textOf(error), { state, handler: handler.topic }));
+    if (detail === undefined) this.#reply(to, this.#failure(textOf(error), { state, handler: handler.topic }), run);
     else if (handler.kind === "work") this.#finish(run, this.#failure(textOf(error), { state: "done", detail }));
     else this.#reply(to, this.#failure(textOf(error), { detail }));
   }
@@ -405,8 +409,14 @@ export class Runs {
     return { kind: "failure", payload, note: writeNote(note) };
   }
 
-  #reply(to: LiveQuestion, { kind, payload, note }: SentReply): void {
-    this.#sources.requests.reply(to, kind, payload, note);
+  /** @param run - the run that has begun, and whose outcome this is */
+  #reply(to: LiveQuestion, { kind, payload, note }: SentReply, run?: Run): void {
+    const { requests, schedule } = this.#sources;
+    if (run?.question.credit !== "isolated") requests.reply(to, kind, payload, note);
+    else {
+      const wait = new AnswerWait(() => schedule.soon(() => run.handler.settled?.(run.question)));
+      requests.reply(to, kind, payload, note, { wait });
+    }
   }
 
   #end(run: Run, hasFailed: boolean): "full" | undefined {
@@ -423,7 +433,9 @@ export class Runs {
       counts.handled++;
       if (hasFailed) counts.failed++;
     }
-    return handler.ended?.(question);
+    const state = handler.ended?.(question);
+    if (!run.hasBegun && question.credit === "isolated") handler.settled?.(question);
+    return state;
   }
 }
 

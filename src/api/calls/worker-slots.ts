@@ -114,7 +114,6 @@ export class WorkerSlots implements Handler {
   ended(job: LiveQuestion): "full" | undefined {
     if (!this.#waiting.delete(job)) this.#countRunning(-1);
     this.#isolation.occupy(-1);
-    this.#isolation.end(job);
     this.#startWaiting();
     const successor = this.#shared.workers.get(this.topic);
     if (successor !== undefined && successor !== this) {
@@ -128,6 +127,11 @@ export class WorkerSlots implements Handler {
     // The credit leaves before the result, because the worker idles until it is used.
     else this.#handOut();
     return job.credit === undefined ? "full" : undefined;
+  }
+
+  /** The next job may crash this process, so it must not start while the reply to an isolated one is on its way. */
+  settled(job: LiveQuestion): void {
+    this.#isolation.end(job);
   }
 
   /** Replaces the earlier demand of that dispatcher, and keeps its place. Without jobs, it ends that demand. */
