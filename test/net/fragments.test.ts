@@ -85,6 +85,38 @@ test.each([999, 70_000])("a receipt passes a large broadcast, and a probe does n
   expect(payload.equals(reader.got[2].batch.messages[0].payload)).toBe(true);
 });
 
+const pageOf = (type, bytes, isAll = false) => {
+  const entry = {
+    kind: "latest",
+    map: "m",
+    key: "k",
+    origin: contact.id,
+    epoch: 1,
+    time: 1,
+    value: payload.subarray(0, bytes),
+  };
+  return { type, isAll, entries: [entry] };
+};
+
+test("pages of a map wait for the window in their order, and a receipt passes them", () => {
+  const { sender, reader, carryAll, types } = linked();
+  const pages = Array.from({ length: 12 }, () => pageOf("copy", 16_000));
+  sender.send(...pages, pageOf("copy", 1, true), { type: "probe", nonce: 1 }, receipt);
+  carryAll();
+  expect(types().indexOf("receipt")).toBeLessThan(pages.length);
+  const rest = reader.got.slice(1).filter(({ type }) => type !== "receipt");
+  expect(rest.map(({ type, isAll }) => isAll ?? type)).toEqual([...pages.map(() => false), true, "probe"]);
+  expect(payload.subarray(0, 16_000).equals(rest[11].entries[0].value)).toBe(true);
+});
+
+test("a small change of a map passes a broadcast that has begun, and a large one those that wait", () => {
+  const { sender, carryAll, types } = linked();
+  const next = { ...large, batch: new NewBatch({ ...head, seq: 2 }, [{ topic: "t", payload }]) };
+  sender.send(large, next, pageOf("entries", 100), pageOf("copy", 16_000));
+  carryAll();
+  expect(types()).toEqual(["entries", "repair", "copy", "repair"]);
+});
+
 test("repairs count toward a slice of bulk reads, and straight batches do not", () => {
   const { sender, reader, carryAll, types } = linked();
   const batch = new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, 60_000) }]);

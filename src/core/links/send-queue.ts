@@ -1,13 +1,14 @@
 /**
- * The frames that one connection sends. Broadcasts and repairs wait here for the uplink window, and not in the kernel,
- * so control frames, announcements and calls overtake them. The reliable lane takes its own permits.
+ * The frames that one connection sends. Broadcasts, repairs and pages of shared maps wait here for the uplink window, and
+ * not in the kernel, so control frames, announcements and calls overtake them. The reliable lane takes its own permits.
  *
  * The receiver acknowledges each fragment. Frames that travel whole are followed by an empty one now and then.
  */
 import type { Batch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import type { Effects, LinkId } from "../effects.js";
-import type { Message, Straight } from "../message.js";
+import type { Copy, Entries, Message, Straight } from "../message.js";
+import { packetBytes } from "../timing/fan-out.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
 
 /** Unacknowledged bytes: 1 Gbit/s at a round trip of 30 ms. */
@@ -24,7 +25,7 @@ const trickleMs = 2_000;
 /** A neighbor has passed a batch on within this time after it got it. */
 const spreadMs = 3_000;
 
-/** `broadcasts`: frames wait, but a repair would overtake them all. */
+/** `broadcasts`: frames wait, but a repair would overtake them all. `repairs`: it would wait for repairs or pages. */
 export type Backlog = "none" | "broadcasts" | "repairs";
 
 interface Entry {
@@ -47,8 +48,9 @@ export class SendQueue {
   #flow: Flow | undefined;
   readonly #waiting = new Queue<Entry>();
   #waitingBytes = 0;
-  /** The number of entries at the front that a repair must not overtake: earlier repairs, and a frame that has begun. */
+  /** The number of entries at the front that nothing must overtake: repairs, pages, and a frame that has begun. */
   #urgentCount = 0;
+  #pageCount = 0;
   /** How much of the first entry is written. */
   #offset = 0;
   readonly #unacked = new Queue<{ readonly bytes: number; readonly sentAt: number; readonly ends?: Entry }>();
@@ -78,13 +80,17 @@ export class SendQueue {
     const { type } = message;
     const batch = type === "straight" || type === "gossip" || type === "repair" ? message.batch : undefined;
     const isEmpty = this.#waiting.size === 0;
-    if (flow === undefined || (batch === undefined && (isEmpty || !this.#followsBatches(message)))) {
+    const bytes = (isPage(message) ? pageBytes(message) : (batch?.payloadBytes ?? 0)) + overheadBytes;
+    // A small change does not wait for a batch that has begun. But pages keep their order, because the last ends a copy.
+    const mayPass = isPage(message)
+      ? bytes <= packetBytes && this.#pageCount === 0
+      : batch === undefined && (isEmpty || !this.#followsBatches(message));
+    if (flow === undefined || mayPass) {
       this.#write(message, channel);
       return;
     }
     // An announcement has overtaken this batch, and the receiver has asked for it.
     if (type === "repair" && this.#pending?.has(message.batch)) return;
-    const bytes = (batch?.payloadBytes ?? 0) + overheadBytes;
     if (isEmpty && flow.admitWhole(now, bytes)) {
       this.#write(message, channel);
       this.#count(now, flow, bytes);
@@ -95,12 +101,13 @@ export class SendQueue {
     if (batch !== undefined) this.#pending.set(batch, entry);
     batch?.hold?.();
     // The receiver can't deliver new batches before the old ones that it lacks.
-    if (type === "repair" && message.ageMs > 0) {
+    if (isPage(message) || (type === "repair" && message.ageMs > 0)) {
       const place = Math.max(this.#urgentCount, Math.sign(this.#offset));
       for (const one of this.#waiting.takeAll().toSpliced(place, 0, entry)) this.#waiting.push(one);
       this.#urgentCount = place + 1;
     } else this.#waiting.push(entry);
     this.#waitingBytes += bytes;
+    if (isPage(message)) this.#pageCount++;
     this.#drain(now, flow, this.#waitingBytes - bytes > queueMaxBytes);
   }
 
@@ -181,7 +188,8 @@ export class SendQueue {
     const isUnpaced = isForced || !fragments.canAwaitAcks(this.#link);
     for (let entry = this.#waiting.first; entry !== undefined; entry = this.#waiting.first) {
       const { message, channel, batch, bytes } = entry;
-      if (this.#offset === 0 && (isUnpaced || batch === undefined || flow.admitWhole(now, bytes))) {
+      const isBulk = batch !== undefined || isPage(message);
+      if (this.#offset === 0 && (isUnpaced || !isBulk || flow.admitWhole(now, bytes))) {
         this.#write(message, channel);
         this.#count(now, flow, bytes);
         this.#forget(entry);
@@ -220,7 +228,8 @@ export class SendQueue {
     this.#untrackedBytes = 0;
   }
 
-  #release({ batch, bytes }: Entry): void {
+  #release({ message, batch, bytes }: Entry): void {
+    if (isPage(message)) this.#pageCount--;
     this.#waitingBytes -= bytes;
     batch?.release?.();
   }
@@ -240,4 +249,15 @@ export class SendQueue {
     this.#channel = channel;
     this.#effects.send(this.#link, { type: "channel", action: "use", number: channel });
   }
+}
+
+function isPage(message: Message): message is Entries | Copy {
+  return message.type === "entries" || message.type === "copy";
+}
+
+function pageBytes({ entries }: Entries | Copy): number {
+  return entries.reduce(
+    (sum, { map, key, value }) => sum + overheadBytes + map.length + key.length + (value?.length ?? 0),
+    0,
+  );
 }

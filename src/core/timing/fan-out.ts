@@ -11,7 +11,7 @@ export const firstWindowBytes = 16_384;
 /** Smaller slices would be mostly headers. */
 export const sliceMinBytes = 512;
 /** Frames of one packet interleave on the wire, so all their receivers hear something. */
-const packetBytes = 1_400;
+export const packetBytes = 1_400;
 /** The speed of a link is known only for this long. Linux restarts the window of an idle connection as soon. */
 const recentMs = 200;
 /** An ack within this time shows that the windows ahead of its slice have left. Most long paths are as quick. */
