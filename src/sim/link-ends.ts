@@ -23,6 +23,7 @@ export type EventKind =
   | "retransmit"
   | "through"
   | "overfull"
+  | "keep-alive"
   | "flight"
   | "flight-limit"
   | "machine";

@@ -1,9 +1,9 @@
 /**
  * Simulates TCP for all processes of a network: what a program notices of it, not segments and windows.
  *
- * Data of one side arrives in order, including its end or reset. There is no keep-alive, so a link without traffic
- * survives any partition. The methods below say what happens to dials, losses, ends and crashes. Bandwidth is in
- * `uplink.ts`, closed and clogged paths are in `paths.ts`.
+ * Data of one side arrives in order, including its end or reset. A link without traffic survives any partition, because
+ * keep-alive is simulated only for the guests of a meeting. The methods below say what happens to dials, losses, ends and
+ * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 import { type Address, joinAddress } from "../core/address.js";
 import type { Dialect, LinkId } from "../core/effects.js";
@@ -14,7 +14,7 @@ import { type Endpoint, type Farewell, LinkEnd, SimEvent, type Unacknowledged } 
 import { LinkTable } from "./link-table.js";
 import type { Paths } from "./paths.js";
 import { EventQueue } from "./queue.js";
-import { giveUpMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.js";
+import { giveUpMs, keepAliveMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.js";
 import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.js";
 
 /** The kernel of all processes in a network. Times are those of its queue. */
@@ -161,8 +161,12 @@ export class Tcp<Message> {
     for (const end of owner.links.slice()) {
       const { other } = end;
       const isOpen = other === undefined || this.#paths.isOpen(owner.address, other.owner.address);
-      if (!isOpen) this.#discard(end);
-      else if (end.socket === "open" && farewell === "reset") {
+      if (!isOpen) {
+        this.#discard(end);
+        // A relay never sends by itself, so only its kernel can find out.
+        if (other.meeting !== undefined)
+          this.queue.schedule(new SimEvent("keep-alive", other.owner, other), this.queue.now + keepAliveMs);
+      } else if (end.socket === "open" && farewell === "reset") {
         this.#transmit(end, new SimEvent<Message>("down", other!.owner, other, undefined, "reset"));
         end.isSettled = true;
       } else if (end.socket === "open" && !end.hasEnded) this.#sendFin(end);
@@ -228,6 +232,9 @@ export class Tcp<Message> {
         break;
       case "machine":
         this.runMachine!(event.process);
+        break;
+      case "keep-alive":
+        this.sendRaw(event.owner, event.end!.id, "slice");
         break;
       case "overfull":
         if (event.end!.socket === "open") this.#breakLink(event.end!, "reset");
