@@ -1,7 +1,15 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
 import { type CallRecord, type History, isBefore, type ProcessRecord } from "../history.js";
 import { isKind, modelOf, questionKinds } from "../plan.js";
-import { areCurrent, computedMs, endedAbruptly, hadEnding, steadyMembers, wasDisconnected } from "./conditions.js";
+import {
+  areCurrent,
+  computedMs,
+  detectionMs,
+  endedAbruptly,
+  hadEnding,
+  steadyMembers,
+  wasDisconnected,
+} from "./conditions.js";
 import { type Violation, violation } from "./violation.js";
 
 /** The default `timeoutMs` of requests. */
@@ -77,6 +85,7 @@ function hasCause(history: History, { plan, caller, called, runs, ...call }: Cal
       return isDisconnected || plan.timeoutMs !== undefined || isOverloaded();
     case "timeout":
       if (isDisconnected || plan.timeoutMs !== undefined) return true;
+      if (plan.retry && hasFailedOverUntil(runs, settled.at)) return true;
       // Nobody confirms a message or a write that crosses the goodbye of the last other peer.
       return isQuestion ? isOverloaded() : isAlone && hadEnding(history, called.at, settled.at, () => true);
     case "gone":
@@ -87,6 +96,12 @@ function hasCause(history: History, { plan, caller, called, runs, ...call }: Cal
     default:
       return false;
   }
+}
+
+/** Whether each responder was killed, the last one just now. `retry` has no limit but the timeout of the request. */
+function hasFailedOverUntil(runs: CallRecord["runs"], atMs: number): boolean {
+  const killed = runs.filter(({ process }) => process.killed !== undefined && process.killed.at <= atMs);
+  return killed.length >= runs.length - 1 && killed.some(({ process }) => atMs - process.killed!.at < detectionMs);
 }
 
 /** Unless a fault interferes, a call ends as it would with one queue and no network. A drain is not such a fault. */

@@ -1,5 +1,6 @@
 /** Checks of messages: order, acknowledgements and losses. */
 import { groupMax } from "../../../api/handler-queue.js";
+import { partBytesOf } from "../../../api/parts.js";
 import {
   type CallRecord,
   type HandlerRun,
@@ -120,8 +121,10 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
     if (settled?.code !== "resolved" || !isKind(call.plan, "publish", "live", "enqueue")) continue;
     // `enqueue` does not tell the sequence number.
     const { seq } = settled;
+    // Each part has a number of its own, and the loss of one is the loss of the message.
+    const parts = call.plan.inParts ? Math.ceil((call.plan.bytes ?? 1) / partBytesOf(Number.POSITIVE_INFINITY)) : 1;
     const covers = ({ subject, first, last, count }: LineOf<"gap">): boolean =>
-      subject === caller.started!.name && (count === 0 || seq === undefined || (first <= seq && seq <= last));
+      subject === caller.started!.name && (count === 0 || seq === undefined || (first < seq + parts && seq <= last));
     for (const process of [...survivors, ...processes.filter((one) => drainsAfter(history, call, one))]) {
       const isOwed = call.plan.kind === "live" ? owesLive : owesRetained;
       const reader = readers.find((one) => !runAt(call, process, one) && isOwed(call, process, one));
