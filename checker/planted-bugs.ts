@@ -66,6 +66,20 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       },
     ],
   },
+  "ended-witness": {
+    violates: "failures are noticed",
+    edits: [
+      {
+        file: "src/core/failure/suspicion.ts",
+        from: "accusations.length > 0 && !this",
+        to: "most === goneAccusersMin && accusations.length > 0 && !this",
+      },
+    ],
+  },
+  "short-isolation": {
+    violates: "poison fails alone",
+    edits: [{ file: "src/api/calls/runs.ts", from: "!run.hasBegun && question.credit", to: "question.credit" }],
+  },
   "ack-before-replication": queueBug(
     "no job lost",
     "leader/leader",

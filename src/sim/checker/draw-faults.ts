@@ -1,4 +1,5 @@
 /** Generates faults in the patterns of real deployments. Repetition exhausts rate limits, which a single fault never does. */
+import { detectionMs } from "./checks/conditions.js";
 import type { Dice } from "./dice.js";
 import type { Step } from "./plan.js";
 
@@ -115,6 +116,16 @@ const patterns: readonly Pattern[] = [
   slowLinks,
   flakyLinks,
 ];
+
+/**
+ * Processes behind a NAT crash before they have named relays, so no dial to them is refused. The loop starts late,
+ * because the checks apply only once a relay has been running.
+ */
+export function crashLoopBehindNat(dice: Dice, slot: number): Step[] {
+  const startMs = detectionMs + dice.between(1_000, 10_000);
+  const [upMs, downMs] = [dice.pick([150, 500, 1_000]), dice.pick([0, 100, 1_000])];
+  return dice.repeat(4, 14, (index) => ({ atMs: startMs + index * (upMs + downMs), slot, do: "crash", downMs }));
+}
 
 /** Up to three patterns, which may overlap. */
 export function drawFaults(dice: Dice, slotCount: number): Step[] {

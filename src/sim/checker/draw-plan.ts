@@ -1,7 +1,7 @@
 /** Generates a plan from a random seed. Each plan leaves some features out: swarm testing (Groce et al., ISSTA 2012). */
 import { Dice } from "./dice.js";
-import { drawFaults } from "./draw-faults.js";
-import { competingBacklogs, drawWorkload, parallelDownloads } from "./draw-workload.js";
+import { crashLoopBehindNat, drawFaults } from "./draw-faults.js";
+import { competingBacklogs, drawWorkload, parallelDownloads, poisonAfterLargeResults } from "./draw-workload.js";
 import type { Plan, Slot, Step } from "./plan.js";
 
 /** Whether `hearsay sim --swarm` gives this random seed to the checker. */
@@ -42,7 +42,14 @@ export function drawPlan(randomSeed: number, without: readonly string[] = []): P
   const isWanted = (step: Step): boolean => !without.includes(["drain", "close"].includes(step.do) ? "leave" : step.do);
   const downloads = count > 2 && dice.oneIn(12) ? parallelDownloads(dice, count) : [];
   const backlogs = count > 2 && dice.oneIn(12) ? competingBacklogs(dice, count) : [];
-  const steps = [...workload, ...backlogs, ...faults.filter(isWanted), ...downloads.filter(isWanted)].sort(
+  // Other faults would excuse a late detection.
+  const hasNatLoop = faults.length === 0 && count > Math.max(1, contacts) && dice.oneIn(2);
+  const natLoop = hasNatLoop ? crashLoopBehindNat(dice, count - 1) : [];
+  if (hasNatLoop) slots[count - 1] = { ...slots[count - 1]!, isBehindNat: true };
+  // A dispatcher that is also a worker would crash itself.
+  const dispatcher = without.includes("crash") ? -1 : slots.findIndex(({ concurrency }) => concurrency === 0);
+  const poison = dispatcher >= 0 && dice.oneIn(10) ? poisonAfterLargeResults(dice, dispatcher) : [];
+  const steps = [...workload, ...backlogs, ...poison, ...[...faults, ...downloads, ...natLoop].filter(isWanted)].sort(
     (one, other) => one.atMs - other.atMs,
   );
   return { ...deployment, steps };

@@ -93,6 +93,13 @@ export function competingBacklogs(dice: Dice, slots: number): Step[] {
   ];
 }
 
+/** A job crashes each worker as soon as it starts, while the results of other jobs take several round trips. */
+export function poisonAfterLargeResults(dice: Dice, slot: number): Step[] {
+  const atMs = dice.between(1_000, 10_000);
+  const large: Call = { kind: "job", resultBytes: 300_000, attempts: 2, times: 4 };
+  return [{ atMs, slot, do: "calls", stages: [[large, { kind: "job", crashes: true, attempts: 4 }]] }];
+}
+
 /** All replicas keep requesting a service that does not exist. */
 function missingService(slots: number, atMs: number): Step[] {
   const stages = [[{ kind: "poll", key: "request", waitMs: 6_000 }]] as const;
