@@ -109,12 +109,12 @@ test("pages of a map wait for the window in their order, and a receipt passes th
   expect(payload.subarray(0, 16_000).equals(rest[11].entries[0].value)).toBe(true);
 });
 
-test("a small change of a map passes a broadcast that has begun, and a large one those that wait", () => {
+test("a small change of a map passes a broadcast, and large pages keep their place between probes", () => {
   const { sender, carryAll, types } = linked();
-  const next = { ...large, batch: new NewBatch({ ...head, seq: 2 }, [{ topic: "t", payload }]) };
-  sender.send(large, next, pageOf("entries", 100), pageOf("copy", 16_000));
+  const [page, probe] = [pageOf("copy", 16_000), { type: "probe", nonce: 1 }];
+  sender.send(large, pageOf("entries", 100), page, probe, page, probe);
   carryAll();
-  expect(types()).toEqual(["entries", "repair", "copy", "repair"]);
+  expect(types()).toEqual(["entries", "repair", "copy", "probe", "copy", "probe"]);
 });
 
 test("repairs count toward a slice of bulk reads, and straight batches do not", () => {

@@ -152,6 +152,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
   appeared(now: number, { id }: Contact): void {
     const until = this.io.delays.deadline(undefined, now, untestedFactor * this.#config.checkTimeoutMs);
     this.#sources.untested.add(id, until);
+    // A peer that finds its network late is new there, however long it has been running.
+    if (!this.#sources.isDirectoryKnown()) this.#sources.untested.add(this.self.contact.id, until);
   }
 
   // Reasons for a check
@@ -353,8 +355,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     // A slow start delays the test. That is worth a longer wait only in a network that has a NAT.
     const maySettle = now < caughtUpAt && [...members.records()].some(isUndialable);
     const notBefore = Math.max(untested.until(record.id), maySettle ? caughtUpAt : -never);
-    if (now < notBefore) this.probe(now, record.id, { indirect: true, notBefore });
-    return now < notBefore;
+    if (now >= notBefore) return false;
+    if (!this.io.admission.dials.isWaiting(record.id)) this.probe(now, record.id, { indirect: true, notBefore });
+    return true;
   }
 
   // Steps of a check

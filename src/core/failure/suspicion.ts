@@ -374,9 +374,9 @@ export class Suspicion {
   }
 
   /**
-   * Whether a peer that has not accused the suspect is likely to check it. Its successor would dial itself. In a crash
-   * loop, the others end before their checks do, so neither a peer that this one has found gone nor one that has only
-   * just appeared is waited for. But if all peers of a large network fail, the cause is more likely a firewall.
+   * Whether a peer that has not accused the suspect is likely to check it. Its successor would dial itself. A peer that
+   * this one has found gone is not waited for. Nor is one that has only just appeared, while such a peer is suspect: in a
+   * crash loop, they end before their checks do. But if all peers of a large network fail, the cause is more likely a firewall.
    */
   #hasOtherWitness(now: number, accusations: readonly Accusation[]): boolean {
     const { members, untested } = this.#sources;
@@ -387,6 +387,7 @@ export class Suspicion {
     const isOwnFinding = (one: Accusation): boolean => one.accuser === ownId && saysGone(one);
     // The ended processes of a crash loop do not make a network large.
     const places = new Set<string>();
+    let hasNewcomer = false;
     for (const record of members.records()) {
       const { id } = record;
       if (id === subject || !members.isPresent(id)) continue;
@@ -397,8 +398,9 @@ export class Suspicion {
       if (its?.isUntested || its?.accusations.some(isOwnFinding)) continue;
       // All peers appear new to one that has just started.
       if (now >= untested.until(id) || now < untested.until(ownId)) return true;
+      hasNewcomer = true;
     }
-    return false;
+    return hasNewcomer && ![...this.#cases.values()].some(({ isUntested }) => isUntested);
   }
 }
 

@@ -25,7 +25,7 @@ const trickleMs = 2_000;
 /** A neighbor has passed a batch on within this time after it got it. */
 const spreadMs = 3_000;
 
-/** `broadcasts`: frames wait, but a repair would overtake them all. `repairs`: it would wait for repairs or pages. */
+/** `broadcasts`: frames wait, but a repair would overtake them all. */
 export type Backlog = "none" | "broadcasts" | "repairs";
 
 interface Entry {
@@ -48,7 +48,7 @@ export class SendQueue {
   #flow: Flow | undefined;
   readonly #waiting = new Queue<Entry>();
   #waitingBytes = 0;
-  /** The number of entries at the front that nothing must overtake: repairs, pages, and a frame that has begun. */
+  /** The number of entries at the front that a repair must not overtake: earlier repairs, and a frame that has begun. */
   #urgentCount = 0;
   #pageCount = 0;
   /** How much of the first entry is written. */
@@ -81,7 +81,7 @@ export class SendQueue {
     const batch = type === "straight" || type === "gossip" || type === "repair" ? message.batch : undefined;
     const isEmpty = this.#waiting.size === 0;
     const bytes = (isPage(message) ? pageBytes(message) : (batch?.payloadBytes ?? 0)) + overheadBytes;
-    // A small change does not wait for a batch that has begun. But pages keep their order, because the last ends a copy.
+    // A small change does not wait for batches. But pages keep their order, because the last ends a copy.
     const mayPass = isPage(message)
       ? bytes <= packetBytes && this.#pageCount === 0
       : batch === undefined && (isEmpty || !this.#followsBatches(message));
@@ -101,7 +101,7 @@ export class SendQueue {
     if (batch !== undefined) this.#pending.set(batch, entry);
     batch?.hold?.();
     // The receiver can't deliver new batches before the old ones that it lacks.
-    if (isPage(message) || (type === "repair" && message.ageMs > 0)) {
+    if (type === "repair" && message.ageMs > 0) {
       const place = Math.max(this.#urgentCount, Math.sign(this.#offset));
       for (const one of this.#waiting.takeAll().toSpliced(place, 0, entry)) this.#waiting.push(one);
       this.#urgentCount = place + 1;

@@ -53,6 +53,7 @@ function scene() {
     keepalive: { isUnresponsive: () => false },
     stillness: new Stillness(),
     untested: new UntestedPeers(),
+    isDirectoryKnown: () => true,
     links: {
       isStandingTo: () => links.isStanding,
       now: 1_000,

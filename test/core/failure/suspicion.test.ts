@@ -105,6 +105,9 @@ describe("how many must agree", () => {
 });
 
 describe("a silent peer that only this one accuses", () => {
+  const appear = (scene: Scene, numbers: number[]) => {
+    for (const number of numbers) scene.untested.add(idOf(number), 3_600);
+  };
   const diedAt = (scene: Scene) => {
     scene.accuse(by(99, "silent"));
     scene.run(suspicionMaxMs);
@@ -114,7 +117,8 @@ describe("a silent peer that only this one accuses", () => {
   test.each<[string, (scene: Scene) => void, number]>([
     ["could confirm it", () => {}, suspicionMaxMs],
     ["is its successor", (scene) => scene.addresses.set(1, 0), silentGraceMs],
-    ["has only just appeared", (scene) => scene.untested.add(idOf(1), 3_600), silentGraceMs],
+    ["has only just appeared", (scene) => scene.untested.add(idOf(1), 3_600), suspicionMaxMs],
+    ["has only just appeared, like the accused", (scene) => appear(scene, [0, 1]), silentGraceMs],
     ["is suspect too", (scene) => scene.accuse({ ...by(99, "silent"), subject: idOf(1) }), suspicionMaxMs],
     [
       "was accused when it had only just appeared",
@@ -125,13 +129,7 @@ describe("a silent peer that only this one accuses", () => {
       },
       silentGraceMs,
     ],
-    [
-      "has started together with this one",
-      (scene) => {
-        for (const number of [1, 99]) scene.untested.add(idOf(number), 3_600);
-      },
-      suspicionMaxMs,
-    ],
+    ["has started together with both", (scene) => appear(scene, [0, 1, 99]), suspicionMaxMs],
   ])("is dead in time if the third peer %s", (_what, prepare, atMs) => {
     const scene = new Scene(2);
     prepare(scene);
@@ -140,7 +138,7 @@ describe("a silent peer that only this one accuses", () => {
 
   test("waits for newcomers to confirm it in a large network", () => {
     const scene = new Scene(20);
-    for (let number = 1; number < 20; number++) scene.untested.add(idOf(number), 3_600);
+    appear(scene, [...Array(20).keys()]);
     expect(diedAt(scene)).toBe(suspicionMaxMs);
   });
 

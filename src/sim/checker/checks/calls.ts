@@ -1,5 +1,5 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
-import { type CallRecord, type History, isBefore, type ProcessRecord } from "../history.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
 import { isKind, modelOf, questionKinds } from "../plan.js";
 import {
   areCurrent,
@@ -98,10 +98,15 @@ function hasCause(history: History, { plan, caller, called, runs, ...call }: Cal
   }
 }
 
-/** Whether each responder was killed, the last one just now. `retry` has no limit but the timeout of the request. */
+/** Whether responders were killed until just now, and none was left to reply. Only the timeout limits `retry`. */
 function hasFailedOverUntil(runs: CallRecord["runs"], atMs: number): boolean {
-  const killed = runs.filter(({ process }) => process.killed !== undefined && process.killed.at <= atMs);
-  return killed.length >= runs.length - 1 && killed.some(({ process }) => atMs - process.killed!.at < detectionMs);
+  const killedAt = ({ process }: HandlerRun): number => process.killed?.at ?? Number.POSITIVE_INFINITY;
+  const wasTooLate = (run: HandlerRun): boolean => run === runs.at(-1) && (run.ended?.at ?? atMs) >= atMs;
+  const killed = runs.filter((run) => killedAt(run) <= atMs);
+  return (
+    runs.every((run) => killed.includes(run) || wasTooLate(run)) &&
+    killed.some((run) => atMs - killedAt(run) < detectionMs)
+  );
 }
 
 /** Unless a fault interferes, a call ends as it would with one queue and no network. A drain is not such a fault. */
