@@ -256,6 +256,12 @@ describe("a swarm", () => {
     expect(runScenario(regression(`undialable-start-${number}`)).violations).toEqual([]);
   });
 
+  test.each([1, 20, 100])("lets two undialable peers outlast a crash of their only relay, %i ms apart", (ms) => {
+    const scenario = regression("only-relay-crashes");
+    const network = { ...scenario.network, latency: { kind: "constant", ms } };
+    expect(runScenario({ ...scenario, network }).violations).toEqual([]);
+  });
+
   test("lets the only survivor find the undialable peers that have died while it was suspended", () => {
     expect(runScenario(regression("suspended-survivor")).violations).toEqual([]);
   });

@@ -18,7 +18,7 @@ import { smallNetworkMax } from "../members.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import { never, type Timer } from "../timing/timers.js";
-import { isUndialable } from "../undialable.js";
+import { isUndialable, relaysOf } from "../undialable.js";
 import { Credibility } from "./credibility.js";
 import type { UntestedPeers } from "./untested-peers.js";
 
@@ -354,12 +354,19 @@ export class Suspicion {
 
   /** Whether these are enough accusers. */
   #isAgreed(now: number, accusations: readonly Accusation[]): boolean {
+    if (accusations.length >= silentAccusersMin || this.#isGone(now, accusations)) return true;
     // A newcomer that knows only its slow first contact is not in a network of two.
-    const isKnown = this.#sources.isDirectoryKnown();
-    const isSilent = isKnown
-      ? this.#suffice(now, accusations, silentAccusersMin)
-      : accusations.length >= silentAccusersMin;
-    return isSilent || this.#isGone(now, accusations);
+    if (!this.#sources.isDirectoryKnown()) return false;
+    return this.#suffice(now, accusations, silentAccusersMin) && !this.#hasLostRelays(accusations[0]!.subject);
+  }
+
+  /** Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. */
+  #hasLostRelays(subject: PeerId): boolean {
+    const { members } = this.#sources;
+    const relays = relaysOf(members.get(subject));
+    const isLiveRelay = ({ id, address }: PeerRecord): boolean =>
+      relays.includes(address) && members.statusOf(id) === "alive";
+    return relays.length > 0 && ![...members.records()].some(isLiveRelay);
   }
 
   /** Whether enough accusers say that the process is gone. */
