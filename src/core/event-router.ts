@@ -479,6 +479,7 @@ export class EventRouter {
     parts.directory.neighborDown(now, neighbor, how === "parted");
     if (reason === "unresponsive" && record !== undefined) parts.suspicion.accuse(now, record, "unresponsive");
     else if (how !== "parted") parts.checker.check(now, neighbor.contact.id, hasSpoken);
+    if (parts.neighbors.length === 0) parts.registration.lastNeighborLost(now);
     this.#callRelayIfAlone(now);
     if (record?.epoch === neighbor.epoch) this.#checkLastMember(now);
   }

@@ -140,6 +140,12 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     this.#askDue(now);
   }
 
+  /** This peer has lost its last neighbor. Its earlier calls for contacts had another cause, so their backoff ends. */
+  lastNeighborLost(now: number): void {
+    this.#helps = 0;
+    this.#helpAt = Math.min(this.#helpAt, now + retryMinMs);
+  }
+
   /** This peer's hello has changed. The seeds that know it are told at once. */
   renew(now: number): void {
     const greeted = this.all.filter(({ state, isGoodbye }) => state !== "dialing" && !isGoodbye);
