@@ -397,10 +397,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         const neighbor = overlay.neighborOn(link);
         if (neighbor !== undefined) keepalive.heard(now, neighbor);
       },
-      progressed: (now, link) => {
+      progressed: (now, link, direction) => {
         const neighbor = overlay.neighborOn(link);
         if (neighbor === undefined) return;
         keepalive.progressed(now, neighbor);
+        if (direction === "out") keepalive.uploaded(now, neighbor);
         this.#parts.serve.progressed(now, neighbor);
       },
       receiveStanding: (now, standing, message) => this.#receiveStanding(now, standing, message),

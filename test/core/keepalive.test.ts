@@ -268,6 +268,16 @@ test("the ten seconds of a congested neighbor begin with its last progress", () 
   expect(world.lost).toEqual([[0, "slow", 40_000]]);
 });
 
+test.each([
+  ["without a pause", 500, false],
+  ["only after a long pause", 7_000, true],
+])("a neighbor that acknowledges an upload %s, and no probe, has lost touch or not", (_how, fromMs, hasLost) => {
+  const world = scene();
+  world.watch.neighborUp(0, neighbors[0]!);
+  for (let now = fromMs; now <= 10_000; now += 500) world.watch.uploaded(now, neighbors[0]!);
+  expect(world.watch.hasLostTouch(10_000, neighbors[0]!)).toBe(hasLost);
+});
+
 test("a neighbor that streams and never answers a probe is given up after two minutes", () => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);

@@ -73,7 +73,7 @@ interface Watched {
   /** When the current probe was last sent. */
   sentAt: number;
   ackedAt: number;
-  /** When the last answered probe was sent. */
+  /** When the link last worked in both directions: the last answered probe was sent, or an upload moved. */
   confirmedAt: number;
   /** When the oldest unanswered probe was sent. */
   unansweredSince: number;
@@ -180,6 +180,13 @@ export class Keepalive {
     watched.silences = 0;
     // The backlog of a dropped neighbor would still take the uplink, beside that of the next one.
     if (isCongested(watched)) watched.congestedSince = now;
+  }
+
+  /** The neighbor has acknowledged bulk data, behind which a probe may wait. After a stall that ack may be old. */
+  uploaded(now: number, neighbor: Neighbor): void {
+    const watched = this.#all.get(neighbor);
+    if (watched === undefined || this.hasLostTouch(now, neighbor)) return;
+    if (this.#io.load.stalledMs(watched.confirmedAt) === 0) watched.confirmedAt = now;
   }
 
   /** When the neighbor last sent something; −Infinity if it is not a neighbor. */
@@ -291,7 +298,7 @@ export class Keepalive {
     neighbor.rttMs = delays.baseRttMs(neighbor.contact.id)!;
     watched.nonce = watched.silences = watched.mark = watched.nextMark = 0;
     watched.ackedAt = now;
-    watched.confirmedAt = askedAt;
+    watched.confirmedAt = Math.max(watched.confirmedAt, askedAt);
     watched.isAccused = false;
     watched.unansweredSince = watched.spokeSince = never;
     this.#setTimer(now);

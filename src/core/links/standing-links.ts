@@ -48,7 +48,7 @@ export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "re
   /** Something has arrived on the connection that carries this link, on whichever channel. */
   heard(now: number, link: LinkId): void;
   /** Bulk data moves on the connection that carries this link, in either direction. */
-  progressed(now: number, link: LinkId): void;
+  progressed(now: number, link: LinkId, direction: "in" | "out"): void;
   /** A standing link has come up, has ended, or is no longer congested. */
   standingChanged(now: number, standing: StandingLink): void;
   /** Takes a frame that needs no channel. @returns false for any other frame */
@@ -480,7 +480,7 @@ export class StandingLinks {
     connection.steppedAt = now;
     if (!isBulk) return;
     this.receivingAt = connection.receivingAt = now;
-    this.#tellProgress(now, connection);
+    this.#tellProgress(now, connection, "in");
     if (!connection.isStanding || now - connection.reportedAt < progressIntervalMs) return;
     connection.reportedAt = now;
     this.#write(connection, { type: "progress" });
@@ -498,7 +498,7 @@ export class StandingLinks {
 
   #uploaded(now: number, connection: Connection): void {
     this.progressAt = connection.progressAt = now;
-    this.#tellProgress(now, connection);
+    this.#tellProgress(now, connection, "out");
   }
 
   #heard(now: number, connection: Connection): void {
@@ -508,8 +508,8 @@ export class StandingLinks {
     if (connection.channels.size > 0) for (const user of connection.channels.values()) this.owner.heard(now, user);
   }
 
-  #tellProgress(now: number, { channels }: Connection): void {
-    for (const user of channels.values()) this.owner.progressed(now, user);
+  #tellProgress(now: number, { channels }: Connection, direction: "in" | "out"): void {
+    for (const user of channels.values()) this.owner.progressed(now, user, direction);
   }
 
   congested(now: number, link: LinkId, isCongested: boolean): void {
