@@ -1,5 +1,5 @@
 /** One real process of the soak: the checker's application, or a seed. */
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { CreateSeedOptions, PeerOptions } from "../../src/index.js";
 import { App } from "../../src/sim/checker/app.js";
 import type { Application, Command, Host } from "../../src/sim/checker/host.js";
@@ -59,7 +59,8 @@ if ("seed" in settings) {
     release: settings.release,
     AnswerError,
     record: (entry) => history.append(number, entry),
-    sleep: (forMs) => sleep(forMs, undefined, { ref: false }),
+    // Node.js reads no socket while timers keep coming due, as they do if several loops compute and sleep for 0 ms.
+    sleep: (forMs) => (forMs === 0 ? nextTurn() : sleep(forMs, undefined, { ref: false })),
     // Blocks like a computation, but takes no core from the other processes.
     compute: (forMs) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, forMs),
     inUse: () => ({}),
