@@ -362,6 +362,8 @@ export class Suspicion {
 
   /** Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. */
   #hasLostRelays(subject: PeerId): boolean {
+    // A directory of neighbors may not list the relays.
+    if (this.#config.directory !== "full") return false;
     const { members } = this.#sources;
     const relays = relaysOf(members.get(subject));
     const isLiveRelay = ({ id, address }: PeerRecord): boolean =>

@@ -7,6 +7,7 @@ import type { PeerId } from "../../../src/core/identity.js";
 import type { Members } from "../../../src/core/members.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
 import { noSignatures } from "../../../src/core/signatures.js";
+import { relaysTag } from "../../../src/core/undialable.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
@@ -33,6 +34,7 @@ class Scene {
   readonly untested = new UntestedPeers();
   /** The number of each peer's address, if that is not the peer's own number. */
   readonly addresses = new Map<number, number>();
+  subjectTags = {};
   isDirectoryKnown = true;
   progressAt = Number.NEGATIVE_INFINITY;
   #now = 0;
@@ -43,7 +45,13 @@ class Scene {
     const recordOf = (one: PeerId) => {
       const number = numbers.find((other) => idOf(other) === one) ?? 0;
       const address = addressOf(this.addresses.get(number) ?? number);
-      return { id: one, address, epoch: 5, incarnation: 7, tags: {} } as PeerRecord;
+      return {
+        id: one,
+        address,
+        epoch: 5,
+        incarnation: 7,
+        tags: one === subject ? this.subjectTags : {},
+      } as PeerRecord;
     };
     const members: Members = {
       observers,
@@ -133,6 +141,16 @@ describe("a silent peer that only this one accuses", () => {
   ])("is dead in time if the third peer %s", (_what, prepare, atMs) => {
     const scene = new Scene(2);
     prepare(scene);
+    expect(diedAt(scene)).toBe(atMs);
+  });
+
+  test.each([
+    ["this peer", 99, "full", silentGraceMs],
+    ["gone", 50, "full", suspicionMaxMs],
+    ["not a neighbor", 50, "neighbors", silentGraceMs],
+  ])("and that is behind NAT is dead in time if its relay is %s", (_what, relay, directory, atMs) => {
+    const scene = new Scene(1, true, { ...peerDefaults.directory, directory });
+    scene.subjectTags = { [relaysTag]: addressOf(relay) };
     expect(diedAt(scene)).toBe(atMs);
   });
 
