@@ -48,6 +48,13 @@ export async function runInProcesses(plan: Plan, programs: Programs): Promise<Ch
   }
 }
 
+/** Whether all other slots are in a crash loop. Release 0.4 then hangs by itself, whatever the others run. */
+function isLoneSurvivor({ slots, steps }: Plan, slot: number): boolean {
+  const isLooping = (one: number): boolean =>
+    steps.filter((step) => step.slot === one && (step.do === "crash" || step.do === "close")).length >= 4;
+  return slots.length > 1 && slots.every((_slot, one) => isLooping(one) === (one !== slot));
+}
+
 class RealCluster implements Cluster {
   readonly history: History;
   readonly #programs: Programs;
@@ -94,7 +101,7 @@ class RealCluster implements Cluster {
     const { isBystander, keepsIdentity } = plan.slots[slot]!;
     const { releases } = this.#programs;
     const number = this.#peers.length + 1;
-    const isOlder = plan.queue === undefined ? number % 2 === 0 : isBystander;
+    const isOlder = plan.queue === undefined ? number % 2 === 0 && !isLoneSurvivor(plan, slot) : isBystander;
     const release = isOlder ? releases[(Math.floor(number / 2) + plan.randomSeed) % releases.length] : undefined;
     const peer = {
       ...this.#shared,
