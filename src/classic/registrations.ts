@@ -35,6 +35,8 @@ interface Seed {
   isChosen: boolean;
   /** Whether it answered the last request. */
   isRegistered: boolean;
+  /** Whether it closed the connection after its last answer. */
+  hasHungUp: boolean;
   /** Failures in a row. */
   failures: number;
   /** Infinity for a seed that is being asked or is not needed, and for an original that has answered. */
@@ -138,7 +140,9 @@ export class Registrations {
       message: { type: "registration", address: this.#ownAddress() },
       onOutcome: (at, outcome) => this.#answered(at, seed, outcome),
       onHangUp: (at, byRemote) => {
-        if (byRemote) seed.askAt = at + this.#pause(this.#config.renewIntervalMs);
+        // A busy Hearsay seed can close too late. Only a second miss in a row shows that an original has replaced it.
+        if (byRemote || seed.hasHungUp) seed.askAt = at + this.#pause(this.#config.renewIntervalMs);
+        seed.hasHungUp = byRemote;
       },
     });
   }
@@ -174,7 +178,15 @@ export class Registrations {
 }
 
 function unasked(address: Address): Seed {
-  return { address, isChosen: false, isRegistered: false, failures: 0, askAt: Number.POSITIVE_INFINITY, peers: [] };
+  return {
+    address,
+    isChosen: false,
+    isRegistered: false,
+    hasHungUp: false,
+    failures: 0,
+    askAt: Number.POSITIVE_INFINITY,
+    peers: [],
+  };
 }
 
 /** Whether a seed is being asked for the first time. */
