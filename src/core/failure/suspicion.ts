@@ -54,7 +54,7 @@ interface Case {
   readonly since: number;
   /** How long the accused may stand still. Until then, silence alone decides nothing. */
   readonly maxPauseMs: number;
-  /** Whether the accused had only just appeared when the case was opened. */
+  /** Whether the accused had only just appeared when the case was opened, and this peer had not. */
   readonly isUntested: boolean;
   /** One per accuser. */
   readonly accusations: Accusation[];
@@ -233,13 +233,14 @@ export class Suspicion {
     if (one === undefined || one.incarnation !== incarnation) {
       if (one === undefined && this.#cases.size >= casesMax) return undefined;
       const maxPauseMs = maxPauseMsOf(this.#sources.members.get(subject)!);
+      const { untested } = this.#sources;
       const checkAt = this.#nextCheckAt(now);
       const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never, goneAt: never, goneGraceMs: 0 };
       one = {
         incarnation,
         since: now,
         maxPauseMs,
-        isUntested: now < this.#sources.untested.until(subject),
+        isUntested: now < untested.until(subject) && now >= untested.until(this.#self.contact.id),
         ...unagreed,
         checkAt,
         repeatAt: now + repeatAfterMs,

@@ -154,6 +154,15 @@ describe("a silent peer that only this one accuses", () => {
     expect(diedAt(scene)).toBe(atMs);
   });
 
+  test("waits for other suspects to confirm it if this peer has only just joined them", () => {
+    const scene = new Scene(2);
+    appear(scene, [0, 1, 99]);
+    scene.accuse({ ...by(99, "silent"), subject: idOf(1) });
+    scene.accuse(by(99, "silent"));
+    scene.run(10_000);
+    expect(scene.died).toEqual([]);
+  });
+
   test("waits for newcomers to confirm it in a large network", () => {
     const scene = new Scene(20);
     appear(scene, [...Array(20).keys()]);
