@@ -6,7 +6,7 @@ import { buildRelease, hasRelease, releases } from "../../build/release.js";
 import * as today from "../../src/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
-for (const release of [releases["0.3"], releases["0.4"]]) {
+for (const release of [releases["0.3"], releases["0.4"], releases["0.5"]]) {
   describe.runIf(process.env.CI || hasRelease(release))(`release ${release.version} and this version`, () => {
     let old: typeof today;
 
