@@ -26,7 +26,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: app
-          image: hearsay:0.5.0
+          image: hearsay:0.6.0
           args:
             - peer
             - --port=7946

@@ -46,7 +46,7 @@ spec:
             matchLabels: { app: hearsay-seed }
       containers:
         - name: seed
-          image: hearsay:0.5.0
+          image: hearsay:0.6.0
           args:
             - seed
             - --port=5001

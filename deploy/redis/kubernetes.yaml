@@ -21,7 +21,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: hearsay
-          image: hearsay:0.5.0
+          image: hearsay:0.6.0
           # This makes it a sidecar: it starts before the program, and ends after it.
           restartPolicy: Always
           args:

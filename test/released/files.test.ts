@@ -3,13 +3,16 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
+import { releases } from "../../build/release.js";
 import { readScenario } from "../../src/cli/commands/sim/scenario-file.js";
 import type { Latest, PeerOptions } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
+import { failedOf } from "../queue/world.js";
 import { tempFolder } from "../support/cleanup.js";
 import { startTestPeer } from "../support/loopback.js";
-import { secret, values, writtenAt } from "./contents.js";
+import { everyByte, secret, values, writtenAt } from "./contents.js";
 
-describe.each(["0.2", "0.3", "0.4"])("files of release %s", (version) => {
+describe.each(Object.keys(releases))("files of release %s", (version) => {
   const stored = `test/released/${version}`;
   let folder: string;
 
@@ -60,6 +63,34 @@ describe.each(["0.2", "0.3", "0.4"])("files of release %s", (version) => {
       expect(contentOf((await open(options, join(folder, name))).map)).toEqual({ ...whole, added: "today" });
     },
   );
+
+  test.skipIf(["0.2", "0.3", "0.4"].includes(version))("a queue opens with its jobs in every state", async () => {
+    const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+    const troubles: string[] = [];
+    peer.on("storage", ({ message }) => troubles.push(message));
+    const options = { copies: 1, file: join(folder, "mail.queue") };
+    const queue = await openQueue(peer, "mail", options);
+    const { isPaused, counts } = await queue.status();
+    // The job that was running is due again as soon as the leader finds that its worker is gone.
+    expect([isPaused, counts.waiting + counts.running + counts.delayed, counts.failed]).toEqual([true, 5, 1]);
+    const failed = (await failedOf(queue)).map((job) => [job.text(), job.attempts, job.error, job.headers]);
+    expect(failed).toEqual([["failed", 3, "Zoë is away", { tenant: "a" }]]);
+    for (const dedupeKey of ["clé", "backoff"]) await queue.add("duplicate", { dedupeKey });
+
+    const jobs: unknown[] = [];
+    queue.work((job) => jobs.push([job.payload.toString("latin1"), job.attempt, job.headers]));
+    await queue.resume();
+    const rest = { waiting: 0, delayed: 2, running: 0, failed: 1 };
+    await expect.poll(() => queue.counts()).toEqual(rest);
+    expect(jobs).toEqual([
+      ["urgent", 1, {}],
+      [everyByte.toString("latin1"), 1, { tenant: "ü" }],
+      ["running", 2, {}],
+    ]);
+    await queue.close();
+    expect(await (await openQueue(peer, "mail", options)).counts()).toEqual(rest);
+    expect(troubles).toEqual([]);
+  });
 
   test("an identity gives the same id, and its epoch counts on when the clock is behind", () => {
     const program = `

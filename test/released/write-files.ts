@@ -1,14 +1,16 @@
 /** `npx tsx test/released/write-files.ts CHECKOUT FOLDER`: lets the built checkout of a release write one file of each kind. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { secret, values, writtenAt } from "./contents.js";
+import { writeQueue } from "./write-queue.js";
 
 const [checkout, folder] = process.argv.slice(2) as [string, string];
 mkdirSync(folder, { recursive: true });
 Date.now = () => Math.floor(writtenAt + performance.now());
-const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
+const hearsay: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
+const { createPeer } = hearsay;
 const sim: typeof import("../../src/sim/index.js") = await import(resolve(checkout, "lib/sim/index.js"));
 
 for (const [name, security] of Object.entries({ plain: {}, signed: { secret } })) {
@@ -28,6 +30,9 @@ for (const [name, security] of Object.entries({ plain: {}, signed: { secret } })
   await keeper.close();
   writeFileSync(join(folder, "id.txt"), keeper.id);
 }
+
+const queues = resolve(checkout, "lib/queue/index.js");
+if (existsSync(queues)) await writeQueue(hearsay, await import(queues), join(folder, "mail.queue"));
 
 const scenario = sim.scenario({
   peers: 4,

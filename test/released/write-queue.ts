@@ -1,0 +1,40 @@
+/** Lets a release write a queue file with jobs in every state. `write-files.ts` calls this from release 0.5 on. */
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { everyByte, longDelayMs } from "./contents.js";
+
+/** The file is copied while a job runs, so it is what a crash would leave: a snapshot, and the changes after it. */
+export async function writeQueue(
+  { createPeer }: typeof import("../../src/index.js"),
+  { openQueue }: typeof import("../../src/queue/index.js"),
+  target: string,
+): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
+  const file = join(folder, "mail.queue");
+  const peer = await createPeer({ listen: { host: "127.0.0.1" } });
+
+  const before = await openQueue(peer, "mail", { copies: 1, file });
+  const stop = before.work((job) => {
+    if (job.text() !== "completed") throw new Error("Zoë is away");
+  });
+  await before.add("completed");
+  await before.add("failed", { attempts: 3, backoff: { initialMs: 1, maxMs: 1 }, headers: { tenant: "a" } });
+  await before.add("in backoff", { dedupeKey: "backoff", backoff: { initialMs: longDelayMs, maxMs: longDelayMs } });
+  await before.add("delayed", { dedupeKey: "clé", delayMs: longDelayMs });
+  while ((await before.counts()).failed === 0) await sleep(10);
+  stop();
+  await before.close();
+
+  const queue = await openQueue(peer, "mail", { copies: 1, file });
+  await queue.add("running", { priority: 1, backoff: { initialMs: 1, maxMs: 1 } });
+  await new Promise<void>((resolve) => queue.work(() => new Promise(() => resolve())));
+  await queue.pause();
+  await queue.remove(await queue.add("removed"));
+  await queue.add(everyByte, { headers: { tenant: "ü" }, timeoutMs: 60_000 });
+  await queue.add("urgent", { priority: -5 });
+  copyFileSync(file, target);
+  await peer.close();
+  rmSync(folder, { recursive: true });
+}
