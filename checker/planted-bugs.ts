@@ -44,7 +44,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   starvation: {
     violates: "no starvation",
-    edits: [{ file: "src/api/handler-queue.ts", from: "this.#slices.checkedAt - chosenAt", to: "0" }],
+    edits: [{ file: "src/api/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" }],
   },
   "dropped-send": {
     violates: "acknowledged means delivered",

@@ -3,6 +3,7 @@
  *
  * A call never overtakes an earlier one of its sender. Messages, changes and events also keep their order across
  * senders. Questions and replies may pass, or one peer's burst would make the requests to and from all others time out.
+ * So may the messages of a loop that prefers losing messages to falling behind, but only while there is a backlog.
  *
  * The ordered and the passing calls each get half of the time, and senders of passing calls take turns of one slice.
  * Alternating by count would slow a stream of cheap calls down to the rate of an expensive one.
@@ -16,6 +17,8 @@ export interface OrderedCall {
   readonly sender?: string | undefined;
   /** Whether it waits for the calls of its sender only. Its owner limits the number of such calls. */
   readonly mayPass?: boolean;
+  /** Whether it may pass as well, from the moment that the queue has a backlog. It must have a sender. */
+  readonly mayPassBacklog?: boolean;
   /** Calls of one group reach the application after equally many microtasks, so they need none between them. */
   readonly group?: object | undefined;
 }
@@ -26,6 +29,8 @@ export interface Place<Call> {
   call: Call | undefined;
   /** The next place of the same sender. */
   next: Place<Call> | undefined;
+  /** Whether it waits for the calls of its sender only. */
+  mayPass: boolean;
 }
 
 /** The calls of one peer. In each of its queues, the first place is never done. */
@@ -37,6 +42,9 @@ export class CallOrder<Call extends OrderedCall> {
   /** Those that may pass, and are the first of their sender. */
   readonly #passing = new Queue<Place<Call>>();
   readonly #bySender = new Map<string, { first: Place<Call>; last: Place<Call> }>();
+  /** Those that may pass once there is a backlog. */
+  #awaitingBacklog: Place<Call>[] = [];
+  #hasBacklog = false;
   #finished = 0;
   /** Whose time the running call uses. Undefined if no other call competed with it. */
   #share: "ordered" | "passing" | undefined;
@@ -63,6 +71,11 @@ export class CallOrder<Call extends OrderedCall> {
     return this.#share !== undefined;
   }
 
+  /** Whether calls have had to wait for a later slice, since the queue was last empty. */
+  get hasBacklog(): boolean {
+    return this.#hasBacklog;
+  }
+
   /** Makes a function that says whether all calls that wait now are done. */
   watermark(): () => boolean {
     const count = this.#finished + this.#places.size;
@@ -70,8 +83,8 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   push(call: Call): void {
-    const { sender, mayPass } = call;
-    const place: Place<Call> = { call, next: undefined };
+    const { sender, mayPass = false } = call;
+    const place: Place<Call> = { call, next: undefined, mayPass };
     const earlier = sender === undefined ? undefined : this.#bySender.get(sender);
     if (earlier !== undefined) {
       earlier.last.next = place;
@@ -82,6 +95,23 @@ export class CallOrder<Call extends OrderedCall> {
     }
     if (!mayPass || sender === undefined) this.#ordered.push(place);
     this.#places.push(place);
+    if (!call.mayPassBacklog) return;
+    if (this.#hasBacklog) this.#letPass(place);
+    else this.#awaitingBacklog.push(place);
+  }
+
+  /** The slice has ended, so the calls that are left are a backlog. */
+  markBacklog(): void {
+    if (this.size === 0) return;
+    this.#hasBacklog = true;
+    for (const place of this.#awaitingBacklog.splice(0)) this.#letPass(place);
+  }
+
+  /** A call has used up a slice, and has more to do. The passing calls of other senders must not wait for all of that. */
+  requeue(place: Place<Call>): void {
+    if (this.#passing.first !== place) return;
+    this.#passing.push(this.#passing.shift()!);
+    dropDone(this.#passing);
   }
 
   /** Chooses a call. Report its time, including that of the rest of its group, to {@link charge}. */
@@ -112,13 +142,16 @@ export class CallOrder<Call extends OrderedCall> {
     place.call = place.next = undefined;
     if (next !== undefined) this.#bySender.get(sender!)!.first = next;
     else if (sender !== undefined) this.#bySender.delete(sender);
-    if (next?.call?.mayPass) {
+    if (next?.mayPass) {
       this.#passing.push(next);
       if (this.#share === "passing") this.#inTurn = next;
     }
     dropDone(this.#passing);
     dropDone(this.#ordered);
     this.#finished += dropDone(this.#places);
+    if (this.size > 0) return;
+    this.#hasBacklog = false;
+    if (this.#awaitingBacklog.length > 0) this.#awaitingBacklog = [];
   }
 
   /** Records how long the calls since {@link next} took. */
@@ -129,6 +162,13 @@ export class CallOrder<Call extends OrderedCall> {
     } else this.#passingLeadMs -= tookMs;
     // Neither side saves up time while it has nothing to run.
     if (this.size === 0 || (!this.isContended && this.#passingLeadMs < 0)) this.#passingLeadMs = 0;
+  }
+
+  /** The call also keeps its place among the ordered ones, and runs at whichever place comes first. */
+  #letPass(place: Place<Call>): void {
+    if (place.call === undefined) return;
+    place.mayPass = true;
+    if (this.#bySender.get(place.call.sender!)!.first === place) this.#passing.push(place);
   }
 
   /** The oldest ordered call, or the first call that it waits for. Without any, the oldest call of all. */

@@ -3,7 +3,7 @@
  * `call-order.ts` decides their order.
  */
 import { CallOrder, type OrderedCall, type Place } from "./call-order.js";
-import type { HandlerSlices } from "./handler-slices.js";
+import { type HandlerSlices, sliceMs } from "./handler-slices.js";
 
 /** A call that waits. */
 export interface QueuedCall extends OrderedCall {
@@ -15,6 +15,8 @@ export interface QueuedCall extends OrderedCall {
   run(): number | undefined;
   /** Called after these microtasks. @returns further ones */
   settle?(): number | undefined;
+  /** Called with the time that it has taken, which {@link HandlerQueue.usedMs} then includes. */
+  charge?(tookMs: number): void;
 }
 
 /**
@@ -31,14 +33,21 @@ export const groupMax = 8;
  */
 export const backlogMax = { count: 100_000, bytes: 67_108_864 } as const;
 
+/** What has piled up in the sockets during a slice is read within the length of that slice, and this time at most. */
+const catchUpMaxMs = 100;
+
 /** The queue of one peer. */
 export class HandlerQueue {
+  /** The time that all calls have taken so far. Read-only outside. */
+  usedMs = 0;
   readonly #slices: HandlerSlices;
   readonly #order = new CallOrder<QueuedCall>();
   #count = 0;
   #bytes = 0;
   #isScheduled = false;
   #isCalling = false;
+  /** Until then, the peer reads input that a slice has delayed. Undefined once that time has passed. */
+  #caughtUpAt: number | undefined;
 
   constructor(slices: HandlerSlices) {
     this.#slices = slices;
@@ -61,6 +70,13 @@ export class HandlerQueue {
   /** Whether calls wait, besides the one that runs. */
   get isBehind(): boolean {
     return this.#order.size > (this.#isCalling ? 1 : 0);
+  }
+
+  /** Whether a message that arrives now has to wait for a backlog, or has waited in its socket for a handler. */
+  get isBusy(): boolean {
+    if (this.#order.hasBacklog || this.#slices.isPaused) return true;
+    if (this.#caughtUpAt !== undefined && this.#slices.now >= this.#caughtUpAt) this.#caughtUpAt = undefined;
+    return this.#caughtUpAt !== undefined;
   }
 
   /** The call that was pushed last, unless it is done. */
@@ -101,6 +117,8 @@ export class HandlerQueue {
     let grouped = 0;
     let follower: Place<QueuedCall> | undefined;
     let chosenAt = 0;
+    let isOver = false;
+    const usedBeforeMs = this.usedMs;
     // Calls that the handlers themselves cause wait for the next task.
     for (let left = this.#order.size; left > 0 || follower !== undefined; left--) {
       if (follower === undefined) chosenAt = this.#slices.checkedAt;
@@ -123,10 +141,17 @@ export class HandlerQueue {
       this.#isCalling = false;
       if (!call.hasMore) this.#finish(place, call);
       if (follower !== undefined) continue;
-      const isOver = this.#slices.isOver();
-      this.#order.charge(this.#slices.checkedAt - chosenAt);
+      isOver = this.#slices.isOver();
+      const tookMs = this.#slices.checkedAt - chosenAt;
+      this.#order.charge(tookMs);
+      this.usedMs += tookMs;
+      call.charge?.(tookMs);
+      if (isOver && call.hasMore) this.#order.requeue(place);
       if (isOver) break;
     }
+    const blockedMs = this.usedMs - usedBeforeMs;
+    if (blockedMs >= sliceMs) this.#caughtUpAt = this.#slices.checkedAt + Math.min(blockedMs, catchUpMaxMs);
+    if (isOver) this.#order.markBacklog();
     this.#isScheduled = false;
     this.#schedule();
   };

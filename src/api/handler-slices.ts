@@ -54,6 +54,11 @@ export class HandlerSlices {
     return this.#host.runner?.monotonicMs !== undefined;
   }
 
+  /** Reads the clock. */
+  get now(): number {
+    return this.#host.runner?.monotonicMs?.() ?? 0;
+  }
+
   /** The time of the last check, which precedes each task. Reading it saves a call of the clock. */
   get checkedAt(): number {
     return this.#checkedAt;

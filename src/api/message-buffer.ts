@@ -1,5 +1,6 @@
 /**
- * Messages that wait for a subscriber: first those from history, then a limited queue of new ones.
+ * Messages that wait for a subscriber: first those from history, then a limited number of new ones. A new message is
+ * gated until its burst has its turn in the handler queue, and readable from then on.
  *
  * Messages from history don't count, because they need little memory: the history holds their batches anyway.
  */
@@ -29,6 +30,9 @@ export interface BufferLimits {
   readonly overflow: Overflow;
 }
 
+/** Twice the backlog at which slices no longer end, because that limit takes effect only after an input. */
+const exemptMax = { bufferMax: 2 * backlogMax.count, bufferMaxBytes: 2 * backlogMax.bytes } as const;
+
 /** The messages that wait for one subscriber. */
 export class MessageBuffer {
   /** Messages that found no room. Read-only outside. */
@@ -41,7 +45,14 @@ export class MessageBuffer {
   /** Wanted messages in `#past` and `#opened`. */
   #pastCount = 0;
   #opened: ReceivedMessage[] = [];
-  readonly #queue = new Queue<ReceivedMessage>();
+  readonly #readable = new Queue<ReceivedMessage>();
+  /** By the number of their burst, oldest first. No queue is empty. */
+  readonly #gated = new Map<number, Queue<ReceivedMessage>>();
+  /** Readable and gated messages. */
+  #count = 0;
+  #gatedDirects = 0;
+  /** The number of messages that have become readable after the last direct one. */
+  #sinceDirect = Number.POSITIVE_INFINITY;
   /** What does not count against the limits: see {@link exempt}. */
   #exempt = 0;
   #exemptBytes = 0;
@@ -60,7 +71,12 @@ export class MessageBuffer {
 
   /** Number of waiting messages, with those from history. */
   get size(): number {
-    return this.#pastCount + this.#queue.size;
+    return this.#pastCount + this.#count;
+  }
+
+  /** Whether {@link shift} has a message. */
+  get hasReadable(): boolean {
+    return this.#pastCount > 0 || this.#readable.size > 0;
   }
 
   /** True after a loss with the overflow `error`. The buffer then accepts no more messages. */
@@ -68,50 +84,72 @@ export class MessageBuffer {
     return this.lost > 0 && this.#limits.overflow === "error";
   }
 
-  /** Makes room for a message that waits because of the peer, and not because the subscriber is slow. */
-  exempt({ payload }: ReceivedMessage): void {
-    const { overflow, bufferMax, bufferMaxBytes } = this.#limits;
-    // Otherwise twice the backlog at which pauses end, because that limit takes effect only after an input.
-    const wantsNewest = overflow === "drop-oldest";
-    this.#exempt = Math.min(this.#exempt + 1, wantsNewest ? bufferMax : 2 * backlogMax.count);
-    this.#exemptBytes = Math.min(
-      this.#exemptBytes + payload.length,
-      wantsNewest ? bufferMaxBytes : 2 * backlogMax.bytes,
-    );
-  }
-
-  /** Whether there is a message besides the newest `count`. Those from history are never among these. */
-  hasMoreThan(count: number): boolean {
-    return this.#pastCount > 0 || this.#queue.size > count;
+  /** How many messages are left to finish, up to the last direct one. `begun`: those that were read, but not finished. */
+  directBacklog(begun: number): number {
+    if (this.#gatedDirects > 0) return this.size + begun;
+    return Math.max(0, this.#pastCount + this.#readable.size + begun - this.#sinceDirect);
   }
 
   /**
-   * Adds a message if there is room.
+   * Makes room for a message that waits because of the peer. The room goes away as the subscriber catches up.
+   *
+   * @param isHeldUp - whether it waits for other handlers. If not, it may wait for the subscriber's own slices, and one
+   * that wants the newest messages gets twice its limits at most, so that it does not fall ever further behind
+   */
+  exempt({ payload }: ReceivedMessage, isHeldUp: boolean): void {
+    const isLimited = !isHeldUp && this.#limits.overflow === "drop-oldest";
+    const { bufferMax, bufferMaxBytes } = isLimited ? this.#limits : exemptMax;
+    if (this.#exempt < bufferMax) this.#exempt++;
+    if (this.#exemptBytes < bufferMaxBytes) {
+      this.#exemptBytes = Math.min(this.#exemptBytes + payload.length, bufferMaxBytes);
+    }
+  }
+
+  /**
+   * Adds a gated message if there is room.
    *
    * @returns number of messages lost: this one, or older ones
    */
-  add(message: ReceivedMessage): number {
+  add(message: ReceivedMessage, burst: number): number {
     const before = this.lost;
     const bytes = message.payload.length;
     while (this.#isFull(bytes) || this.isBroken) {
       this.lost++;
       if (this.#limits.overflow !== "drop-oldest") return 1;
-      this.#shiftQueue();
+      this.#dropOldest();
     }
-    this.#queue.push(message);
+    const gated = this.#gated.get(burst) ?? new Queue();
+    if (gated.size === 0) this.#gated.set(burst, gated);
+    gated.push(message);
+    if (message.isDirect) this.#gatedDirects++;
+    this.#count++;
     this.#bytes += bytes;
     return this.lost - before;
   }
 
+  /** Makes the messages of a burst readable. */
+  release(burst: number): void {
+    const gated = this.#gated.get(burst);
+    if (gated === undefined) return;
+    this.#gated.delete(burst);
+    while (gated.size > 0) {
+      const message = gated.shift()!;
+      if (message.isDirect) this.#gatedDirects--;
+      this.#sinceDirect = message.isDirect ? 0 : this.#sinceDirect + 1;
+      this.#readable.push(message);
+    }
+  }
+
+  /** Takes the oldest readable message. */
   shift(): ReceivedMessage | undefined {
     if (this.#pastCount > 0) {
       while (this.#opened.length === 0) this.#opened = this.#open(this.#past.pop()!).reverse();
       this.#pastCount--;
       return this.#opened.pop();
     }
-    if (this.#queue.size === 0) return undefined;
-    const message = this.#shiftQueue();
-    this.#exempt = Math.min(this.#exempt, this.#queue.size);
+    if (this.#readable.size === 0) return undefined;
+    const message = this.#removeFirst(this.#readable);
+    this.#exempt = Math.min(this.#exempt, this.#count);
     this.#exemptBytes = Math.min(this.#exemptBytes, this.#bytes);
     return message;
   }
@@ -119,8 +157,9 @@ export class MessageBuffer {
   clear(): void {
     this.#past = [];
     this.#opened = [];
-    this.#queue.takeAll();
-    this.#pastCount = this.#bytes = 0;
+    this.#readable.takeAll();
+    this.#gated.clear();
+    this.#pastCount = this.#count = this.#gatedDirects = this.#bytes = 0;
   }
 
   #open(batch: Batch): ReceivedMessage[] {
@@ -138,14 +177,29 @@ export class MessageBuffer {
   }
 
   #isFull(moreBytes: number): boolean {
-    const queued = this.#queue.size;
-    if (queued === 0) return false;
     const { bufferMax, bufferMaxBytes } = this.#limits;
-    return queued >= bufferMax + this.#exempt || this.#bytes + moreBytes > bufferMaxBytes + this.#exemptBytes;
+    const count = this.#count - this.#exempt;
+    const bytes = this.#bytes - this.#exemptBytes;
+    // One message is accepted whatever its size.
+    return count >= bufferMax || ((count > 0 || bytes > 0) && this.#count > 0 && bytes + moreBytes > bufferMaxBytes);
   }
 
-  #shiftQueue(): ReceivedMessage {
-    const message = this.#queue.shift()!;
+  /** The subscriber does not keep up. It wants the newest messages, so it also loses the room for a backlog. */
+  #dropOldest(): void {
+    this.#exempt = Math.min(this.#exempt, this.#limits.bufferMax);
+    this.#exemptBytes = Math.min(this.#exemptBytes, this.#limits.bufferMaxBytes);
+    if (this.#readable.size > 0) {
+      this.#removeFirst(this.#readable);
+      return;
+    }
+    const [burst, gated] = this.#gated.entries().next().value!;
+    if (this.#removeFirst(gated).isDirect) this.#gatedDirects--;
+    if (gated.size === 0) this.#gated.delete(burst);
+  }
+
+  #removeFirst(queue: Queue<ReceivedMessage>): ReceivedMessage {
+    const message = queue.shift()!;
+    this.#count--;
     this.#bytes -= message.payload.length;
     return message;
   }

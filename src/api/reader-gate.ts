@@ -3,12 +3,15 @@
  * which then waits while the application's loop keeps coming back for more. A loop that awaits I/O holds up nobody.
  */
 import { type QueuedCall, resumeMicrotasks } from "./handler-queue.js";
+import { sliceMs } from "./handler-slices.js";
 import type { Schedule } from "./schedule.js";
 
 /** What a gate needs of its iterator. */
 export interface GatedReader {
-  /** So many more items may be read. */
-  open(count: number): void;
+  /** Whether its items may pass the backlog of other senders. They then become readable out of their order. */
+  readonly mayPassBacklog?: boolean;
+  /** So many more items may be read: all that it has stored for this burst, see {@link ReaderGate.burstOf}. */
+  open(count: number, burst: number): void;
   /** Whether a call of `next` waits, although there is an item to read. */
   canWake(): boolean;
   /** Gives the readable items to the calls of `next` that wait. */
@@ -17,6 +20,7 @@ export interface GatedReader {
 
 /** Items of one sender in a row. They share one place, so that a burst costs little more than its reads. */
 interface Burst extends QueuedCall {
+  readonly number: number;
   hasMore: boolean;
   items: number;
   itemBytes: number;
@@ -32,23 +36,43 @@ export class ReaderGate {
   readonly #reader: GatedReader;
   /** The newest burst, until it runs. */
   #growing: Burst | undefined;
+  #nextNumber = 0;
   #openBursts = 0;
   /** How long the queue still waits for the next call of `next`. */
   #microtasksLeft = 0;
+  /** Whether the loop has come back from I/O to readable items, and has not read all of them since. */
+  #isLagging = false;
+  /** How much longer other calls had lately run than the loop, when the queue had used `#chargedAtMs` in total. */
+  #othersLeadMs = 0;
+  #chargedAtMs: number;
 
   constructor(schedule: Schedule, reader: GatedReader) {
     this.#schedule = schedule;
     this.#reader = reader;
+    this.#chargedAtMs = schedule.queue.usedMs;
+  }
+
+  /** Whether other handlers are the reason why items pile up, and not the loop. `isWaiting`: it has called `next`. */
+  isHeldUp(isWaiting: boolean): boolean {
+    const { queue } = this.#schedule;
+    const isResuming = this.#openBursts > 0 && this.#microtasksLeft > 0;
+    const keepsUp = (isWaiting || isResuming) && !this.#isLagging;
+    return keepsUp && queue.isBusy && this.#othersLeadMs + queue.usedMs - this.#chargedAtMs > 0;
+  }
+
+  /** The number of the burst that the next item will join, if it is from this sender. */
+  burstOf(sender: string): number {
+    return this.#joinable(sender)?.number ?? this.#nextNumber;
   }
 
   /** The iterator has stored an item that is not readable yet. The core may call this. */
-  add(sender: string | undefined, bytes: number): void {
+  add(sender: string, bytes: number): void {
     const { queue, slices } = this.#schedule;
-    let burst = this.#growing;
-    if (burst === undefined || queue.last !== burst || burst.sender !== sender || isFull(burst)) {
-      const isOpen = queue.isEmpty && slices.tryResume(this.#openAndWake, 1);
-      burst = this.#growing = this.#push(sender, isOpen, false);
-    } else if (burst.isOpen) this.#reader.open(1);
+    let burst = this.#joinable(sender);
+    if (burst === undefined) {
+      const isOpen = queue.isEmpty && slices.tryResume(this.#openFirst, this.#nextNumber);
+      burst = this.#growing = this.#push(sender, isOpen);
+    } else if (burst.isOpen) this.#reader.open(1, burst.number);
     burst.items++;
     burst.itemBytes += bytes;
     queue.addBacklog(1, bytes);
@@ -62,18 +86,39 @@ export class ReaderGate {
   /** A call of `next` has begun to wait, for an item or for the next slice. */
   markWaiting(): void {
     this.#microtasksLeft = 0;
-    if (this.#openBursts === 0 && this.#reader.canWake()) this.#push(undefined, true, true);
+    if (!this.#reader.canWake()) this.#isLagging = false;
+    else if (this.#openBursts === 0) {
+      this.#isLagging = true;
+      this.#push(undefined, true);
+    }
   }
 
-  readonly #openAndWake = (count: number): void => {
-    this.#reader.open(count);
+  #joinable(sender: string): Burst | undefined {
+    const burst = this.#growing;
+    const isLast = burst !== undefined && this.#schedule.queue.last === burst;
+    return isLast && burst.sender === sender && !isFull(burst) ? burst : undefined;
+  }
+
+  readonly #openFirst = (burst: number): void => {
+    this.#reader.open(1, burst);
     this.#reader.wake();
   };
 
-  #push(sender: string | undefined, isOpen: boolean, mayPass: boolean): Burst {
+  /** The lead is limited to one slice either way, so that only the recent past counts. */
+  readonly #charge = (tookMs: number): void => {
+    const { usedMs } = this.#schedule.queue;
+    const leadMs = Math.min(sliceMs, this.#othersLeadMs + usedMs - tookMs - this.#chargedAtMs);
+    this.#othersLeadMs = Math.max(-sliceMs, leadMs - tookMs);
+    this.#chargedAtMs = usedMs;
+  };
+
+  /** A burst without a sender has no items. It wakes the loop for those that are readable already. */
+  #push(sender: string | undefined, isOpen: boolean): Burst {
     const burst: Burst = {
+      number: this.#nextNumber++,
       sender,
-      mayPass,
+      mayPass: sender === undefined,
+      mayPassBacklog: sender !== undefined && this.#reader.mayPassBacklog === true,
       bytes: 0,
       hasMore: false,
       items: 0,
@@ -81,6 +126,7 @@ export class ReaderGate {
       isOpen,
       run: () => this.#run(burst),
       settle: () => this.#settle(burst),
+      charge: this.#charge,
     };
     if (isOpen) this.#openBursts++;
     this.#schedule.queue.push(burst);
@@ -89,9 +135,12 @@ export class ReaderGate {
 
   #run(burst: Burst): undefined {
     if (this.#growing === burst) this.#growing = undefined;
-    if (!burst.isOpen) this.#openBursts++;
-    this.#openAndWake(burst.isOpen ? 0 : burst.items);
-    burst.isOpen = true;
+    if (!burst.isOpen) {
+      burst.isOpen = true;
+      this.#openBursts++;
+      this.#reader.open(burst.items, burst.number);
+    }
+    this.#reader.wake();
   }
 
   #settle(burst: Burst): number {

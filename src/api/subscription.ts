@@ -51,7 +51,8 @@ export interface SubscribeOptions {
    * What happens when the buffer is full:
    *
    * - `error`: the subscriber gets the messages in the buffer, and then an `overflow` error. The default.
-   * - `drop-oldest`, `drop-newest`: messages are lost, and the iteration continues.
+   * - `drop-oldest`, `drop-newest`: messages are lost, and the iteration continues. Such a subscription does not wait
+   *   for the backlog that other senders have caused at other handlers.
    *
    * In all cases, `dropped` counts the lost messages, and the peer emits an `overflow` event.
    */
@@ -133,10 +134,6 @@ export class LiveSubscription implements Subscription, TopicReader {
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
   readonly #gate: ReaderGate;
-  /** The newest messages of the buffer, whose turn has not come. */
-  #gated = 0;
-  /** The number of messages that were buffered after the last direct one. */
-  #sinceDirect = Number.POSITIVE_INFINITY;
   /** Whether a loop reads it. Only then does a call of `next` mark the end of the previous message. */
   #isIterated = false;
   #stopListening: (() => void) | undefined;
@@ -155,10 +152,9 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.filter = request.filter;
     this.#buffer = new MessageBuffer(request, past, request.filter, sources.schedule.clockMs());
     this.#gate = new ReaderGate(sources.schedule, {
-      open: (count) => {
-        this.#gated -= count;
-      },
-      canWake: () => this.#readers.length > 0 && this.#buffer.hasMoreThan(this.#gated),
+      mayPassBacklog: request.overflow !== "error",
+      open: (_count, burst) => this.#buffer.release(burst),
+      canWake: () => this.#readers.length > 0 && this.#buffer.hasReadable,
       wake: () => this.#wake(),
     });
     sources.routes.add(this);
@@ -181,7 +177,7 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** The messages that a loop has yet to finish, up to the last direct one, whose sender has an acknowledgement. */
   get directBacklog(): number {
     const inBody = this.#readers.length === 0 ? 1 : 0;
-    return this.#isIterated ? Math.max(0, this.#buffer.size + inBody - this.#sinceDirect) : 0;
+    return this.#isIterated ? this.#buffer.directBacklog(inBody) : 0;
   }
 
   /** Takes a message that came to the network at `arrivedAt`. */
@@ -189,13 +185,11 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
     const buffer = this.#buffer;
     const waiting = this.#readers.length;
-    if (waiting > buffer.size || (waiting > 0 && this.#sources.schedule.slices.isPaused)) buffer.exempt(message);
-    const lost = buffer.add(message);
-    if (lost === 0 || this.request.overflow === "drop-oldest") {
-      this.#gated++;
-      this.#sinceDirect = message.isDirect ? 0 : this.#sinceDirect + 1;
-      this.#gate.add(message.origin, message.payload.length);
-    }
+    const isHeldUp = this.#gate.isHeldUp(waiting > 0);
+    const awaitsSlice = waiting > 0 && this.#sources.schedule.slices.isPaused;
+    if (isHeldUp || awaitsSlice || waiting > buffer.size) buffer.exempt(message, isHeldUp);
+    const lost = buffer.add(message, this.#gate.burstOf(message.origin));
+    if (lost === 0 || this.request.overflow === "drop-oldest") this.#gate.add(message.origin, message.payload.length);
     if (lost === 0) return;
     // One event for all losses of a burst.
     if (this.#untoldLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
@@ -265,7 +259,7 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   /** The oldest message that has not expired, if its turn has come. */
   #read(): ReceivedMessage | undefined {
-    while (this.#buffer.hasMoreThan(this.#gated)) {
+    while (this.#buffer.hasReadable) {
       const message = this.#buffer.shift();
       if (isExpired(message, this.#sources.schedule.clockMs)) continue;
       this.#gate.markRead();

@@ -1,7 +1,9 @@
 /** Handlers run in slices. The clock is the test's own: only handlers move it. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
+import type { SubscribeOptions } from "../../src/api/subscription.js";
+import type { PeerId } from "../../src/core/identity.js";
 import { linkedPeers } from "../support/loopback.js";
 import { envelopeOf, envelopes, id, scene, settled } from "./stand-in-core.js";
 
@@ -116,6 +118,119 @@ test("a pause does not make a subscriber overflow that works off each input", as
   }
   await handled(180);
   expect(subscription.dropped).toBe(0);
+});
+
+describe("a loop that follows prices while a listener works off rows", () => {
+  const ticker = "fedcba9876543210fedcba9876543210" as PeerId;
+  const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
+
+  function following(options: SubscribeOptions, onPrice: () => unknown = () => {}) {
+    const all = slicedScene();
+    const prices: number[] = [];
+    const rowsBefore: number[] = [];
+    let rows = 0;
+    all.peer.listen("rows", (row) => all.compute(++rows && Number(row.text())));
+    const subscription = all.peer.subscribe("price", options);
+    void (async () => {
+      for await (const { seq } of subscription) {
+        prices.push(seq);
+        rowsBefore.push(rows);
+        await onPrice();
+      }
+    })();
+    const hearRows = (count: number, eachMs = 5): void =>
+      all.hear(...envelopes(1, count, { topic: "rows", payload: Buffer.from(`${eachMs}`) }));
+    const hearPrice = (seq: number, origin: PeerId): void => all.hear(envelopeOf(seq, { topic: "price", origin }));
+    const turns = async (count: number): Promise<void> => {
+      for (let turn = 0; turn < count; turn++) await nextTurn();
+    };
+    /** One price in every fourth turn. */
+    const tick = async (count: number, origin: PeerId): Promise<void> => {
+      for (const seq of range(count)) {
+        await turns(4);
+        hearPrice(seq, origin);
+      }
+    };
+    return { ...all, subscription, prices, rowsBefore, hearRows, hearPrice, turns, tick };
+  }
+
+  const everyLimit = (["error", "drop-oldest", "drop-newest"] as const).flatMap((overflow) =>
+    [{ bufferMax: 1 }, { bufferMax: 5 }, { bufferMaxBytes: 1 }].map((limit) => ({ overflow, ...limit })),
+  );
+
+  describe.each(everyLimit)("with %o", (options) => {
+    test.each([
+      ["the same", id],
+      ["another", ticker],
+    ])("loses no price of %s sender, also if it awaits I/O", async (_which, origin) => {
+      for (const onPrice of [undefined, () => nextTurn()]) {
+        const { subscription, prices, hearRows, tick, turns } = following(options, onPrice);
+        hearRows(300);
+        await tick(60, origin);
+        await turns(200);
+        expect([prices, subscription.dropped]).toEqual([range(60), 0]);
+      }
+    });
+
+    test("loses none of the prices that have piled up in the socket during one long call", async () => {
+      const { subscription, prices, hearRows, hearPrice, turns } = following(options);
+      hearRows(1, 1_200);
+      await turns(2);
+      for (const seq of range(12)) hearPrice(seq, ticker);
+      await turns(5);
+      expect([prices, subscription.dropped]).toEqual([range(12), 0]);
+    });
+  });
+
+  test.each(["drop-oldest", "drop-newest"] as const)("with %s gets another sender's at once", async (overflow) => {
+    const { prices, rowsBefore, hearRows, hearPrice, tick, turns } = following({ overflow });
+    hearRows(300);
+    hearPrice(100, id);
+    hearPrice(0, ticker);
+    await tick(20, ticker);
+    await turns(200);
+    expect(prices).toEqual([0, ...range(20), 100]);
+    expect(rowsBefore[0]).toBeLessThan(10);
+    expect(rowsBefore.at(-1)).toBe(300);
+  });
+
+  test.each([
+    ["error", 300],
+    ["drop-oldest", 2],
+  ] as const)("with %s stays behind %i earlier rows of another sender", async (overflow, count) => {
+    const { rowsBefore, hearRows, hearPrice, turns } = following({ overflow });
+    hearRows(count);
+    hearPrice(1, ticker);
+    await turns(200);
+    expect(rowsBefore).toEqual([count]);
+  });
+
+  test.each(["computes", "awaits I/O"])("skips to the newest price if it %s for too long", async (how) => {
+    const all = following({ overflow: "drop-oldest", bufferMax: 1 }, () =>
+      how === "computes" ? all.compute(50) : all.turns(3),
+    );
+    all.hearRows(2_000);
+    let mostBuffered = 0;
+    for (const seq of range(600)) {
+      all.hearPrice(seq, ticker);
+      if (seq % 3 === 0) await nextTurn();
+      mostBuffered = Math.max(mostBuffered, all.subscription.buffered);
+    }
+    expect(mostBuffered).toBeLessThan(20);
+    await all.peer.close();
+  });
+
+  test("is not held up by the backlog of another loop that drops messages", async () => {
+    const { peer, hear, compute, loop, prices, tick, turns } = following({ overflow: "drop-oldest", bufferMax: 1 });
+    void (async () => {
+      for await (const _message of peer.subscribe("news", { overflow: "drop-oldest" })) compute();
+    })();
+    hear(...envelopes(1, 200));
+    await tick(10, ticker);
+    await turns(5);
+    expect(prices).toEqual(range(10));
+    expect(loop.handled).toBeLessThan(200);
+  });
 });
 
 test.each(["closed", "aborted"])("a paused subscription that is %s ends as any other", async (how) => {
