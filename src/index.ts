@@ -12,7 +12,7 @@ export type {
   WorkOptions,
 } from "./api/call-options.js";
 export type { HandlerErrorEvent, NoWorkerEvent } from "./api/calls/call-events.js";
-export type { Job, Question, QuestionHandler, Reply, Responder, Worker } from "./api/calls/question.js";
+export type { AnswerOptions, Job, Question, QuestionHandler, Reply, Responder, Worker } from "./api/calls/question.js";
 export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/calls/survey.js";
 export {
   type ClassicPeerConfig,
@@ -23,7 +23,7 @@ export {
   type SeedConfig,
   seedDefaults,
 } from "./api/defaults.js";
-export type { DrainHook } from "./api/drain-hooks.js";
+export type { DrainHook, DrainTask, DrainTasks } from "./api/drain-hooks.js";
 export type { Listener, ListenOptions } from "./api/emitter.js";
 export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export { globMatcher, globPrefix } from "./api/glob.js";

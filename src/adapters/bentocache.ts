@@ -2,6 +2,7 @@
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
 import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer } from "../index.js";
+import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 /** Prefix of each topic. It keeps these messages apart from others in the network. */
@@ -62,7 +63,10 @@ export class HearsayTransport implements BusDriver {
       const { busId, payload } = JSON.parse(json.toString()) as { readonly busId?: string; readonly payload?: never };
       if (busId === undefined || payload === undefined) throw new TypeError("not a message of a bus");
       this.#note(payload);
-      return busId === this.#id ? undefined : () => callback(payload);
+      if (busId === this.#id) return undefined;
+      const call = () => callback(payload);
+      // The cache's own callback only deletes entries in memory.
+      return this.#isForCache ? call : () => whileHolding(this.#peer, `a bus handler of ${channel}`, call);
     };
     signal.addEventListener("abort", this.#messenger.listen(prefix + channel, read));
     // The lost messages may have named any key.

@@ -3,6 +3,7 @@ import { PubSubEngine } from "graphql-subscriptions";
 import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
+import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 /** Options of {@link HearsayPubSub}. */
@@ -48,6 +49,9 @@ const optionNames: OptionNames<HearsayPubSubOptions> = {
   triggerTransform: true,
 };
 
+/** These only put an event into an iterator. There may be thousands for one event, and a drain need not hold them. */
+const iteratorSubscribers = new WeakSet<Subscriber>();
+
 /** Marks an event that is no text. */
 const bytesHeaders = { "content-type": "application/octet-stream" };
 
@@ -61,6 +65,7 @@ const bytesHeaders = { "content-type": "application/octet-stream" };
  * ```
  */
 export class HearsayPubSub extends PubSubEngine {
+  readonly #peer: Peer;
   readonly #messenger: Messenger;
   readonly #options: HearsayPubSubOptions;
   readonly #prefix: string;
@@ -75,6 +80,7 @@ export class HearsayPubSub extends PubSubEngine {
     if (options.reviver && options.deserializer) {
       throw new TypeError("Reviver and deserializer can't be used together");
     }
+    this.#peer = peer;
     this.#messenger = new Messenger(peer);
     this.#options = options;
     this.#prefix = options.prefix ?? "graphql/";
@@ -98,6 +104,13 @@ export class HearsayPubSub extends PubSubEngine {
     onMessage: (payload: Payload) => unknown,
     options: object = {},
   ): Promise<number> {
+    const subscriber = onMessage as Subscriber;
+    if (iteratorSubscribers.has(subscriber)) return this.#add(triggerName, subscriber, options);
+    const name = `a GraphQL subscriber of ${triggerName}`;
+    return this.#add(triggerName, (payload) => whileHolding(this.#peer, name, () => subscriber(payload)), options);
+  }
+
+  #add(triggerName: string, subscriber: Subscriber, options: object): number {
     const { history = "none" } = this.#options;
     // A transform may read any option.
     if (!this.#options.triggerTransform) warnOfUnknown("HearsayPubSub.subscribe", options, { pattern: true });
@@ -111,7 +124,7 @@ export class HearsayPubSub extends PubSubEngine {
     const source = this.#sources.get(key) ?? this.#begin(key, this.#prefix + trigger, isPattern);
     this.#sources.set(key, source);
     this.#sourcesById.set(id, source);
-    source.subscribers.set(id, onMessage as Subscriber);
+    source.subscribers.set(id, subscriber);
     return id;
   }
 
@@ -166,7 +179,10 @@ export class HearsayPubSub extends PubSubEngine {
     options: HearsaySubscribeOptions = {},
   ): Events<Payload> {
     const engine = Object.assign(Object.create(PubSubEngine.prototype) as PubSubEngine, {
-      subscribe: (trigger: string, onMessage: Subscriber) => this.subscribe(trigger, onMessage, options),
+      subscribe: (trigger: string, onMessage: Subscriber) => {
+        iteratorSubscribers.add(onMessage);
+        return this.subscribe(trigger, onMessage, options);
+      },
       unsubscribe: (subId: number) => this.unsubscribe(subId),
     });
     // Before version 3, the library has only the older name.

@@ -84,7 +84,8 @@ export class Messenger {
 
   /**
    * Like `Peer.listen`, until {@link close}. `read` turns each message into a function, whose errors are the
-   * application's. If `read` itself throws, the message is ignored, with a warning.
+   * application's. If `read` itself throws, the message is ignored, with a warning. A drain waits for the
+   * function's promise only if the adapter holds it: see `drain.ts`.
    *
    * @param topic - matches exactly by default, because a client may have chosen the name
    */
@@ -105,7 +106,7 @@ export class Messenger {
       }
       return call?.();
     };
-    const listener = this.#peer.listen(topic, handle, { match: "exact", ...options });
+    const listener = this.#peer.listen(topic, handle, { match: "exact", awaitOnDrain: false, ...options });
     this.#listeners.add(listener);
     return () => {
       this.#listeners.delete(listener);
@@ -117,7 +118,7 @@ export class Messenger {
   async delivered(): Promise<void> {
     // `listen` throws if the peer is closed.
     if (this.#peer.peers().length > 0) this.#barrier ??= this.#peer.listen(barrierTopic, () => {});
-    await this.#barrier?.drain();
+    if (this.#barrier !== undefined) await drainListener(this.#barrier);
   }
 
   /** Like {@link delivered}, and includes what is on its way: each peer's refusal comes after its earlier requests. */
@@ -140,11 +141,16 @@ export class Messenger {
     this.#stop = new AbortController();
     // They stay in the set until then, so that a second call waits too.
     const drained = Array.from(this.#listeners, (listener) =>
-      listener.drain().then(() => this.#listeners.delete(listener)),
+      drainListener(listener).then(() => this.#listeners.delete(listener)),
     );
     await Promise.all(drained);
     await this.flush();
   }
+}
+
+/** A wrapper of a peer that was written for release 0.4 may return listeners that can only be ended. */
+async function drainListener(listener: Listening): Promise<void> {
+  await (listener.drain ?? listener)();
 }
 
 /** Joins the parts of 0.2. Undefined before the last part, and if a part was lost. */

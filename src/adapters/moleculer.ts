@@ -7,6 +7,7 @@
 import { Discoverers, Transporters } from "moleculer";
 import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, Presence } from "../index.js";
+import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 type Registry = Parameters<Discoverers.Base["init"]>[0];
@@ -98,7 +99,12 @@ export class HearsayTransporter extends Transporters.Base {
   }
 
   override async subscribe(command: string, target?: string): Promise<void> {
-    this.#messenger.listen(this.getTopicName(command, target), (packet) => () => this.receive(command, packet));
+    this.#messenger.listen(this.getTopicName(command, target), (packet, message) => {
+      const receive = () => this.receive(command, packet);
+      if (command === "REQ") return () => whileHolding(this.#peer, "a Moleculer action", receive, { request: message });
+      if (command === "EVENT") return () => whileHolding(this.#peer, "a Moleculer event handler", receive);
+      return receive;
+    });
   }
 
   /** Never called: Moleculer's own balancer stays on, as with Redis and TCP. It knows best which nodes are alive. */

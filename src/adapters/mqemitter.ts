@@ -4,7 +4,7 @@ import localEmitter from "mqemitter";
 import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
-import { DrainBacklog } from "./drain.js";
+import { DrainHold } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 type LocalOptions = NonNullable<Parameters<typeof localEmitter>[0]>;
@@ -61,7 +61,6 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
   };
 
   // Without `concurrency`, `mqemitter` also works with listeners that never call back.
-  const backlog = new DrainBacklog(peer);
   let usesCallbacks = false;
   emitter.on = (pattern, listener, done) => {
     on.call(emitter, pattern, listener, done);
@@ -73,7 +72,9 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
   const deliver = (message: localEmitter.Message): void => {
     Object.assign(emitter, { closed: false });
     try {
-      emit.call(emitter, message, usesCallbacks ? backlog.add() : undefined);
+      const hold = usesCallbacks ? new DrainHold(peer, "an MQEmitter listener", { isBacklog: true }) : undefined;
+      if (hold === undefined) emit.call(emitter, message);
+      else hold.run(() => emit.call(emitter, message, hold.release));
     } finally {
       Object.assign(emitter, { closed: isClosed });
     }

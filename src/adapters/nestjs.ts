@@ -16,7 +16,7 @@ import {
 import type { Observable } from "rxjs";
 import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, PeerEventMap, Present, ReceivedMessage } from "../index.js";
-import { DrainBacklog, holdDrain } from "./drain.js";
+import { DrainHold, whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
 
 /** Binds a handler to this transport only: `@MessagePattern("sum", hearsayTransport)`. */
@@ -83,6 +83,11 @@ interface LastReply extends WritePacket {
 const patternsMap = "nestjs/patterns";
 /** Prefix of the topic for a server's requests. The server's number follows. */
 const requestTopic = "nestjs/requests/";
+/**
+ * Prefix of the topic on which a client tells a server the id of a request that it no longer waits for. The server's
+ * number follows. Servers up to release 0.5 don't answer on it.
+ */
+const cancelTopic = "nestjs/cancel/";
 /** Topic for all replies to a request, except the last. The last reply is the answer that `Peer.ask` returns. */
 const replyTopic = "nestjs/replies";
 const eventTopic = "nestjs/events";
@@ -107,7 +112,11 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   readonly #options: HearsayServerOptions;
   /** Requests and events that are still being handled. */
   readonly #unfinished = new Set<Promise<unknown>>();
+  /** The holds of the requests that are being handled, by {@link keyOf}. */
+  readonly #holds = new Map<string, DrainHold>();
   #stopAnswering: (() => void) | undefined;
+  /** These end the responders for cancellations, which outlive `close` for as long as a request is open. */
+  readonly #lingering: (() => void)[] = [];
 
   constructor(options: HearsayServerOptions) {
     super();
@@ -155,9 +164,17 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   #begin(): void {
     const { signal } = this.#messenger;
     const id = ++lastServer;
-    this.#stopAnswering = this.#peer.answer(requestTopic + id, (question) =>
-      this.#answer(question).finally(holdDrain(this.#peer)),
-    );
+    const stopRequests = this.#peer.answer(requestTopic + id, (question) => this.#answer(question), {
+      awaitOnDrain: false,
+    });
+    const stopCancels = this.#peer.answer(cancelTopic + id, (question) => {
+      this.#holds.get(keyOf(question, question.text()))?.release();
+    });
+    this.#stopAnswering = (): void => {
+      stopRequests();
+      this.#lingering.push(stopCancels);
+      this.#endLingering();
+    };
     const patterns = this.#peer.presence(patternsMap);
     const answered = [...this.messageHandlers].filter(([, receiver]) => receiver.isEventHandler !== true);
     const keys = answered.map(([pattern]) => `${id} ${pattern}`);
@@ -167,28 +184,61 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
     };
     signal.addEventListener("abort", withdraw);
     for (const key of keys) patterns.track(key);
-    const removeHook = this.#peer.onDrain(async () => {
+    // A wrapper of a peer that was written for release 0.4 has no drain hooks.
+    const removeHook = this.#peer.onDrain?.(() => {
       const own = patterns.list().filter(({ key, peer }) => peer.isSelf && keys.includes(key));
       withdrawn.set(this.#peer, [...(withdrawn.get(this.#peer) ?? []), ...own]);
       withdraw();
-      await this.#messenger.roundTrip();
+      const hold = new DrainHold(this.#peer, "NestJS requests in transit");
+      this.#messenger.roundTrip().then(hold.release, hold.release);
     });
-    signal.addEventListener("abort", removeHook);
+    signal.addEventListener("abort", () => removeHook?.());
     this.#messenger.listen(eventTopic, (json, message) => {
       const packet = JSON.parse(json.toString()) as Packet;
       if (this.getHandlerByPattern(packet.pattern) === null) return undefined;
-      return () => this.#handle(packet, message, async () => {}).catch((error) => this.handleError(error));
+      const handle = () => this.#track(this.#handle(packet, message, async () => {}));
+      return () => whileHolding(this.#peer, nameOf(packet), handle).catch((error) => this.handleError(error));
     });
     followStatus(this.#peer, signal, this._status$);
+  }
+
+  #endLingering(): void {
+    if (this.#holds.size === 0) for (const stop of this.#lingering.splice(0)) stop();
+  }
+
+  /** Makes a graceful `close` wait for a promise, and returns that promise. */
+  #track<Value>(work: Promise<Value>): Promise<Value> {
+    const forget = (): void => void this.#unfinished.delete(work);
+    this.#unfinished.add(work);
+    work.then(forget, forget);
+    return work;
+  }
+
+  /** Holds the drain for as long as the client waits for this request. */
+  #holdFor(question: ReceivedMessage, packet: Packet): DrainHold {
+    const key = keyOf(question, packet.id);
+    const hold = new DrainHold(this.#peer, nameOf(packet), { request: question });
+    this.#holds.set(key, hold);
+    void hold.released.then(() => {
+      this.#holds.delete(key);
+      this.#endLingering();
+    });
+    return hold;
   }
 
   /** Resolves with the last reply. Earlier replies are sent one by one, each after the previous one has arrived. */
   async #answer(question: ReceivedMessage): Promise<string> {
     const packet = question.json<Packet>();
+    const hold = this.#holdFor(question, packet);
     let earlier = 0;
     let sending = Promise.resolve();
+    let markAsStream: () => void;
+    const isStream = new Promise<void>((resolve) => {
+      markAsStream = resolve;
+    });
     // After one failure, no later reply goes out.
     const send = (reply: WritePacket): Promise<void> => {
+      markAsStream();
       sending = sending.then(async () => {
         const json = JSON.stringify({ ...reply, id: packet.id });
         await (await this.#peer.enqueue(replyTopic, json, { to: question.origin })).sent;
@@ -196,16 +246,23 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
       });
       return sending;
     };
-    const last = await this.#handle(packet, question, send);
-    await sending;
-    return JSON.stringify({ ...last, earlier } satisfies LastReply);
+    const handling = hold.run(() => this.#handle(packet, question, send));
+    // Without its client a handler still does its work, which may need the application. A stream may just be idle.
+    void this.#track(Promise.race([handling, isStream.then(() => hold.released)]));
+    try {
+      const last = await handling;
+      await sending;
+      return JSON.stringify({ ...last, earlier } satisfies LastReply);
+    } finally {
+      hold.release();
+    }
   }
 
-  /** Runs a handler to its end, which `close` waits for. Resolves with the last reply, and sends the others. */
+  /** Runs a handler to its end. Resolves with the last reply, and sends the others. */
   #handle(packet: Packet, message: ReceivedMessage, send: (reply: WritePacket) => Promise<void>): Promise<WritePacket> {
     const context = new HearsayContext([message, packet.metadata, packet.pattern]);
     let replies: ReturnType<Server["send"]> | undefined;
-    const handling = new Promise<WritePacket>((resolve, reject) => {
+    return new Promise<WritePacket>((resolve, reject) => {
       const respond = async (reply: WritePacket) => (reply.isDisposed ? resolve(reply) : send(reply).catch(reject));
       const run = async () => {
         const result = await this.getHandlerByPattern(packet.pattern)!(packet.data, context);
@@ -217,11 +274,8 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
     }).finally(() => {
       // If a reply can't be sent, no further ones are needed.
       replies?.unsubscribe();
-      this.#unfinished.delete(handling);
       this.onProcessingEndHook?.(this.transportId, context);
     });
-    this.#unfinished.add(handling);
-    return handling;
   }
 }
 
@@ -234,7 +288,6 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
   readonly #messenger: Messenger;
   /** Calls of `emit` whose events are not sent yet. */
   readonly #emitting = new Set<Promise<void>>();
-  readonly #calls: DrainBacklog;
   #isConnected = false;
 
   constructor(options: HearsayOptions) {
@@ -243,7 +296,6 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
     const { peer } = options;
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
-    this.#calls = new DrainBacklog(peer);
   }
 
   /** Resolves when this peer knows the servers. */
@@ -307,9 +359,10 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
       callback(reply);
     });
     const stop = new AbortController();
+    const hold = new DrainHold(this.#peer, "a NestJS call", { isBacklog: true });
     void this.#ask(request, stop.signal)
       .then(end, (error: unknown) => end({ err: error }))
-      .finally(this.#calls.add());
+      .finally(hold.release);
     return () => {
       this.routingMap.delete(request.id);
       stop.abort();
@@ -327,7 +380,7 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
   }
 
   /** Resolves with the last reply. If a server closes before it gets the request, another server is asked. */
-  async #ask(packet: ReadPacket, signal: AbortSignal): Promise<LastReply> {
+  async #ask(packet: ReadPacket & { readonly id: string }, signal: AbortSignal): Promise<LastReply> {
     const pattern = this.normalizePattern(packet.pattern);
     const request = JSON.stringify({ ...packet, pattern });
     const patterns = this.#peer.presence(patternsMap);
@@ -344,13 +397,28 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
       }
       const { key, peer } = server;
       const how = { to: peer.id!, timeoutMs: Number.POSITIVE_INFINITY, signal };
-      const { answers, missing } = await this.#peer.ask(requestTopic + Number.parseInt(key, 10), request, how);
+      const number = Number.parseInt(key, 10);
+      const { answers, missing } = await this.#peer.ask(requestTopic + number, request, how).catch((error) => {
+        // `ask` does not tell the server, whose drain would go on waiting for this call.
+        if (signal.aborted) this.#peer.ask(cancelTopic + number, packet.id, { to: how.to }).catch(() => {});
+        throw error;
+      });
       if (answers.length > 0) return answers[0]!.json();
       const { reason, message } = missing[0]!;
       if (reason !== "no-handler") throw new Error(`request ${pattern} to ${peer.address} failed: ${message}`);
       closed.add(peer.id + key);
     }
   }
+}
+
+/** Identifies a request among those of all clients. */
+function keyOf({ origin }: ReceivedMessage, id: string | undefined): string {
+  return `${origin} ${id}`;
+}
+
+/** What the log calls a running handler. */
+function nameOf({ pattern }: Packet): string {
+  return `a NestJS handler of ${pattern}`;
 }
 
 /** NestJS 10 has no status. */

@@ -4,11 +4,11 @@
  * For each run, one peer decides: the owner of the run's key (see `Peer.owner`). The first process that asks the owner
  * may run the task. The owner publishes its decision. So if another peer becomes the owner, it gives the same answer.
  */
-import type { ChildProcess } from "node:child_process";
 import * as cron from "node-cron";
 import type { Peer, PeerId, Presence, Question } from "../index.js";
-import { holdDrain } from "./drain.js";
+import { prepareToEnter } from "./drain.js";
 import { Messenger } from "./messenger.js";
+import { plannedAt, RunHold, timeLength } from "./node-cron/run-hold.js";
 
 const topic = "node-cron";
 /** On this topic, a late owner lets the next peer decide. Others may have stopped waiting, and asked that peer. */
@@ -26,6 +26,8 @@ const runsMax = 10_000;
 const answerMaxMs = 60_000;
 /** A task with at most this many seconds between its runs can't wait until a frozen owner counts as dead. */
 const frequentS = 15;
+/** As node-cron's `distributedLease`. */
+const defaultLeaseMs = 30_000;
 
 /**
  * Decides whether this process runs a `distributed` task. A peer can have one coordinator, until the peer is closed.
@@ -42,14 +44,17 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   /** For each run, the id of the peer that may run it. */
   readonly #runners = new Map<string, string>();
   readonly #deciding = new Map<string, Promise<void>>();
-  /** The unfinished runs of this process, each with the functions that let a drain go on. */
-  readonly #running = new Map<string, (() => void)[]>();
+  /** The unfinished runs that this process was given. */
+  readonly #running = new Map<string, Set<RunHold>>();
+  /** Whether {@link onComplete} has ever been called. Programs that were written for release 0.4 never call it. */
+  #reportsCompletion = false;
   readonly #ready: Promise<unknown>;
 
   /** @throws HearsayError `bad-option` if the peer already has a coordinator; `closed` */
   constructor(peer: Peer) {
     // Older versions ignore the options for it, and run each task everywhere.
     if (!("setRunCoordinator" in cron)) throw new Error("hearsay/node-cron needs node-cron 4.4.1 or newer");
+    prepareToEnter();
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
     peer.answer(topic, (question) => this.#decide(question));
@@ -66,41 +71,46 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
 
   /**
    * Whether this process may run the task. False if its peer drains before it has asked. Otherwise the drain waits for
-   * the decision, and for the run until {@link onComplete}: no other process would repeat it.
+   * the decision, and for the run until it ends: no other process would repeat it.
    *
    * @param key - names one run: the task and its planned time
+   * @param leaseMs - how long a drain waits for a run whose end nobody seems to report
    * @throws HearsayError `closed`; Error if the deciding peer does not answer. `node-cron` then skips the run
    */
-  async shouldRun(key: string): Promise<boolean> {
-    await this.#ready;
-    if (this.#peer.isDraining) return false;
-    const release = holdDrain(this.#peer);
+  async shouldRun(key: string, leaseMs: number = defaultLeaseMs): Promise<boolean> {
+    if (this.#peer.isDraining) return this.#ready.then(() => false);
+    // A task that is destroyed while this waits can no longer be looked up, but node-cron would still run it.
+    const hold = new RunHold(this.#peer, key);
+    let isElected = false;
     try {
-      const isElected = await this.#isElected(key);
-      if (isElected) this.#track(key);
+      await this.#ready;
+      isElected = !this.#peer.isDraining && (await this.#isElected(key));
       return isElected;
     } finally {
-      release();
+      if (isElected) this.#track(key, hold, leaseMs);
+      else hold.release();
     }
   }
 
   /** `node-cron` calls this when a run has finished or failed. */
   onComplete(key: string): void {
-    const releases = this.#running.get(key);
-    releases?.shift()?.();
-    if (releases?.length === 0) this.#running.delete(key);
+    this.#reportsCompletion = true;
+    const [hold] = this.#running.get(key) ?? [];
+    if (hold === undefined) return;
+    this.#running.get(key)!.delete(hold);
+    hold.release();
   }
 
-  #track(key: string): void {
-    const release = holdDrain(this.#peer);
-    const complete = (): void => this.onComplete(key);
-    // `node-cron` reports no completion if the process of a background task ends first.
-    const child = processOf(key)?.once("exit", complete);
-    const end = (): void => {
-      child?.off("exit", complete);
-      release();
-    };
-    this.#running.set(key, [...(this.#running.get(key) ?? []), end]);
+  #track(key: string, hold: RunHold, leaseMs: number): void {
+    const holds = this.#running.get(key) ?? new Set();
+    this.#running.set(key, holds.add(hold));
+    const expire = (): unknown => this.#reportsCompletion || hold.release();
+    const lease = hold.isFollowed ? undefined : setTimeout(expire, leaseMs).unref();
+    void hold.released.then(() => {
+      clearTimeout(lease);
+      holds.delete(hold);
+      if (holds.size === 0) this.#running.delete(key);
+    });
   }
 
   /** It goes on during a drain: an owner that has not answered may still have chosen this process. */
@@ -151,7 +161,7 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   #shortWaitMs(key: string): number | undefined {
     const at = plannedAt(key);
     for (let agoS = 1; agoS <= frequentS && !Number.isNaN(at); agoS++) {
-      if (this.#runners.has(key.slice(0, -24) + new Date(at - 1_000 * agoS).toISOString())) return 500 * agoS;
+      if (this.#runners.has(key.slice(0, -timeLength) + new Date(at - 1_000 * agoS).toISOString())) return 500 * agoS;
     }
     return undefined;
   }
@@ -161,15 +171,4 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     if (this.#runners.size > runsMax) this.#runners.delete(this.#runners.keys().next().value!);
     return this.#runners.get(key)!;
   }
-}
-
-/** The child process of the run's task, if that is a background task. */
-function processOf(key: string): ChildProcess | undefined {
-  const task = [...cron.getTasks().values()].find(({ name }) => `${name}:` === key.slice(0, -24));
-  return (task as { readonly forkProcess?: ChildProcess } | undefined)?.forkProcess;
-}
-
-/** The time at the end of a run's key. NaN if there is none. */
-function plannedAt(key: string): number {
-  return Date.parse(/\d{4}-.{18}Z$/.exec(key)?.[0] ?? "");
 }

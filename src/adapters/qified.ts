@@ -5,6 +5,7 @@ import type { Message, MessageProvider, TopicHandler } from "qified";
 import { redactPayload } from "../api/redaction.js";
 import { warnOfUnknown } from "../api/unknown-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
+import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
 import { CacheWrites } from "./qified/cache-writes.js";
 
@@ -81,8 +82,10 @@ export class HearsayMessageProvider implements MessageProvider {
       const data = inspect(message.data, { depth: null, maxArrayLength: null, maxStringLength: null });
       process.emitWarning(`a subscriber of qified failed: ${redactPayload(String(error), data)}`, "HearsayWarning");
     };
-    const call = async (subscriber: TopicHandler): Promise<void> =>
-      subscriber.handler({ ...message, providerId: this.id });
+    const call = (subscriber: TopicHandler): Promise<void> =>
+      whileHolding(this.#peer, `a Qified handler of ${topic}`, () =>
+        subscriber.handler({ ...message, providerId: this.id }),
+      );
     return Promise.all((this.subscriptions.get(topic) ?? []).map((subscriber) => call(subscriber).catch(warn)));
   }
 }

@@ -151,7 +151,14 @@ export const optionsOf = {
   ask: { to: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<AskOptions>,
   topics: { limit: true, ...waitOptions } satisfies Known<TopicsOptions>,
   findPeers: { subscribes: true, answers: true, works: true, where: true, ...waitOptions } satisfies Known<FindOptions>,
-  listen: { match: true, echo: true, history: true, onError: true, signal: true } satisfies Known<MessageListenOptions>,
+  listen: {
+    match: true,
+    echo: true,
+    history: true,
+    onError: true,
+    signal: true,
+    awaitOnDrain: true,
+  } satisfies Known<MessageListenOptions>,
   subscribe: {
     order: true,
     history: true,

@@ -101,6 +101,8 @@ export class PeerInbox {
   caller!: Caller;
   /** Prints a warning, where the runtime has a place for it. */
   warn: (message: string) => void = () => {};
+  /** Tells the logger what a long wait is for. Unlike a warning, it is not printed if there is no logger. */
+  reportStall: (message: string) => void = () => {};
   /** Called when keys may have new owners. The core calls it, so it must not call the core. */
   onMembersChange: () => void = () => {};
   #isSweeping = false;

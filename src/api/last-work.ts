@@ -1,5 +1,6 @@
 /** The steps of `drain` and `close`: what a peer waits for before it leaves. */
 import type { CloseOptions } from "./call-options.js";
+import { describeOpenWork, describeTasks } from "./drain-report.js";
 import { HearsayError } from "./errors.js";
 import type { PeerInbox } from "./inbox.js";
 import type { PeerRunner } from "./runner.js";
@@ -15,6 +16,9 @@ const watchersMaxMs = 5_000;
 
 /** Longest wait for the next task of a backlog that may never end. */
 const stallMaxMs = 3_000;
+
+/** How often a long drain tells the logger what it is waiting for. */
+const reportIntervalMs = 5_000;
 
 /** One call of `close` or `drain`. Its waits share the caller's time limit. */
 export class LastWork {
@@ -40,21 +44,37 @@ export class LastWork {
     const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
     drainHooks.begin(limitMs!);
     server.withdraw("draining");
+    this.#reportLater(reportIntervalMs);
     const callersMs = schedule.isEnded ? 0 : await this.#sync();
     const isCutOff = await this.#finishDownloads();
     // Until then the handlers may need what listeners keep up to date. Later calls may come from listeners, without end.
     const begun = [caller.watermark(), drainHooks.watermark()];
-    await this.#settle(() => server.runs.calls === 0 && begun.every((isDone) => isDone()), Number.POSITIVE_INFINITY);
+    const begunTasks = new Set(drainHooks.tasks);
+    await this.#finishStep(
+      () => server.runs.calls === 0 && begun.every((isDone) => isDone()),
+      () => begunTasks.size > 0 && drainHooks.tasks.some((task) => begunTasks.has(task)),
+    );
     listeners.unsubscribe();
     this.#admitMessages((topic) => listeners.admits(topic));
     const areCalled = schedule.queue.watermark();
-    await this.#settle(() => areCalled() && calls() + listeners.pending === 0, Number.POSITIVE_INFINITY);
+    const hasTasks = (): boolean => drainHooks.tasks.length > 0;
+    await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
     await this.#finishBacklog(() => drainHooks.backlog);
     if (callersMs > 0) await this.#settle(() => server.isWithdrawalKnown, callersMs, callersMs);
     this.#admitMessages(() => false);
     await this.#finishBacklog(() => this.#inbox.directBacklog);
-    await this.#settle(() => calls() + listeners.running === 0, Number.POSITIVE_INFINITY);
-    let unfinished = schedule.isEnded ? 0 : calls() + listeners.running + Number(isCutOff);
+    const running = (): number => (schedule.isEnded ? 0 : calls() + listeners.running);
+    await this.#settle(() => running() === 0, Number.POSITIVE_INFINITY);
+    let unfinished = schedule.isEnded ? 0 : running() + Number(isCutOff);
+    if (hasTasks()) {
+      await this.#settle(() => !hasTasks() && running() === 0, Number.POSITIVE_INFINITY);
+      // A task that is abandoned may be in the middle of a call, which must not fail the drain either.
+      if (!hasTasks()) unfinished = Math.max(unfinished, running());
+      else if (!schedule.isEnded) {
+        this.#inbox.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
+      }
+    }
+    drainHooks.isOver = true;
     await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
     unfinished += requests.lostAnswers;
     if (drainHooks.errors.length > 0) throw drainHooks.errors[0];
@@ -64,10 +84,15 @@ export class LastWork {
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */
   async close(refuseCalls: () => void): Promise<void> {
-    const { publications, server, maps, schedule, closeHooks } = this.#inbox;
+    const { publications, server, maps, schedule, closeHooks, drainHooks } = this.#inbox;
     try {
       server.withdraw("closing");
-      if (server.running > 0) await this.#settle(() => server.running === 0, patienceMs);
+      const awaited = (): number => server.running - (drainHooks.isOver ? server.runs.unawaited : 0);
+      if (awaited() > 0) await this.#settle(() => awaited() === 0, patienceMs);
+      // A responder that has started the drain may be about to answer.
+      if (drainHooks.isOver && server.runs.unawaited > 0) {
+        await this.#settle(() => server.running === 0, patienceMs, patienceMs);
+      }
       this.#admitMessages(() => false);
       if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
@@ -88,6 +113,26 @@ export class LastWork {
     }
     // More may have come during the waits above.
     if (schedule.queue.isBehind) await this.#finishListeners();
+  }
+
+  /** The timer ends with the peer. */
+  #reportLater(afterMs: number): void {
+    const { schedule } = this.#inbox;
+    if (schedule.isEnded) return;
+    schedule.after(reportIntervalMs, () => {
+      this.#inbox.reportStall(`drain is still waiting after ${afterMs / 1_000} s for ${describeOpenWork(this.#inbox)}`);
+      this.#reportLater(afterMs + reportIntervalMs);
+    });
+  }
+
+  /**
+   * Waits for the work of one step, and then for tasks. A task may never end. If it used up the timeout, the work of
+   * the later steps would fail the drain, so it gets only half of the time that is left.
+   */
+  async #finishStep(isDone: () => boolean, hasTasks: () => boolean): Promise<void> {
+    await this.#settle(isDone, Number.POSITIVE_INFINITY);
+    if (!hasTasks()) return;
+    await this.#settle(() => !hasTasks() && isDone(), Number.POSITIVE_INFINITY, Math.floor(this.#leftMs! / 2));
   }
 
   /**

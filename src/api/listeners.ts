@@ -41,6 +41,8 @@ export interface MessageListenOptions {
   readonly history?: "retained" | "none" | undefined;
   /** Gets what the handler throws or rejects with. Default: that is an unhandled rejection. */
   readonly onError?: ((error: unknown, message: ReceivedMessage) => void) | undefined;
+  /** Whether `Peer.drain` waits for the promises of the handler. Default: true. */
+  readonly awaitOnDrain?: boolean | undefined;
   /** Ends the listener. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -64,6 +66,7 @@ export interface Listening extends WithDrain {
 export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "signal" | "since" | "interest"> {
   readonly onError: MessageListenOptions["onError"];
   readonly handler: MessageHandler;
+  readonly awaitOnDrain: boolean;
   /** Its messages are not wanted. */
   readonly muted: PeerId | undefined;
 }
@@ -91,20 +94,22 @@ export class Listeners {
   readonly #all = new Set<LiveListener>();
   #queued = 0;
   #pending = 0;
+  /** The part of the open promises that a drain does not wait for. */
+  #unawaited = 0;
 
   constructor(sources: ListenerSources, routes: Routes) {
     this.#sources = sources;
     this.#routes = routes;
   }
 
-  /** Calls that wait, or whose promise is open. */
+  /** Calls that are queued, or {@link pending}. */
   get running(): number {
-    return this.#queued + this.#pending;
+    return this.#queued + this.pending;
   }
 
-  /** Calls whose promise is open. */
+  /** Calls whose promise is open, and that a drain waits for. */
   get pending(): number {
-    return this.#pending;
+    return this.#pending - this.#unawaited;
   }
 
   /** Starts a listener. It gets the messages of `past` first. */
@@ -191,7 +196,7 @@ export class Listeners {
 
   #call(
     listener: LiveListener,
-    { handler, onError }: ListenRequest,
+    { handler, onError, awaitOnDrain }: ListenRequest,
     message: ReceivedMessage,
     delivery: Delivery,
   ): void {
@@ -204,11 +209,13 @@ export class Listeners {
     if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function") return;
     this.#pending++;
     listener.pending++;
+    if (!awaitOnDrain) this.#unawaited++;
     void Promise.resolve(result)
       .catch(onError === undefined ? undefined : (error) => onError(error, message))
       .finally(() => {
         this.#pending--;
         listener.pending--;
+        if (!awaitOnDrain) this.#unawaited--;
       });
   }
 }

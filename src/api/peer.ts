@@ -31,9 +31,9 @@ import {
 } from "./call-options.js";
 import { AnswerStream } from "./calls/answer-stream.js";
 import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
-import type { QuestionHandler, Worker } from "./calls/question.js";
+import type { AnswerOptions, QuestionHandler, Worker } from "./calls/question.js";
 import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./calls/survey.js";
-import type { DrainHook } from "./drain-hooks.js";
+import type { DrainHook, DrainTasks } from "./drain-hooks.js";
 import type { Listener, ListenOptions } from "./emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { ExtensionHooks, extensionKey } from "./extension.js";
@@ -70,6 +70,7 @@ import type {
 } from "./topic-types.js";
 import { warnOfUnknown } from "./unknown-options.js";
 import { abortable, deferred } from "./waiting.js";
+import { watchedPromise } from "./watched-promise.js";
 
 export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./call-options.js";
 
@@ -469,12 +470,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   answer<Name extends TopicOrPattern<Topics>>(
     topic: Name,
     responder: QuestionHandler<ReadValue<Topics, Name>, PayloadOf<AnsweredValue<Topics, Name>>> & Bivariant,
+    options?: AnswerOptions,
   ): () => void;
-  answer(topic: string, responder: QuestionHandler, options?: unknown): () => void {
-    warnOfUnknown("answer", options, {}, this.#runner.warn);
+  answer(topic: string, responder: QuestionHandler, options?: AnswerOptions): () => void {
+    warnOfUnknown("answer", options, { awaitOnDrain: true }, this.#runner.warn);
+    const awaitOnDrain = choice("awaitOnDrain", options?.awaitOnDrain ?? true, [true, false]);
     checkTopic(topic);
     this.#mustBeOpen();
-    return this.#inbox.server.answer(topic, responder);
+    return this.#inbox.server.answer(topic, responder, "answer", awaitOnDrain);
   }
 
   /**
@@ -545,12 +548,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   listen(topics: string | readonly string[], handler: MessageHandler, options: MessageListenOptions = {}): Listening {
     checkNames(options, optionsOf.listen);
     const { echo = true, history = "none", onError, signal } = options;
+    const awaitOnDrain = choice("awaitOnDrain", options.awaitOnDrain ?? true, [true, false]);
     const filter = filterOf([topics].flat(), options);
     if (filter.names.length === 0) throw new HearsayError("bad-topic", "listen needs at least one topic");
     if (typeof handler !== "function") throw new HearsayError("bad-option", "the handler must be a function");
     const muted = choice("echo", echo, [true, false]) ? undefined : this.id;
     const { past, ...start } = this.#beginReading("listener", { filter, signal, order: "origin" }, history);
-    return this.#inbox.listeners.add({ filter, handler, muted, onError, signal, ...start }, past);
+    return this.#inbox.listeners.add({ filter, handler, muted, onError, signal, awaitOnDrain, ...start }, past);
   }
 
   /** Tells the core of a new subscription or listener, and gets the messages that it begins with. */
@@ -780,7 +784,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   drain(options: DrainOptions = {}): Promise<void> {
     try {
       this.#draining ??=
-        this.#closing ?? new LastWork(this.#inbox, closeLimitOf(options) ?? drainTimeoutMs).drain(this);
+        this.#closing ??
+        watchedPromise(new LastWork(this.#inbox, closeLimitOf(options) ?? drainTimeoutMs).drain(this), () =>
+          this.#inbox.drainHooks.awaited(),
+        );
     } catch (error) {
       return Promise.reject(error);
     }
@@ -795,13 +802,22 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * For tasks that may never end, pass `{ backlog }`, which counts them. `drain` waits while that number falls, for up
    * to 3 s per task, and does not fail because of the rest.
    *
+   * For work that may be long, or may itself wait for the drain, pass {@link DrainTasks}. `drain` waits for these up to
+   * its timeout, and then names the rest in a warning instead of failing.
+   *
    * @returns a function that removes the hook, unless it has been called
    * @throws HearsayError `bad-option`
    */
-  onDrain(hook: DrainHook | { backlog(): number }): () => void {
+  onDrain(hook: DrainHook | { backlog(): number } | DrainTasks): () => void {
     const { drainHooks } = this.#inbox;
-    const isBacklog = typeof hook === "object" && typeof hook?.backlog === "function";
-    return isBacklog ? drainHooks.addBacklog(() => hook.backlog()) : drainHooks.add(hook as DrainHook);
+    const work = (typeof hook === "object" ? hook : undefined) as DrainTasks | undefined;
+    const removers: (() => void)[] = [];
+    if (typeof work?.backlog === "function") removers.push(drainHooks.addBacklog(() => work.backlog()));
+    if (typeof work?.tasks === "function") removers.push(drainHooks.addTasks(work));
+    if (removers.length === 0) return drainHooks.add(hook as DrainHook);
+    return () => {
+      for (const remove of removers) remove();
+    };
   }
 
   /** True from the call of {@link drain} or {@link close} on. */

@@ -237,7 +237,10 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     }),
   );
   watches.set(peer, watch);
-  if (options.logger !== undefined) inbox.warn = logTo(options.logger, peer, watch);
+  if (options.logger !== undefined) {
+    inbox.warn = logTo(options.logger, peer, watch);
+    inbox.reportStall = inbox.warn;
+  }
   inbox.server.answer(
     reportTopic,
     (question) => JSON.stringify(watch.report(parseQuestion(question.text()))),

@@ -27,6 +27,12 @@ export interface Job<Value = unknown> extends Question<Value> {
   readonly attempt: number;
 }
 
+/** Options of `Peer.answer`. */
+export interface AnswerOptions {
+  /** Whether `Peer.drain` waits for running calls. If not, they get 500 ms when the peer closes. Default: true. */
+  readonly awaitOnDrain?: boolean | undefined;
+}
+
 /** An answer with headers or an expiry. */
 export interface Reply<Payload = Uint8Array | string> extends NoteOptions {
   readonly payload: Payload;

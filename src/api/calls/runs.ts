@@ -23,6 +23,8 @@ export interface Handler {
   readonly kind: "answer" | "work" | "internal";
   readonly handle: QuestionHandler | Worker;
   readonly cost: HandlerCost;
+  /** Whether a drain waits for its runs. Default: true. */
+  readonly awaitOnDrain?: boolean;
   /** Calls `start` when there is a slot for the job, or `refuse` if it should look for another worker. */
   admit?(job: LiveQuestion, start: () => void, refuse: () => void): void;
   /** Called when a run has ended, begun or not. @returns the `state` for its reply */
@@ -77,7 +79,7 @@ const noBytes = new Uint8Array(0);
 
 /** The questions and jobs that one peer works on. */
 export class Runs {
-  /** Number of requests and jobs that have no reply yet. Read-only outside. */
+  /** Number of requests and jobs that have no reply yet, and that a drain waits for. Read-only outside. */
   calls = 0;
   readonly #sources: CallContext;
   readonly #routing: Routing;
@@ -113,6 +115,11 @@ export class Runs {
     return this.#runs.size;
   }
 
+  /** Number of those that a drain does not wait for. */
+  get unawaited(): number {
+    return [...this.#runs].filter(({ handler }) => handler.awaitOnDrain === false).length;
+  }
+
   /** The topic of the handler of each run that has begun. */
   topics(): string[] {
     return [...this.#runs.values()].flatMap(({ handler, hasBegun }) =>
@@ -137,7 +144,7 @@ export class Runs {
     this.#runs.add(run);
     if (key !== undefined) {
       this.#byCall.set(key, run);
-      this.calls++;
+      if (handler.awaitOnDrain !== false) this.calls++;
     }
     if (this.#isDraining) question.drain();
     if (handler.kind === "internal") this.#begin(run);
@@ -424,7 +431,7 @@ export class Runs {
     run.isOver = true;
     const { key, handler, question, queued } = run;
     this.#runs.delete(run);
-    if (key !== undefined) this.calls--;
+    if (key !== undefined && handler.awaitOnDrain !== false) this.calls--;
     if (key !== undefined && this.#byCall.get(key) === run) this.#byCall.delete(key);
     if (queued !== undefined) this.#queue.remove(queued);
     run.stream?.close();

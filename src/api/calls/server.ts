@@ -111,8 +111,14 @@ export class Server {
   }
 
   /** Answers questions on a topic. @returns a function that ends it */
-  answer(topic: string, handle: QuestionHandler, kind: "answer" | "internal" = "answer"): () => void {
-    return this.#add(this.#responders, { topic, handle, kind, cost: new HandlerCost() }, "answers questions");
+  answer(
+    topic: string,
+    handle: QuestionHandler,
+    kind: "answer" | "internal" = "answer",
+    awaitOnDrain = true,
+  ): () => void {
+    const responder = { topic, handle, kind, awaitOnDrain, cost: new HandlerCost() };
+    return this.#add(this.#responders, responder, "answers questions");
   }
 
   /** Does jobs of a topic. @returns a function that ends it */

@@ -153,3 +153,58 @@ test("a drain waits while a backlog falls, and closes the peer although a counte
   expect(await world.until(peers[0].drain().catch((thrown) => thrown))).toBe(error);
   expect([left, peers[0].peers()]).toEqual([1, []]);
 });
+
+test("a task that never ends leaves time for the handlers of a steady sender, and does not fail the drain", async () => {
+  const { world, peers } = await pair();
+  const [sender, receiver] = peers;
+  const tasks = [{ name: "endless" }];
+  receiver.onDrain({ tasks: () => tasks });
+  let running = 0;
+  receiver.listen("t", async () => {
+    running++;
+    await world.sleep(1_000);
+    running--;
+  });
+  let isDrained = false;
+  const send = async (): Promise<void> => {
+    for (; !isDrained; await world.sleep(200)) {
+      for (const sent of [sender.publish("t", ""), sender.send(receiver.id, "t", "")]) void codeOf(sent);
+    }
+  };
+  const sending = send();
+  await world.run(1_000);
+  const outcome = await world.until(codeOf(receiver.drain()));
+  isDrained = true;
+  expect([outcome, running]).toEqual(["resolved", 0]);
+  await world.until(sending);
+});
+
+test("a drain waits for a task, and tells it of code that waits for the drain", async () => {
+  const { world, peers } = await pair();
+  const tasks = new Set([{ name: "slow" }]);
+  let waiters = 0;
+  peers[0].onDrain({ tasks: () => tasks, onAwait: () => void waiters++ });
+  const drained = peers[0].drain().catch(() => {});
+  await world.run(20_000);
+  expect([waiters, peers[0].peers().length]).toEqual([0, 2]);
+  tasks.clear();
+  const outcome = drained.then(() => "resolved");
+  expect(waiters).toBe(1);
+  expect(await world.until(outcome)).toBe("resolved");
+});
+
+test("a drain does not wait for listeners and responders with awaitOnDrain: false", async () => {
+  const { world, peers } = await pair();
+  const [caller, peer] = peers;
+  const hang = (): Promise<never> => new Promise(() => {});
+  peer.listen("t", hang, { awaitOnDrain: false });
+  peer.answer("t", hang, { awaitOnDrain: false });
+  await world.run(1_000);
+  const calls = [caller.send(peer.id, "t", ""), caller.request("t", ""), caller.ask("t", "")].map(codeOf);
+  await world.run(1_000);
+  let outcome = "pending";
+  void codeOf(peer.drain()).then((code) => (outcome = code));
+  await world.run(2_000);
+  expect(outcome).toBe("resolved");
+  await world.until(Promise.all(calls));
+});
