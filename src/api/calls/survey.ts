@@ -19,18 +19,29 @@ export interface PeerTopics {
   readonly topics: readonly TopicState[];
 }
 
-/** The result of `Peer.topics`: one element for each peer that has answered. */
-export type TopicsSurvey = PeerTopics[] & {
-  /** The peers that have not. A test double may leave it undefined. */
+type Missing = {
+  /** The peers that have not answered. A peer always sets it, as a property that is not enumerable. */
   readonly missing?: readonly MissingAnswer[];
 };
 
+/** `Missing` as it is if `IsSet` is `any`, and otherwise as a member that is read without `undefined`. */
+type WithMissing<IsSet> = {
+  readonly [Name in keyof Missing]: 0 extends 1 & IsSet ? Missing[Name] : Added<Missing>[Name];
+};
+
+/**
+ * Code for release 0.4 assigns a survey, whose `missing` may be undefined, to a variable that holds a result. Code for
+ * 0.5 reads `missing` of a result without a check. No two structures allow both. But the compiler compares two
+ * instances of one interface by their type arguments alone, and `any` matches `true`.
+ */
+interface Survey<in out IsSet> extends Array<PeerTopics>, WithMissing<IsSet> {}
+
+/** One element for each peer that has answered `Peer.topics`. A test double may leave `missing` undefined. */
+// biome-ignore lint/suspicious/noExplicitAny: see `Survey`.
+export type TopicsSurvey = Survey<any>;
+
 /** A {@link TopicsSurvey} as a peer returns it. */
-export type TopicsResult = PeerTopics[] &
-  Added<{
-    /** The peers that have not answered. It is always set, and not enumerable. */
-    readonly missing?: readonly MissingAnswer[];
-  }>;
+export type TopicsResult = Survey<true>;
 
 const surveyTimeoutMs = 1_000;
 
