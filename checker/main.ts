@@ -8,7 +8,15 @@ import type { Plan } from "../src/sim/checker/plan.js";
 import { shrinkPlan } from "../src/sim/checker/shrink.js";
 import { bundle } from "./bundle.js";
 import { plantedBugs } from "./planted-bugs.js";
-import { formatPlan, type Outcome, printJobs, printViolations, sumOfJobs } from "./report.js";
+import {
+  excusedShare,
+  formatPlan,
+  type Outcome,
+  printExcused,
+  printJobs,
+  printViolations,
+  sumOfJobs,
+} from "./report.js";
 import { Simulator } from "./simulator.js";
 import { type Workload, workloadOption, workloads } from "./workloads.js";
 
@@ -48,7 +56,7 @@ const script = join(folder, "thread.mjs");
 const bug = plantedBugs[options.plant ?? ""];
 /** For each rate limit, the number of runs that have exhausted it. */
 const limits = new Map((await bundle("checker/thread.ts", script, bug)).map((name) => [name, 0]));
-const total = { runs: 0, failed: 0, calls: 0 };
+const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0 };
 let isFound = false;
 let allJobs: Outcome["jobs"];
 
@@ -61,9 +69,10 @@ async function work(): Promise<void> {
       options.plan === undefined
         ? workloads[bug?.workload ?? options.workload](randomSeed)
         : JSON.parse(readFileSync(options.plan, "utf8"));
-    const { violations, calls, exhausted, jobs } = await simulator.run(plan, options.trace);
+    const { violations, calls, excusedCalls = 0, exhausted, jobs } = await simulator.run(plan, options.trace);
     allJobs = sumOfJobs(allJobs, jobs);
     total.calls += calls;
+    total.excusedCalls += excusedCalls;
     for (const name of exhausted) limits.set(name, limits.get(name)! + 1);
     isFound ||= violations.some(({ promise }) => promise === bug?.violates);
     if (violations.length > 0) await reportFailure(simulator, plan, violations);
@@ -86,13 +95,22 @@ async function reportFailure(simulator: Simulator, plan: Plan, violations: Outco
 await Promise.all(Array.from({ length: options.threads }, work));
 if (allJobs !== undefined && !options.json) printJobs(allJobs);
 if (options.json)
-  console.log(JSON.stringify({ event: "summary", ...total, jobs: allJobs, exhausted: Object.fromEntries(limits) }));
+  console.log(
+    JSON.stringify({
+      event: "summary",
+      ...total,
+      excusedShare: excusedShare(total),
+      jobs: allJobs,
+      exhausted: Object.fromEntries(limits),
+    }),
+  );
 else {
   const never = [...limits.keys()].filter((name) => limits.get(name) === 0);
   if (total.runs > 1 && allJobs === undefined)
     console.log(
       `${never.length} of ${limits.size} rate limits were never exhausted${never.map((name) => `\n    ${name}`).join("")}`,
     );
+  if (allJobs === undefined) printExcused(total);
   console.log(`${total.runs} runs with ${total.calls} calls: ${total.failed} violated a guarantee`);
 }
 process.exitCode = total.failed > 0 ? 1 : 0;

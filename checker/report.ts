@@ -9,6 +9,8 @@ import type { JobTally } from "../src/sim/checker/queues/durability.js";
 export interface Outcome {
   readonly violations: readonly (Omit<Violation, "lines"> & { readonly lines: readonly object[] })[];
   readonly calls: number;
+  /** Without a queue: the number of calls whose failure an outage would have excused. */
+  readonly excusedCalls?: number | undefined;
   /** The names of the rate limits that it has exhausted. */
   readonly exhausted: readonly string[];
   readonly jobs?: JobTally | undefined;
@@ -29,6 +31,24 @@ export function printJobs({ accepted, atRisk, excused, reported, repeated }: Job
     ${share(atRisk)} met faults that could destroy all copies, and ${share(excused)} were lost to them
     ${share(reported)} were lost, and reported by a drain
     ${share(repeated)} succeeded more than once`);
+}
+
+/** The calls of all runs, and those whose failure an outage would have excused. */
+export interface CallTally {
+  readonly calls: number;
+  readonly excusedCalls: number;
+}
+
+/** The share of excused calls, from 0 to 1. */
+export function excusedShare({ calls, excusedCalls }: CallTally): number {
+  return excusedCalls / (calls || 1);
+}
+
+/** Prints that share. */
+export function printExcused(tally: CallTally): void {
+  console.log(
+    `${tally.excusedCalls} calls (${(100 * excusedShare(tally)).toFixed(1)}%) met an outage that would excuse an error`,
+  );
 }
 
 /** Prints the first violation of each guarantee. */

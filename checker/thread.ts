@@ -10,7 +10,13 @@ setInterval(() => Atomics.add(heartbeats, 0, 1), 100);
 
 parentPort!.on("message", async ({ plan, trace }: { readonly plan: Plan; readonly trace: string | undefined }) => {
   exhausted.clear();
-  const { violations, history, jobs } = await simulate(plan);
+  const { violations, history, jobs, excusedCalls } = await simulate(plan);
   if (trace !== undefined) writeHistory(trace, history);
-  parentPort!.postMessage({ violations, jobs, calls: history.calls.size, exhausted: [...exhausted] } satisfies Outcome);
+  parentPort!.postMessage({
+    violations,
+    jobs,
+    excusedCalls,
+    calls: history.calls.size,
+    exhausted: [...exhausted],
+  } satisfies Outcome);
 });

@@ -1,12 +1,12 @@
 /**
- * Partitions on loopback. A peer advertises a TCP proxy in its own process, which therefore dies and freezes with it.
+ * Partitions and narrow links on loopback. A peer advertises a TCP proxy in its own process, which therefore dies and freezes with it.
  * Each slot dials from an IP of its own, so the proxy knows whose bytes to hold back. This needs all of 127.0.0.0/8,
  * which Linux has.
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, Socket } from "node:net";
 import type { PeerOptions } from "../../src/index.js";
-import type { Outage } from "../../src/sim/checker/plan.js";
+import type { Outage, Slot } from "../../src/sim/checker/plan.js";
 
 /** Where the proxy of a slot listens. */
 export const publicIpOf = (slot: number): string => `127.0.1.${slot + 1}`;
@@ -16,6 +16,7 @@ const sourceIpOf = (slot: number): string => `127.0.3.${slot + 1}`;
 /** The proxy of one process. */
 export class Firewall {
   readonly #slot: number;
+  readonly #slots: readonly Slot[];
   readonly #server: Server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
   /** The slot of each dialer. */
   readonly #dialers = new Map<Socket, number>();
@@ -23,8 +24,9 @@ export class Firewall {
   #held: (() => void)[] = [];
   #port = 0;
 
-  constructor(slot: number) {
+  constructor(slot: number, slots: readonly Slot[]) {
     this.#slot = slot;
+    this.#slots = slots;
   }
 
   /** Starts to listen, and sets the source IP of all later dials. @returns the options that put a peer behind it */
@@ -58,6 +60,8 @@ export class Firewall {
     outer.unref();
     this.#forward(outer, inner, () => this.#isCut(dialer, this.#slot));
     this.#forward(inner, outer, () => this.#isCut(this.#slot, dialer));
+    const bytesPerS = this.#slots[dialer]?.bytesPerS ?? this.#slots[this.#slot]!.bytesPerS;
+    if (bytesPerS !== undefined) for (const socket of [outer, inner]) throttle(socket, bytesPerS);
   }
 
   #forward(from: Socket, to: Socket, isCut: () => boolean): void {
@@ -78,4 +82,12 @@ export class Firewall {
           (one.do === "partition" && one.slot === from && one.others.includes(to))),
     );
   }
+}
+
+/** Limits the rate at which a socket is read. The rest waits in the kernel and in the sender, as on a narrow link. */
+function throttle(socket: Socket, bytesPerS: number): void {
+  socket.on("data", ({ length }) => {
+    socket.pause();
+    setTimeout(() => socket.resume(), (1_000 * length) / bytesPerS);
+  });
 }

@@ -10,7 +10,15 @@ import { countValue, durationValue } from "../../src/cli/options/values.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { pack } from "../../test/support/pack.js";
 import { bundle } from "../bundle.js";
-import { type Outcome, printJobs, printViolations, sumOfJobs, writeHistory } from "../report.js";
+import {
+  excusedShare,
+  type Outcome,
+  printExcused,
+  printJobs,
+  printViolations,
+  sumOfJobs,
+  writeHistory,
+} from "../report.js";
 import { type Workload, workloadOption, workloads } from "../workloads.js";
 import { type Programs, runInProcesses } from "./real-cluster.js";
 
@@ -68,7 +76,7 @@ async function install(): Promise<Programs> {
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
 const programs = await install();
 const endAt = performance.now() + options.for;
-const total = { runs: 0, failed: 0, calls: 0, processes: 0 };
+const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0, processes: 0 };
 let nextSeed = options.randomSeed;
 let allJobs: Outcome["jobs"];
 
@@ -82,10 +90,11 @@ async function work(): Promise<void> {
     const lacksOlderPeer = options.release && plan.queue && !plan.slots.some(({ isBystander }) => isBystander);
     if (options.plan === undefined && lacksOlderPeer) continue;
     const { randomSeed } = plan;
-    const { violations, history, lastedMs, jobs } = await runInProcesses(plan, programs);
+    const { violations, history, lastedMs, jobs, excusedCalls = 0 } = await runInProcesses(plan, programs);
     total.runs++;
     allJobs = sumOfJobs(allJobs, jobs);
     total.calls += history.calls.size;
+    total.excusedCalls += excusedCalls;
     total.processes += history.processes.length;
     console.error(
       `random seed ${randomSeed}: ${history.processes.length} processes, ${Math.round(lastedMs / 1_000)} s`,
@@ -105,7 +114,9 @@ async function work(): Promise<void> {
 
 await Promise.all(Array.from({ length: options.parallel }, work));
 if (allJobs !== undefined && !options.json) printJobs(allJobs);
-if (options.json) console.log(JSON.stringify({ event: "summary", ...total, jobs: allJobs }));
+if (allJobs === undefined && !options.json) printExcused(total);
+if (options.json)
+  console.log(JSON.stringify({ event: "summary", ...total, excusedShare: excusedShare(total), jobs: allJobs }));
 else
   console.log(
     `${total.runs} runs with ${total.processes} processes and ${total.calls} calls: ${total.failed} violated a guarantee`,

@@ -30,7 +30,8 @@ export type Instruction = Command | { readonly do: "outages"; readonly outages: 
 
 const settings: ProcessSettings = JSON.parse(process.argv[2]!);
 const early: Command[] = [];
-const firewall = "peer" in settings && settings.hasFirewall ? new Firewall(settings.slot) : undefined;
+const firewall =
+  "peer" in settings && settings.hasFirewall ? new Firewall(settings.slot, settings.plan.slots) : undefined;
 let app: Application | undefined;
 let outages: readonly Outage[] = [];
 process.on("message", (told: Instruction) => {
@@ -77,8 +78,6 @@ if ("seed" in settings) {
   const peer = await createPeer({ ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) });
   // Only the queue's disk fills up, not that of the identity file.
   isOpen = true;
-  app = queues
-    ? new QueueApp(peer, host, slot, { ...plan.queue, file }, queues)
-    : new App(peer, host, slot.concurrency);
+  app = queues ? new QueueApp(peer, host, slot, { ...plan.queue, file }, queues) : new App(peer, host, slot);
   for (const command of early) app.execute(command);
 }

@@ -17,6 +17,8 @@ import type { Instruction, ProcessSettings } from "./process.js";
 import { RealDisk } from "./real-disk.js";
 
 const host = "127.0.0.1";
+/** What the checks assume of loopback. All processes share a few cores, and encrypt what they send. */
+const loopbackBytesPerS = 12_500_000;
 const firewallFaults: readonly Step["do"][] = ["partition", "cut", "reset"];
 
 /** What the processes run. */
@@ -36,7 +38,8 @@ export async function runInProcesses(plan: Plan, programs: Programs): Promise<Ch
   };
   const slots = plan.slots.map((slot) => ({ ...slot, isBehindNat: false }));
   const ports = await freePorts(slots.length + plan.seeds);
-  const cluster = new RealCluster({ ...plan, slots, steps: plan.steps.flatMap(onLoopback) }, programs, ports);
+  const steps = plan.steps.flatMap(onLoopback);
+  const cluster = new RealCluster({ ...plan, bytesPerS: loopbackBytesPerS, slots, steps }, programs, ports);
   // A stopped process would not notice that its parent has gone.
   process.on("exit", cluster.close);
   try {
@@ -71,7 +74,9 @@ class RealCluster implements Cluster {
   constructor(plan: Plan, programs: Programs, ports: readonly number[]) {
     this.history = new History(plan);
     this.#programs = programs;
-    this.#hasFirewalls = plan.steps.some((step) => firewallFaults.includes(step.do));
+    this.#hasFirewalls =
+      plan.steps.some((step) => firewallFaults.includes(step.do)) ||
+      plan.slots.some(({ bytesPerS }) => bytesPerS !== undefined);
     const ipOf = (index: number): string =>
       this.#hasFirewalls && index < plan.slots.length ? publicIpOf(index) : host;
     this.#addresses = ports.map((port, index) => `${ipOf(index)}:${port}`);
@@ -98,7 +103,7 @@ class RealCluster implements Cluster {
 
   spawn(slot: number): void {
     const { plan } = this.history;
-    const { isBystander, keepsIdentity } = plan.slots[slot]!;
+    const { isBystander, keepsIdentity, maxPauseMs } = plan.slots[slot]!;
     const { releases } = this.#programs;
     const number = this.#peers.length + 1;
     const isOlder = plan.queue === undefined ? number % 2 === 0 && !isLoneSurvivor(plan, slot) : isBystander;
@@ -109,6 +114,7 @@ class RealCluster implements Cluster {
       peers: this.#addresses.slice(0, plan.contacts),
       seeds: this.#addresses.slice(plan.slots.length),
       tags: { slot: `${slot}` },
+      ...(maxPauseMs !== undefined && { maxPauseMs }),
       ...(keepsIdentity && { identity: join(this.#folder, `identity-${slot}.pem`) }),
     };
     const [library, history] = [release?.library ?? "hearsay", join(this.#folder, "history")];

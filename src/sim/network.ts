@@ -236,6 +236,19 @@ export class VirtualNetwork<Message> {
     this.#tcp.uplinks.set(of, bandwidth);
   }
 
+  /** Limits each link to the process at this address to so many bytes a second. Needs `measure`. */
+  setIncomingBandwidth(address: Address, bytesPerS: number): void {
+    this.#tcp.uplinks.setIncoming(address, bytesPerS);
+  }
+
+  /**
+   * Reports that a process has read its sockets, or has ended. If it stalls from now on, its connections take only as
+   * much as their receive buffers hold. Needs a bandwidth limit, because messages have no size otherwise.
+   */
+  reportTurn(process: VirtualProcess<unknown>, isStalled: boolean): void {
+    this.#tcp.uplinks.receiveBuffers.turned(process as Process<Message, Core<Message>, unknown>, isStalled);
+  }
+
   /** Last time that packets left after waiting half a second or longer for bandwidth, in milliseconds since 1970. */
   get lateAt(): number {
     return this.#world.startMs + this.#tcp.uplinks.lateAt;

@@ -3,8 +3,8 @@
  *
  * There are two limits. A **link** has a limit in each direction, and a buffer of its own. A **peer** has one uplink,
  * which all its links share. Each has a window in its queue, as with TCP, so a burst on one link can't silence another.
- * Downloads are not limited. Only the bytes of messages count, without the headers of TCP and IP, and without SYN, FIN
- * and RST.
+ * Downloads are limited only per link. Only the bytes of messages count, without the headers of TCP and IP, and without
+ * SYN, FIN and RST.
  *
  * The buffer is bounded as in the real driver: from {@link queueMaxBytes} on, a link is congested until a quarter is
  * left. Far above that, it breaks.
@@ -14,6 +14,7 @@ import { progressBytes } from "../core/effects.js";
 import { type LinkEnd, SimEvent } from "./link-ends.js";
 import { type Parcel, Pipe } from "./pipe.js";
 import type { EventQueue } from "./queue.js";
+import { ReceiveBuffers } from "./receive-buffers.js";
 
 /** Limits in bytes a second. Default: no limit. */
 export interface Bandwidth {
@@ -43,24 +44,27 @@ export class Uplinks<Message> {
   lateAt = Number.NEGATIVE_INFINITY;
   /** Peers whose data has waited for long. */
   readonly late = new Set<Address>();
+  /** Data passes these after the limits. */
+  readonly receiveBuffers: ReceiveBuffers<Message>;
   readonly #queue: EventQueue<SimEvent<Message>>;
-  readonly #launch: (end: LinkEnd<Message>, event: SimEvent<Message>) => void;
   readonly #ofPeers = new Map<Address, LinkPipe<Message>>();
   /** Buffers of links and peers that have waiting data, with a link that uses them. */
   readonly #busy = new Map<LinkPipe<Message>, LinkEnd<Message>>();
   #common: Bandwidth = {};
   readonly #special = new Map<Address, Bandwidth>();
+  /** The limit of each link to an address, in bytes a second. */
+  readonly #incoming = new Map<Address, number>();
   #isLimited = false;
 
   /** @param launch - sends an event after it has passed the limits */
   constructor(queue: EventQueue<SimEvent<Message>>, launch: (end: LinkEnd<Message>, event: SimEvent<Message>) => void) {
     this.#queue = queue;
-    this.#launch = launch;
+    this.receiveBuffers = new ReceiveBuffers(launch);
   }
 
   /** Whether there is any limit, or any waiting data. */
   get isOn(): boolean {
-    return this.#isLimited || this.#busy.size > 0;
+    return this.#isLimited || this.#incoming.size > 0 || this.#busy.size > 0 || this.receiveBuffers.hasWaiting;
   }
 
   /**
@@ -88,6 +92,11 @@ export class Uplinks<Message> {
         sender.backlog = sender.backlog?.flatMap((parcel) => this.#inSteps(parcel));
       this.#await(pipe, end);
     }
+  }
+
+  /** Limits each link to an address, for data that is sent from now on. */
+  setIncoming(address: Address, bytesPerS: number): void {
+    this.#incoming.set(address, bytesPerS);
   }
 
   #inSteps(parcel: LinkParcel<Message>): LinkParcel<Message>[] {
@@ -143,7 +152,7 @@ export class Uplinks<Message> {
     for (let one = this.#shift(pipe, now); one !== undefined; one = this.#shift(pipe, now)) {
       const sender = one.end;
       sender.uplinkBytes -= one.event.bytes;
-      this.#launch(sender, one.event);
+      this.receiveBuffers.send(sender, one.event);
       while (sender.uplinkBytes < windowBytes && sender.backlog?.length) {
         const next = sender.backlog.shift()!;
         sender.uplinkBytes += next.event.bytes;
@@ -156,7 +165,7 @@ export class Uplinks<Message> {
   /** Removes all data of one side that has not left yet, and returns it in order. */
   takeBack(end: LinkEnd<Message>): SimEvent<Message>[] {
     const { now } = this.#queue;
-    const back: SimEvent<Message>[] = [];
+    const back = this.receiveBuffers.takeBack(end);
     for (const pipe of [this.#ofPeers.get(end.owner.address), end.pipe]) {
       if (pipe === end.pipe) for (const { event } of end.backlog ?? []) back.push(event);
       if (pipe === undefined || pipe.size === 0) continue;
@@ -168,9 +177,10 @@ export class Uplinks<Message> {
     return back;
   }
 
-  #linkPace({ owner }: LinkEnd<Message>): number {
+  #linkPace({ owner, to }: LinkEnd<Message>): number {
     const { linkBytesPerS } = this.#special.get(owner.address) ?? this.#common;
-    return (linkBytesPerS ?? this.#common.linkBytesPerS ?? Number.POSITIVE_INFINITY) / 1_000;
+    const outgoing = linkBytesPerS ?? this.#common.linkBytesPerS ?? Number.POSITIVE_INFINITY;
+    return Math.min(outgoing, this.#incoming.get(to) ?? outgoing) / 1_000;
   }
 
   #peerPace({ owner }: LinkEnd<Message>): number {
@@ -189,7 +199,7 @@ export class Uplinks<Message> {
     const pace = this.#peerPace(end);
     let pipe = this.#ofPeers.get(address);
     if (pace === Number.POSITIVE_INFINITY && (pipe === undefined || pipe.size === 0)) {
-      this.#launch(end, event);
+      this.receiveBuffers.send(end, event);
       return;
     }
     if (pipe === undefined) {

@@ -1,10 +1,13 @@
 /** The application that each process of the checker runs, on both back ends. It uses only the public API. */
 import type { Peer } from "../../api/peer.js";
 import type { ReceivedMessage } from "../../api/received-message.js";
+import type { Subscription } from "../../api/subscription.js";
+import { BoundedLoop } from "./bounded-loop.js";
 import { Client } from "./client.js";
 import { type Command, type Host, labelOf, nameOf, rejectionOf } from "./host.js";
 import type { ProcessName, Reader, Snapshot } from "./lines.js";
 import { encode, type Label, type Labelled } from "./payloads.js";
+import type { Slot } from "./plan.js";
 
 /** Receives in every way, and follows the script that each payload carries. */
 export class App {
@@ -12,14 +15,18 @@ export class App {
   readonly #host: Host;
   readonly #concurrency: number;
   readonly #client: Client;
-  readonly #subscriber: Promise<void>;
+  readonly #subscription: Subscription | undefined;
+  readonly #subscriber: Promise<void> | undefined;
+  readonly #loop: BoundedLoop | undefined;
   readonly #presence = new Map<string, string>();
   #stopWorker: (() => void) | undefined;
   #runs = 0;
   #reloads = 0;
+  #readCount = 0;
+  #arrivedCount = 0;
 
-  /** Call it when the peer has joined. With a concurrency of 0 it neither works nor answers. */
-  constructor(peer: Peer, host: Host, concurrency: number) {
+  /** Call it when the peer has joined. */
+  constructor(peer: Peer, host: Host, { concurrency, loop, isBystander }: Slot) {
     this.#peer = peer;
     this.#host = host;
     this.#concurrency = concurrency;
@@ -30,9 +37,14 @@ export class App {
     peer.on("gap", ({ origin: id, epoch, first, last, count }) => {
       host.record({ event: "gap", subject: nameOf({ id, epoch }), first, last, count });
     });
-    this.#subscriber = this.#subscribe();
     void this.#watchPresence();
-    this.#listen();
+    if (isBystander) host.record({ event: "ready" });
+    else {
+      this.#subscription = peer.subscribe("message/*", { bufferMaxBytes: Number.POSITIVE_INFINITY });
+      this.#subscriber = this.#read(this.#subscription);
+      this.#loop = loop && new BoundedLoop(peer, host, loop, (label) => this.#begin("loop", label));
+      this.#listen();
+    }
     if (concurrency > 0) peer.answer("question", (question) => this.#answer(question));
     this.#startWorker();
     // Last, because the listener is owed every message after this line, and a real process takes time to get here.
@@ -50,6 +62,7 @@ export class App {
     const outcome = await this.#peer[how]().then(() => ({ code: "resolved" }), rejectionOf);
     this.#host.record({ event: "closed", ...outcome });
     await this.#subscriber;
+    await this.#loop?.finished;
     this.#host.exit();
   }
 
@@ -70,8 +83,9 @@ export class App {
     );
   }
 
-  async #subscribe(): Promise<void> {
-    for await (const message of this.#peer.subscribe("message/*", { bufferMaxBytes: Number.POSITIVE_INFINITY })) {
+  async #read(subscription: Subscription): Promise<void> {
+    for await (const message of subscription) {
+      this.#readCount++;
       const label = labelOf(this.#host, message);
       this.#begin("subscriber", label);
       if (label.waitMs) await this.#host.sleep(1);
@@ -142,7 +156,20 @@ export class App {
   #begin(reader: Reader, { id }: Label): string {
     const run = `${this.#host.number}/${++this.#runs}`;
     this.#host.record({ event: "began", call: id, run, reader });
+    this.#inspectBuffers();
     return run;
+  }
+
+  /**
+   * A handler can't tell whether its message was late on the network, or has waited behind other handlers. But buffers
+   * fill on arrival, and a busy process runs a handler in each turn of its event loop, so each handler looks at them.
+   */
+  #inspectBuffers(): void {
+    const buffered = this.#subscription?.buffered ?? 0;
+    const total = this.#readCount + buffered;
+    if (buffered > 0 && total > this.#arrivedCount) this.#host.record({ event: "buffered", total });
+    this.#arrivedCount = total;
+    this.#loop?.inspect();
   }
 
   #finish(run: string, { throws = 0, refuses, resultBytes }: Label, attempt: number): Labelled {

@@ -1,6 +1,7 @@
 /** Generates a plan from a random seed. Each plan leaves some features out: swarm testing (Groce et al., ISSTA 2012). */
 import { Dice } from "./dice.js";
 import { crashLoopBehindNat, drawFaults } from "./draw-faults.js";
+import { withStress } from "./draw-stress.js";
 import { competingBacklogs, drawWorkload, parallelDownloads, poisonAfterLargeResults } from "./draw-workload.js";
 import type { Plan, Slot, Step } from "./plan.js";
 
@@ -39,7 +40,8 @@ export function drawPlan(randomSeed: number, without: readonly string[] = []): P
     slots,
   };
   const workload = drawWorkload(dice, { ...deployment, steps: faults }, !without.includes("crash"));
-  const isWanted = (step: Step): boolean => !without.includes(["drain", "close"].includes(step.do) ? "leave" : step.do);
+  const isWanted = (step: Step): boolean =>
+    step.do === "calls" || !without.includes(["drain", "close"].includes(step.do) ? "leave" : step.do);
   const downloads = count > 2 && dice.oneIn(12) ? parallelDownloads(dice, count) : [];
   const backlogs = count > 2 && dice.oneIn(12) ? competingBacklogs(dice, count) : [];
   // Other faults would excuse a late detection.
@@ -49,8 +51,7 @@ export function drawPlan(randomSeed: number, without: readonly string[] = []): P
   // A dispatcher that is also a worker would crash itself.
   const dispatcher = without.includes("crash") ? -1 : slots.findIndex(({ concurrency }) => concurrency === 0);
   const poison = dispatcher >= 0 && dice.oneIn(10) ? poisonAfterLargeResults(dice, dispatcher) : [];
-  const steps = [...workload, ...backlogs, ...poison, ...[...faults, ...downloads, ...natLoop].filter(isWanted)].sort(
-    (one, other) => one.atMs - other.atMs,
-  );
-  return { ...deployment, steps };
+  const steps = [...workload, ...backlogs, ...poison, ...faults, ...downloads, ...natLoop];
+  const plan = withStress(dice, { ...deployment, steps }, !without.includes("bandwidth"));
+  return { ...plan, steps: plan.steps.filter(isWanted).sort((one, other) => one.atMs - other.atMs) };
 }

@@ -17,7 +17,13 @@ export interface ProcessRecord {
   readonly runs: HandlerRun[];
   readonly memberEvents: LineOf<"join" | "alive" | "dead" | "leave">[];
   readonly gaps: LineOf<"gap">[];
+  readonly drops: LineOf<"dropped">[];
   readonly storageEvents: LineOf<"storage">[];
+  /** For each message of the subscriber, in order, the first line that shows it in the process. */
+  readonly arrivals: LineOf<"buffered" | "began">[];
+  /** The number of messages that the subscriber has read. */
+  readCount: number;
+  overflowed?: LineOf<"overflowed">;
   started?: LineOf<"started">;
   ready?: LineOf<"ready">;
   /** The latest one. */
@@ -45,6 +51,8 @@ export interface HandlerRun {
   readonly call: CallRecord;
   readonly process: ProcessRecord;
   readonly began: LineOf<"began">;
+  /** Only for the subscriber: when the message had reached the process. Then it may have waited behind handlers. */
+  readonly arrived?: LineOf<"buffered" | "began">;
   ended?: LineOf<"returned" | "threw">;
 }
 
@@ -88,7 +96,10 @@ export class History {
           runs: [],
           memberEvents: [],
           gaps: [],
+          drops: [],
           storageEvents: [],
+          arrivals: [],
+          readCount: 0,
         });
         break;
       }
@@ -124,12 +135,19 @@ export class History {
         break;
       case "ready":
       case "state":
+      case "overflowed":
       case "closed":
       case "exited":
         Object.assign(process, { [line.event]: line });
         break;
       case "gap":
         process.gaps.push(line);
+        break;
+      case "buffered":
+        while (process.arrivals.length < line.total) process.arrivals.push(line);
+        break;
+      case "dropped":
+        process.drops.push(line);
         break;
       case "storage":
         process.storageEvents.push(line);
@@ -155,7 +173,9 @@ export class History {
       this.failures.push({ ...began, event: "damage", text: `nobody has made call ${began.call}` });
       return;
     }
-    const run = { call, process, began };
+    const isRead = began.reader === "subscriber";
+    if (isRead && process.arrivals.length === process.readCount) process.arrivals.push(began);
+    const run = { call, process, began, ...(isRead && { arrived: process.arrivals[process.readCount++]! }) };
     this.runs.set(began.run, run);
     call.runs.push(run);
     process.runs.push(run);

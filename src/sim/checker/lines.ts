@@ -5,8 +5,8 @@ import type { Call, DiskFault, Ending, Outage } from "./plan.js";
 /** A process as others see it: its id and its epoch. */
 export type ProcessName = string;
 
-/** The application code that a call reaches. */
-export type Reader = "listener" | "subscriber" | "responder" | "worker" | "changes";
+/** The application code that a call reaches. The `subscriber` has an unlimited buffer, and the `loop` a small one. */
+export type Reader = "listener" | "subscriber" | "loop" | "responder" | "worker" | "changes";
 
 /** What a process believes at one moment. Map values are the ids of the calls that wrote them. */
 export interface Snapshot {
@@ -70,6 +70,21 @@ export type Entry =
       readonly job?: string;
       readonly attempt?: number;
     }
+  /** The subscriber's buffer has received this many messages so far, and some still wait in it. */
+  | { readonly event: "buffered"; readonly total: number }
+  /**
+   * The loop has lost `count` messages when `arrived` of them came at once. `buffered` are left, and `hasAwaited` says
+   * whether its body has awaited anything since its buffer was last empty.
+   */
+  | {
+      readonly event: "dropped";
+      readonly count: number;
+      readonly arrived: number;
+      readonly buffered: number;
+      readonly hasAwaited: boolean;
+    }
+  /** The loop has ended with the error `overflow`. */
+  | { readonly event: "overflowed" }
   | { readonly event: "returned" | "threw"; readonly run: string }
   | { readonly event: "join" | "alive" | "dead" | "leave"; readonly subject: ProcessName }
   | {

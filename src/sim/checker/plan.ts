@@ -1,4 +1,5 @@
 /** A plan describes one run of the checker: a deployment, its workload and its faults. It is plain JSON. */
+import type { Overflow } from "../../api/message-buffer.js";
 
 /** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
 export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"] as const;
@@ -102,6 +103,17 @@ export type Step = { readonly atMs: number; readonly slot: number } & (
   | Outage
 );
 
+/** A `subscribe` loop with a small buffer. The fields that are not explained are the options of the same name. */
+export interface Loop {
+  readonly overflow: Overflow;
+  readonly bufferMax?: number;
+  readonly bufferMaxBytes?: number;
+  /** It reads only messages of this kind. Default: all messages. */
+  readonly kind?: (typeof messageKinds)[number];
+  /** How long its body awaits a timer. By default the loop is always idle. */
+  readonly waitMs?: number;
+}
+
 /** A replica of the deployment. A supervisor keeps one process running in it. */
 export interface Slot {
   /** The concurrency of its worker. With 0 it neither works nor answers. */
@@ -111,12 +123,18 @@ export interface Slot {
   readonly changesAddress?: boolean;
   readonly keepsIdentity?: boolean;
   readonly isBehindNat?: boolean;
+  /** The option of the same name. */
+  readonly maxPauseMs?: number;
+  /** A third reader, besides the listener and the loop with an unlimited buffer. */
+  readonly loop?: Loop;
+  /** The bandwidth of its uplink, and of each connection to it, for the whole run. */
+  readonly bytesPerS?: number;
   /** Where it stores the queue's jobs. Default: it is not one of the queue's replicas. */
   readonly store?: "memory" | "file";
   /** How long a sync of its disk takes. */
   readonly syncMs?: number;
   readonly clockAheadMs?: number;
-  /** Whether it never opens the queue, like a peer of an earlier release. */
+  /** Whether it subscribes to no message, and never opens the queue. */
   readonly isBystander?: boolean;
 }
 

@@ -1,17 +1,20 @@
 /** Runs a plan on a back end, and checks its history. */
-import { atMostOnce, callsSettle, resultOrStatedError } from "./checks/calls.js";
+import { atMostOnce, callsSettle, isExcused, resultOrStatedError } from "./checks/calls.js";
+import { failuresAreNoticed } from "./checks/detection.js";
+import { noFalseGap } from "./checks/gaps.js";
 import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
+import { dropsAreReported, noIdleDrop } from "./checks/loops.js";
 import { latestConverges, presenceConverges } from "./checks/maps.js";
-import { aliveMeansAlive, failuresAreNoticed, membersConverge } from "./checks/members.js";
+import { aliveMeansAlive, membersConverge } from "./checks/members.js";
 import {
   acknowledgedMeansDelivered,
   arrivalOrder,
-  noFalseGap,
   noSilentLoss,
   noStarvation,
   onceInOrder,
 } from "./checks/messages.js";
 import { gracefulShutdown, nothingLeftOver, recordedFailures } from "./checks/processes.js";
+import { callsArrive, handlersKeepUp } from "./checks/progress.js";
 import type { Check, Eventually, Phase, Violation } from "./checks/violation.js";
 import type { Cluster } from "./cluster.js";
 import type { History } from "./history.js";
@@ -25,7 +28,10 @@ const safety: readonly Check[] = [
   onceInOrder,
   arrivalOrder,
   noStarvation,
+  callsArrive,
+  handlersKeepUp,
   noFalseGap,
+  noIdleDrop,
   atMostOnce,
   resultOrStatedError,
   firstResultCounts,
@@ -43,6 +49,7 @@ const liveness: readonly Check[] = [
   membersConverge,
   acknowledgedMeansDelivered,
   noSilentLoss,
+  dropsAreReported,
   presenceConverges,
   latestConverges,
 ];
@@ -61,6 +68,8 @@ export interface CheckReport {
   readonly lastedMs: number;
   /** Number of calls by `resolved`, or by the code of their error. */
   readonly outcomes: Readonly<Record<string, number>>;
+  /** Only for a plan without a queue: the number of calls whose failure an outage would have excused. */
+  readonly excusedCalls?: number;
   /** Only for a plan with a queue. */
   readonly jobs?: JobTally;
 }
@@ -94,7 +103,10 @@ export async function runPlan(cluster: Cluster): Promise<CheckReport> {
   const outcomes: Record<string, number> = {};
   for (const { settled } of history.calls.values())
     if (settled) outcomes[settled.code] = (outcomes[settled.code] ?? 0) + 1;
-  return { violations, history, lastedMs: cluster.now, outcomes, ...(isQueue && { jobs: tallyJobs(history) }) };
+  const tally = isQueue
+    ? { jobs: tallyJobs(history) }
+    : { excusedCalls: [...history.calls.values()].filter((call) => isExcused(history, call)).length };
+  return { violations, history, lastedMs: cluster.now, outcomes, ...tally };
 }
 
 function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
@@ -147,5 +159,5 @@ function probe(cluster: Cluster): void {
   const times = survivors.reduce((sum, { slot }) => sum + slot.concurrency, 0);
   // The answers show that no connection still waits for a retransmission, which would look like a lost slot.
   const stages = [[{ kind: "ask" }], [{ kind: "job", times, waitMs: probeJobMs }]] as const;
-  cluster.tell(survivors[0]!.number, { do: "calls", stages });
+  cluster.tell(survivors.find(({ slot }) => !slot.isBystander)!.number, { do: "calls", stages });
 }

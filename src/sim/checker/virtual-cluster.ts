@@ -1,6 +1,7 @@
 /** The simulator as a back end of the checker. The plan determines the whole run. */
 // biome-ignore lint/style/noRestrictedImports: only a macrotask proves that all microtasks have run. It reads no time.
 import { setImmediate as microtasksDone } from "node:timers/promises";
+import { ownTags } from "../../api/peer-choice.js";
 import { type Address, joinAddress } from "../../core/address.js";
 import { peerConfig } from "../../core/config.js";
 import type { PeerId } from "../../core/identity.js";
@@ -89,7 +90,7 @@ class VirtualCluster implements Cluster {
 
   spawn(slot: number): void {
     const { plan } = this.history;
-    const { concurrency, keepsIdentity, isBehindNat, clockAheadMs = 0 } = plan.slots[slot]!;
+    const { keepsIdentity, isBehindNat, maxPauseMs, clockAheadMs = 0 } = plan.slots[slot]!;
     const number = this.hosts.length + 1;
     const address = addressOf(slot, keepsAddress(plan, slot) ? port : port + number);
     const contact = { id: keepsIdentity ? this.#identities[slot]! : peerIdOf(this.#ids), address };
@@ -101,7 +102,7 @@ class VirtualCluster implements Cluster {
       slot,
       clockAheadMs,
       startApp: (peer, own) => {
-        if (plan.queue === undefined) return new App(peer, own, concurrency);
+        if (plan.queue === undefined) return new App(peer, own, plan.slots[slot]!);
         this.#isActive = true;
         const file = this.diskOf(slot).storageFor(own);
         return new QueueApp(peer, own, plan.slots[slot]!, { ...plan.queue, file }, { openQueue, localQueues });
@@ -110,7 +111,7 @@ class VirtualCluster implements Cluster {
         contact,
         epoch: this.network.now + clockAheadMs,
         network: networkName,
-        tags: { slot: `${slot}` },
+        tags: ownTags({ slot: `${slot}` }, false, maxPauseMs),
         signatures: trustingSignatures,
         testsAddress: true,
       },
@@ -152,6 +153,11 @@ class VirtualCluster implements Cluster {
     network.heal();
     network.setBandwidth(undefined, all);
     for (const address of all) network.setIncomingLoss(address, 0);
+    for (const [slot, { bytesPerS }] of this.history.plan.slots.entries()) {
+      if (bytesPerS === undefined) continue;
+      network.setBandwidth({ peerBytesPerS: bytesPerS }, addressesOf(slot));
+      for (const address of addressesOf(slot)) network.setIncomingBandwidth(address, bytesPerS);
+    }
     for (const host of this.#running) {
       host.isStopped = outages.some((one) => one.slot === host.slot && (one.do === "freeze" || one.do === "suspend"));
     }
@@ -182,6 +188,7 @@ class VirtualCluster implements Cluster {
         for (const host of this.#running) host.turn();
         if (this.#isActive) await this.#runMicrotasks();
         this.#sync();
+        for (const host of this.#running) host.endTurn();
         if (network.now >= end) return;
         const dueAt = this.#running.reduce((earliest, host) => Math.min(earliest, host.dueAt), end);
         network.runUntil(() => this.#isActive, Math.max(1, dueAt - network.now));

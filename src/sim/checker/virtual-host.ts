@@ -42,6 +42,8 @@ export class VirtualHost implements Host {
   #app: Application | undefined;
   #busyUntil = 0;
   #mustExit = false;
+  /** Whether it has read its sockets since {@link endTurn}. */
+  #hasRead = true;
 
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualHostOptions) {
     this.number = options.number;
@@ -113,9 +115,17 @@ export class VirtualHost implements Host {
     if (this.#mustExit && !this.hasExited) {
       this.hasExited = true;
       this.record({ event: "exited" });
+      this.#network.reportTurn(this.virtual.process, false);
     }
     if (this.#isBlocked) this.virtual.process.freeze();
     else this.virtual.process.thaw();
+    this.#hasRead ||= !this.#isBlocked;
+  }
+
+  /** Call it before time passes. Data that has found a receive buffer full then moves, but only for the next turn. */
+  endTurn(): void {
+    if (this.#hasRead) this.#network.reportTurn(this.virtual.process, this.#isBlocked);
+    this.#hasRead = !this.#isBlocked;
   }
 
   /** Runs the timers and commands that are due. Call it after the process has read its sockets. */

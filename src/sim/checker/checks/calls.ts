@@ -1,19 +1,15 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
 import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
-import { isKind, modelOf, questionKinds } from "../plan.js";
-import {
-  areCurrent,
-  computedMs,
-  detectionMs,
-  endedAbruptly,
-  hadEnding,
-  steadyMembers,
-  wasDisconnected,
-} from "./conditions.js";
+import { isKind, messageKinds, modelOf, questionKinds } from "../plan.js";
+import { areCurrent, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
+import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.js";
+import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
 /** The default `timeoutMs` of requests. */
 const requestTimeoutMs = 30_000;
+/** The payload that may wait to be published, or to be acknowledged by one receiver. */
+const queueMaxBytes = 16_777_216;
 
 /** A request without `retry` runs at most once, as does a job with one attempt, and `ask` at each peer. */
 export function* atMostOnce({ calls }: History): Iterable<Violation> {
@@ -46,13 +42,15 @@ function flawOfResult(history: History, call: CallRecord): string | undefined {
   }
   if (plan.kind === "stream" && settled.pieces !== (plan.reads ?? plan.pieces))
     return `ended after ${settled.pieces} pieces`;
-  if (plan.kind !== "ask" || wasDisconnected(history, called.at, settled.at)) return undefined;
+  if (plan.kind !== "ask") return undefined;
   const mayFail =
     plan.timeoutMs !== undefined || modelOf(plan).outcome === "failed" || isBefore(caller.ending, settled);
   const isAccountedFor = (member: ProcessRecord): boolean =>
     member === caller ||
     runs.some((run) => run!.process === member) ||
-    ((mayFail || member.slot.concurrency === 0) && settled.missing!.some(([name]) => name === member.started!.name));
+    wasDisconnected(history, caller, member, called.at, settled.at) ||
+    (settled.missing!.some(([name]) => name === member.started!.name) &&
+      (mayFail || member.slot.concurrency === 0 || wasTooSlow(history, call, member)));
   const absent = steadyMembers(history, caller, called, settled).find((member) => !isAccountedFor(member));
   return absent && `lacks the answer of peer ${absent.number}`;
 }
@@ -61,41 +59,116 @@ function flawOfError(history: History, call: CallRecord): string | undefined {
   return hasCause(history, call) ? undefined : `failed with ${call.settled!.code} without a cause`;
 }
 
-function hasCause(history: History, { plan, caller, called, runs, ...call }: CallRecord): boolean {
+function hasCause(history: History, call: CallRecord): boolean {
+  const { plan, caller, called, runs } = call;
   const settled = call.settled!;
-  const isDisconnected = wasDisconnected(history, called.at, settled.at);
   const steady = steadyMembers(history, caller, called, settled);
-  const isAlone = steady.every((member) => member === caller);
+  const isCutOff = (one: ProcessRecord): boolean => wasDisconnected(history, caller, one, called.at, settled.at);
+  const partners = partnersOf(history, call);
   const isQuestion = isKind(plan, ...questionKinds);
+  const isLate = (one: ProcessRecord): boolean => isCutOff(one) || wasTooSlow(history, call, one);
+  // A responder refuses a request as soon as it expects to miss the timeout.
   const isOverloaded = (): boolean =>
-    computedMs(history.processes, called.at, called.at + requestTimeoutMs) > requestTimeoutMs / 2;
+    blockedMs(history, partners, called.at, called.at + requestTimeoutMs) > requestTimeoutMs / 2;
   switch (settled.code) {
     case "closed":
       return isBefore(caller.ending, settled);
     case "alone":
-      return !plan.allowAlone && (isDisconnected || isAlone);
+      return !plan.allowAlone && partners.every(isCutOff);
     case "no-responder":
       return (
         (runs.length === 0 || plan.retry === true) &&
-        (isDisconnected || steady.every(({ slot }) => slot.concurrency === 0))
+        steady.every((one) => one.slot.concurrency === 0 || (one !== caller && isCutOff(one)))
       );
     case "failed":
-      return isDisconnected || runs.some(({ ended }) => ended?.event === "threw");
+      return isExcused(history, call) || runs.some(({ ended }) => ended?.event === "threw");
     case "busy":
-      return isDisconnected || plan.timeoutMs !== undefined || isOverloaded();
+      if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
+      return (isQuestion && isOverloaded()) || hadFullQueue(history, call, partners);
     case "timeout":
-      if (isDisconnected || plan.timeoutMs !== undefined) return true;
+      if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
       if (plan.retry && hasFailedOverUntil(runs, settled.at)) return true;
+      if (isQuestion || called.to !== undefined) return partners.some(isLate);
+      if (partners.length > 0) return partners.every(isLate);
       // Nobody confirms a message or a write that crosses the goodbye of the last other peer.
-      return isQuestion ? isOverloaded() : isAlone && hadEnding(history, called.at, settled.at, () => true);
+      return hadEnding(history, called.at, settled.at);
     case "gone":
-      if (isDisconnected) return true;
+      if (isExcused(history, call)) return true;
       // A successful drain fails no request and no job.
-      if (isQuestion) return hadEnding(history, called.at, settled.at, endedAbruptly);
+      if (isQuestion) return lostPartner(history, call);
       return !steady.some(({ started }) => started!.name === called.to);
     default:
       return false;
   }
+}
+
+/**
+ * Whether an outage would explain an error of this call. A call to one peer depends on the path to that peer, which
+ * may be any of its partners. A published message or a write needs only one acknowledgement, so all paths must be affected.
+ */
+export function isExcused(history: History, call: CallRecord): boolean {
+  const { plan, caller, called, settled = history.last } = call;
+  const isCutOff = (one: ProcessRecord): boolean => wasDisconnected(history, caller, one, called.at, settled.at);
+  const partners = partnersOf(history, call);
+  if (isCutOff(caller)) return true;
+  if (called.to !== undefined || isKind(plan, ...questionKinds)) return partners.some(isCutOff);
+  if (partners.length > 0) return partners.every(isCutOff);
+  return listedDuring(history, call).some(isCutOff);
+}
+
+/** The processes that a call has gone to, or may have gone to. */
+function partnersOf(history: History, call: CallRecord): ProcessRecord[] {
+  const { plan, caller, called, runs, settled = history.last } = call;
+  if (called.to !== undefined) return history.processes.filter(({ started }) => started?.name === called.to);
+  if (!isKind(plan, ...questionKinds)) {
+    const mayAcknowledge = (one: ProcessRecord): boolean =>
+      one !== caller && !(plan.kind === "live" && one.slot.isBystander);
+    return steadyMembers(history, caller, called, settled).filter(mayAcknowledge);
+  }
+  // An attempt that has not reached its handler leaves no trace of its destination.
+  const isTraced = plan.kind !== "ask" && !plan.retry && runs.length >= (plan.attempts ?? 1);
+  if (isTraced) return runs.map(({ process }) => process);
+  return listedDuring(history, call).filter(({ slot }) => slot.concurrency > 0);
+}
+
+/** The processes that the caller has listed at any time during a call. */
+function listedDuring(history: History, { caller, called, settled }: CallRecord): ProcessRecord[] {
+  const events = caller.memberEvents.filter((line) => isBefore(called, line) && isBefore(line, settled));
+  return history.processes.filter(
+    (one) =>
+      listedSince(caller, one, called) !== undefined || events.some(({ subject }) => subject === one.started?.name),
+  );
+}
+
+/** Whether link speeds, handler times and declared pauses explain that a call got no reply from this process in time. */
+function wasTooSlow(history: History, call: CallRecord, partner: ProcessRecord): boolean {
+  const { plan, caller, called } = call;
+  const { at } = call.settled!;
+  const handlersMs = isKind(plan, ...questionKinds)
+    ? (plan.waitMs ?? 0) + queuedMs(partner, called.at, at) + queuedMs(caller, called.at, at)
+    : 0;
+  return transitMs(history, call, partner, at) + handlersMs >= at - called.at;
+}
+
+/** Whether the caller's queue was full, with calls that none of its partners could have acknowledged yet. */
+function hadFullQueue(history: History, { caller, called }: CallRecord, partners: readonly ProcessRecord[]): boolean {
+  const open = caller.calls.filter((one) => !isBefore(called, one.called) && isBefore(called, one.settled));
+  const oldest = open.find(({ plan }) => isKind(plan, ...messageKinds, "request"));
+  if (oldest === undefined || open.reduce((sum, one) => sum + bytesOf(one), 0) < queueMaxBytes) return false;
+  const sinceMs = oldest.called.at;
+  return partners.every(
+    (one) =>
+      wasDisconnected(history, caller, one, sinceMs, called.at) ||
+      transitMs(history, oldest, one, called.at) >= called.at - sinceMs,
+  );
+}
+
+/** Whether a process that a request or job may have gone to has ended abruptly. */
+function lostPartner(history: History, call: CallRecord): boolean {
+  const partners = partnersOf(history, call);
+  // A process that ends before its application has started has no name, but may already have announced its handlers.
+  const matches = (one: ProcessRecord): boolean => endedAbruptly(one) && (partners.includes(one) || !one.started);
+  return hadEnding(history, call.called.at, call.settled!.at, matches);
 }
 
 /** Whether responders were killed until just now, and none was left to reply. Only the timeout limits `retry`. */
@@ -110,10 +183,11 @@ function hasFailedOverUntil(runs: CallRecord["runs"], atMs: number): boolean {
 }
 
 /** Unless a fault interferes, a call ends as it would with one queue and no network. A drain is not such a fault. */
-function differenceFromModel(history: History, { plan, called, settled, runs }: CallRecord): string | undefined {
-  const { code, at } = settled!;
+function differenceFromModel(history: History, call: CallRecord): string | undefined {
+  const { plan, runs } = call;
+  const { code } = call.settled!;
   if (!isKind(plan, "request", "job") || (code !== "resolved" && code !== "failed")) return undefined;
-  if (wasDisconnected(history, called.at, at) || hadEnding(history, called.at, at, endedAbruptly)) return undefined;
+  if (isExcused(history, call) || lostPartner(history, call)) return undefined;
   const model = modelOf(plan);
   if (code === model.outcome && runs.length === model.runs) return undefined;
   return `is ${code} after ${runs.length} runs without a fault, not ${model.outcome} after ${model.runs}`;

@@ -1,5 +1,5 @@
 /** The conditions under which guarantees apply: which faults were in effect, and what a process knew. */
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { type HandlerRun, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 
 /** All peers must have noticed a kill after this time. It is several times what a frozen process takes. */
 export const detectionMs = 10_000;
@@ -36,24 +36,6 @@ export function hadEnding(
   });
 }
 
-/** Whether running processes may have been unable to reach each other. Those behind a NAT depend on a relay. */
-export function wasDisconnected(
-  history: History,
-  fromMs: number,
-  toMs: number,
-  outages: History["outages"] = history.outages,
-): boolean {
-  if (hadOutage({ outages }, fromMs, toMs)) return true;
-  const { plan, processes } = history;
-  if (!plan.slots.some(({ isBehindNat }) => isBehindNat)) return false;
-  return (
-    !processes.some(
-      ({ slot, spawned, ending }) =>
-        !slot.isBehindNat && spawned.at + detectionMs <= fromMs && (ending?.at ?? Number.POSITIVE_INFINITY) > toMs,
-    ) || hadEnding(history, fromMs, toMs, ({ slot }) => !slot.isBehindNat)
-  );
-}
-
 /** Whether a process has ended in any other way than a successful `drain`. */
 export function endedAbruptly({ ending, killed, closed }: ProcessRecord): boolean {
   return ending !== undefined && (killed !== undefined || ending.how !== "drain" || closed?.code !== "resolved");
@@ -74,16 +56,30 @@ export function steadyMembers(history: History, observer: ProcessRecord, from: L
   );
 }
 
+/** Whether a run is a call of a handler, and not an iteration of a loop. */
+export function isHandler({ began }: HandlerRun): boolean {
+  return began.reader === "listener" || began.reader === "responder" || began.reader === "worker";
+}
+
+/** How long a run blocks the event loop. */
+export function costOf(run: HandlerRun): number {
+  return isHandler(run) ? (run.call.plan.computeMs ?? 0) : 0;
+}
+
 /** How long the handlers of these processes computed between two times. Everything else waits behind them. */
 export function computedMs(processes: readonly ProcessRecord[], fromMs: number, toMs: number): number {
   const runs = processes.flatMap(({ runs }) => runs.filter(({ began }) => began.at >= fromMs && began.at <= toMs));
-  return runs.reduce(
-    (sum, { began, call }) => sum + (began.reader === "subscriber" ? 0 : (call.plan.computeMs ?? 0)),
-    0,
-  );
+  return runs.reduce((sum, run) => sum + costOf(run), 0);
 }
 
 /** Whether all of these processes run today's code. An earlier release can't keep a guarantee that was added later. */
 export function areCurrent(...processes: readonly ProcessRecord[]): boolean {
   return processes.every(({ spawned }) => spawned.release === undefined);
+}
+
+/** Whether all of these processes run this release or a later one. */
+export function areAtLeast(version: string, ...processes: readonly ProcessRecord[]): boolean {
+  return processes.every(
+    ({ spawned }) => (spawned.release ?? version).localeCompare(version, "en", { numeric: true }) >= 0,
+  );
 }

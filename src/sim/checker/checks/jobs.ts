@@ -7,15 +7,9 @@ import {
   type LineOf,
   type ProcessRecord,
 } from "../history.js";
-import {
-  areCurrent,
-  computedMs,
-  detectionMs,
-  gossipMs,
-  hadOutage,
-  listedSince,
-  wasDisconnected,
-} from "./conditions.js";
+import { areCurrent, computedMs, detectionMs, gossipMs, listedSince } from "./conditions.js";
+import { blockedMs } from "./delays.js";
+import { affects, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
 /** The longest backoff before a retry, and the longest time that slots are kept empty for an isolated job. */
@@ -55,11 +49,12 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
     for (const [from, to] of waitsOf(history, job)) {
       const allowedMs = idleMaxMs + (from.event === "threw" ? untriedWorkerMs : 0);
       // The end of a long wait is enough to look at: a worker that stays idle is idle then.
-      const sinceMs = to.at - allowedMs - computedMs(history.processes, to.at - allowedMs, to.at);
-      if (sinceMs < from.at || wasDisconnected(history, sinceMs, to.at)) continue;
+      const sinceMs = to.at - allowedMs - blockedMs(history, history.processes, to.at - allowedMs, to.at);
+      if (sinceMs < from.at) continue;
       const isIdle = (worker: ProcessRecord): boolean =>
         (listedSince(job.caller, worker, to) ?? to.at) <= sinceMs &&
         isBefore(to, worker.ending) &&
+        !wasDisconnected(history, job.caller, worker, sinceMs, to.at) &&
         jobRunsOf(worker).every(({ began, ended }) => began.at >= to.at || (ended?.at ?? to.at) <= sinceMs);
       const idle = workers.find(isIdle);
       if (idle !== undefined)
@@ -83,14 +78,17 @@ function waitsOf(history: History, { called, settled, caller, runs }: CallRecord
 
 /** A job takes the first result that a surviving worker could deliver, also after that worker was frozen. */
 export function* firstResultCounts(history: History): Iterable<Violation> {
-  // After other outages, nobody knows when a connection works again.
-  if (history.outages.some(({ outage }) => outage.do !== "freeze")) return;
   for (const { name, settled, runs, caller } of jobsOf(history)) {
     const taken = history.runs.get(settled?.runs?.[0] ?? "")?.ended;
     if (taken === undefined) continue;
-    const thaws = history.outages.filter(({ at }) => at <= taken.at).map(({ at, outage }) => at + outage.forMs);
     const earlier = runs.find(({ process, ended }) => {
       if (ended?.event !== "returned" || isBefore(process.ending, taken) || !areCurrent(process)) return false;
+      const outages = history.outages.filter(
+        ({ at, outage }) => at <= taken.at && affects(history.plan, outage, caller, process),
+      );
+      // After other outages, nobody knows when a connection works again.
+      if (outages.some(({ outage }) => outage.do !== "freeze")) return false;
+      const thaws = outages.map(({ at, outage }) => at + outage.forMs);
       const reachableMs = Math.max(ended.at, listedSince(caller, process, taken) ?? taken.at, ...thaws);
       return reachableMs + gossipMs + computedMs([caller, process], reachableMs, taken.at) < taken.at;
     });
@@ -100,13 +98,15 @@ export function* firstResultCounts(history: History): Iterable<Violation> {
 
 /** A job with spare attempts does not fail because another job has crashed its worker. */
 export function* poisonFailsAlone(history: History): Iterable<Violation> {
-  for (const { name, plan, called, settled, runs } of jobsOf(history)) {
+  for (const { name, plan, caller, called, settled, runs } of jobsOf(history)) {
     if (settled?.code !== "gone" || plan.crashes || (plan.attempts ?? 1) === 1 || runs.length === 0) continue;
     const { process, began } = runs.at(-1)!;
     const { killed } = process;
-    // Isolation lasts 10 s. After an outage, an overdue credit may also put a job next to an isolated one.
-    if (killed?.how !== "poison" || killed.at - began.at >= detectionMs || hadOutage(history, called.at, settled.at))
-      continue;
+    // Isolation lasts 10 s.
+    if (killed?.how !== "poison" || killed.at - began.at >= detectionMs) continue;
+    // After an outage, an overdue credit of either dispatcher may put a job next to an isolated one.
+    const dispatchers = [caller, ...jobRunsOf(process).flatMap(({ call }) => (call.plan.crashes ? call.caller : []))];
+    if (dispatchers.some((one) => wasDisconnected(history, one, process, called.at, settled.at))) continue;
     // The last attempt may have been on its way to a process that was killed later.
     const hasOtherCause = history.processes.some(
       ({ ending }) => ending?.how !== "poison" && isBefore(killed, ending) && isBefore(ending, settled),

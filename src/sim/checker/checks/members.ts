@@ -1,43 +1,24 @@
-/** Checks of failure detection and of member lists. */
-import { type History, isBefore } from "../history.js";
-import { areCurrent, computedMs, detectionMs, listedSince, wasDisconnected } from "./conditions.js";
+/** Checks of member lists. */
+import { type History, isBefore, type LineOf } from "../history.js";
+import { areAtLeast, listedSince } from "./conditions.js";
+import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
-/** A healthy process is never declared dead, however long its handlers compute in total, and however slow its link is. */
+/**
+ * A healthy process is never declared dead by one that can reach it, however long its handlers compute in total,
+ * however slow its link is, and during any pause that it has declared.
+ */
 export function* aliveMeansAlive(history: History): Iterable<Violation> {
-  const outages = history.outages.filter(
-    ({ outage }) => outage.do !== "bandwidth" || !areCurrent(...history.processes),
-  );
-  for (const line of history.processes.flatMap(({ memberEvents }) => memberEvents)) {
-    const subject = history.byName.get(line.subject);
-    if (subject === undefined || line.event === "join" || line.event === "alive" || isBefore(subject.ending, line))
-      continue;
-    if (line.event === "dead" && wasDisconnected(history, line.at, line.at, outages)) continue;
-    const message = `peer ${line.peer} has the event ${line.event} for the healthy peer ${subject.number}`;
-    yield violation("alive means alive", message, subject.started!, line);
-  }
-}
-
-/** Each peer that lists a killed process soon declares it dead, also in a crash loop. */
-export function* failuresAreNoticed(history: History): Iterable<Violation> {
-  for (const subject of history.processes) {
-    const { killed, started } = subject;
-    if (killed === undefined) continue;
-    for (const observer of history.processes) {
-      if (listedSince(observer, subject, killed) === undefined || !areCurrent(observer)) continue;
-      const told = observer.memberEvents.find(
-        (line) =>
-          line.subject === started!.name && isBefore(killed, line) && (line.event === "dead" || line.event === "leave"),
-      );
-      const end = told ?? observer.ending ?? history.last;
-      const waitedMs = end.at - killed.at - computedMs([observer], killed.at, end.at);
-      if (waitedMs <= detectionMs || wasDisconnected(history, killed.at, end.at)) continue;
-      yield violation(
-        "failures are noticed",
-        `peer ${observer.number} listed the killed peer ${subject.number} for ${waitedMs} ms`,
-        killed,
-        end,
-      );
+  const toleratesSlowLinks = areAtLeast("0.5", ...history.processes);
+  const counts = ({ outage }: LineOf<"outage">): boolean => outage.do !== "bandwidth" || !toleratesSlowLinks;
+  for (const observer of history.processes) {
+    for (const line of observer.memberEvents) {
+      const subject = history.byName.get(line.subject);
+      if (subject === undefined || line.event === "join" || line.event === "alive" || isBefore(subject.ending, line))
+        continue;
+      if (line.event === "dead" && wasDisconnected(history, observer, subject, line.at, line.at, counts)) continue;
+      const message = `peer ${line.peer} has the event ${line.event} for the healthy peer ${subject.number}`;
+      yield violation("alive means alive", message, subject.started!, line);
     }
   }
 }

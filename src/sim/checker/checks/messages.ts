@@ -11,7 +11,8 @@ import {
 } from "../history.js";
 import type { Reader } from "../lines.js";
 import { isKind, messageKinds } from "../plan.js";
-import { areCurrent, computedMs, endedAbruptly, listedSince, wasDisconnected } from "./conditions.js";
+import { areAtLeast, areCurrent, costOf, endedAbruptly, listedSince } from "./conditions.js";
+import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
 /** A drain that takes longer may have given up on late messages. */
@@ -66,9 +67,8 @@ export function* arrivalOrder(history: History): Iterable<Violation> {
 
 /** While an acknowledged message waits for its listener, later requests and jobs get about half of the time at most. */
 export function* noStarvation(history: History): Iterable<Violation> {
-  const costOf = ({ call }: HandlerRun): number => call.plan.computeMs ?? 0;
   for (const process of history.processes.filter((one) => areCurrent(one))) {
-    const questions = process.runs.filter((run) => !readers.includes(run.began.reader) && costOf(run) > 0);
+    const questions = process.runs.filter((run) => run.began.reader !== "listener" && costOf(run) > 0);
     // A listener or a group of questions is not interrupted, and there is one at each end of the wait.
     const slackMs = 2 * Math.max(0, ...process.runs.map(costOf), ...questions.map((run) => groupMax * costOf(run)));
     for (const { call: send, began } of process.runs) {
@@ -78,7 +78,7 @@ export function* noStarvation(history: History): Iterable<Violation> {
       const laterMs = questions
         .filter((run) => isBefore(settled, run.call.called) && isBefore(run.began, began))
         .reduce((sum, run) => sum + costOf(run), 0);
-      if (2 * laterMs <= waitedMs + slackMs || wasDisconnected(history, settled.at, began.at)) continue;
+      if (2 * laterMs <= waitedMs + slackMs) continue;
       const message = `${send.name} waited ${waitedMs} ms at peer ${process.number}, ${laterMs} ms of it for later calls`;
       yield violation("no starvation", message, settled, began);
       break;
@@ -88,7 +88,8 @@ export function* noStarvation(history: History): Iterable<Violation> {
 
 /** The line of another process that has caused this one. */
 function causeOf({ calls, runs, byName }: History, line: LineOf): LineOf | undefined {
-  if (line.event === "began") return line.reader === "subscriber" ? undefined : calls.get(line.call)?.called;
+  if (line.event === "began")
+    return line.reader === "subscriber" || line.reader === "loop" ? undefined : calls.get(line.call)?.called;
   if (line.event === "leave") return byName.get(line.subject)?.closed;
   if (line.event !== "settled" || line.pieces !== undefined) return undefined;
   return runs.get(line.runs?.at(-1) ?? "")?.ended;
@@ -98,7 +99,7 @@ function causeOf({ calls, runs, byName }: History, line: LineOf): LineOf | undef
 export function* acknowledgedMeansDelivered({ calls, byName, processes }: History): Iterable<Violation> {
   for (const send of [...calls.values()].filter(isConfirmedSend)) {
     const named = byName.get(send.called.to);
-    if (named === undefined) continue;
+    if (named === undefined || named.slot.isBystander) continue;
     // A message is addressed to an id, which the successors of a process may share.
     const heirs = processes.filter(
       (one) => named.slot.keepsIdentity && one.slot === named.slot && one.number > named.number,
@@ -126,6 +127,7 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
     const covers = ({ subject, first, last, count }: LineOf<"gap">): boolean =>
       subject === caller.started!.name && (count === 0 || seq === undefined || (first < seq + parts && seq <= last));
     for (const process of [...survivors, ...processes.filter((one) => drainsAfter(history, call, one))]) {
+      if (process.slot.isBystander) continue;
       const isOwed = call.plan.kind === "live" ? owesLive : owesRetained;
       const reader = readers.find((one) => !runAt(call, process, one) && isOwed(call, process, one));
       if (reader === undefined || process.gaps.some(covers)) continue;
@@ -139,31 +141,6 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
   }
 }
 
-/** A `gap` without a count says that no witness is left. That takes a process that joined while others were out of reach. */
-export function* noFalseGap(history: History): Iterable<Violation> {
-  const { processes } = history;
-  if (!areCurrent(...processes)) return;
-  for (const gap of processes.flatMap(({ gaps }) => gaps)) {
-    // A gap of unretained messages has a range, even without a count.
-    if (gap.first <= gap.last) continue;
-    const joinedApart = (one: ProcessRecord): boolean =>
-      isBefore(one.spawned, gap) && wasDisconnected(history, one.spawned.at, witnessAt(history, one, gap));
-    if (processes.some(joinedApart)) continue;
-    const message = `peer ${gap.peer} reported a loss of unknown size, although all processes had met`;
-    yield violation("no false gap", message, history.outages.findLast((one) => isBefore(one, gap)) ?? gap, gap);
-  }
-}
-
-/** When a process had met all older ones, and they had probed each other. An earlier probe may have to end first. */
-function witnessAt({ plan, byName, processes }: History, process: ProcessRecord, until: LineOf): number {
-  const lastMet = process.memberEvents.findLast(
-    (one) =>
-      one.event === "join" && isBefore(one, until) && isBefore(byName.get(one.subject)?.spawned, process.spawned),
-  );
-  const probedAt = Math.max((process.ready ?? until).at, lastMet?.at ?? 0) + 4 * plan.latencyMaxMs;
-  return probedAt + computedMs(processes, process.spawned.at, probedAt);
-}
-
 /** Whether a process's drain must fetch a message: it began after the ack, and could reach the publisher. */
 function drainsAfter(history: History, { plan, caller, called, settled }: CallRecord, process: ProcessRecord): boolean {
   const { started, ending, closed } = process;
@@ -171,8 +148,9 @@ function drainsAfter(history: History, { plan, caller, called, settled }: CallRe
   if (!isBefore(started, called) || !isBefore(settled, ending) || !isBefore(closed, caller.ending)) return false;
   if (closed.at - ending.at >= drainSyncMs || listedSince(process, caller, ending) === undefined) return false;
   // Slow and lossy links are what makes a message late.
-  const outages = history.outages.filter(({ outage }) => outage.do !== "bandwidth" && outage.do !== "loss");
-  return areCurrent(...history.processes) && !wasDisconnected(history, called.at, closed.at, outages);
+  const counts = ({ outage }: LineOf<"outage">): boolean => outage.do !== "bandwidth" && outage.do !== "loss";
+  if (!areCurrent(process) || !areAtLeast("0.5", ...history.processes)) return false;
+  return !wasDisconnected(history, caller, process, called.at, closed.at, counts);
 }
 
 /** A retained message needs a surviving witness. Only the subscriber asks for a replay of earlier ones. */
@@ -183,7 +161,7 @@ function owesRetained(call: CallRecord, process: ProcessRecord, reader: Reader):
 
 /** The publisher of a live message must reach the reader again to report a loss. */
 function owesLive({ caller, called }: CallRecord, process: ProcessRecord): boolean {
-  if (!isBefore(process.ready, called) || !areCurrent(caller, process)) return false;
+  if (!isBefore(process.ready, called) || !areAtLeast("0.5", caller, process)) return false;
   const isLater = ({ call }: HandlerRun): boolean =>
     call.caller === caller && call.plan.kind === "live" && isBefore(called, call.called);
   return caller.ending === undefined || process.runs.some(isLater);

@@ -1,12 +1,10 @@
 /** Checks of the process around a peer: it keeps running, shuts down cleanly, and leaks nothing. */
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
+import { type CallRecord, type History, isBefore, type LineOf } from "../history.js";
 import { isKind } from "../plan.js";
-import { areCurrent, hadEnding, wasDisconnected } from "./conditions.js";
+import { areCurrent, hadEnding, isHandler } from "./conditions.js";
+import { blockedMs } from "./delays.js";
+import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
-
-function isHandler({ began }: HandlerRun): boolean {
-  return began.reader !== "subscriber" && began.reader !== "changes";
-}
 
 /** `drain` does not wait for `ask`, nor for the generator of a canceled stream, which may never yield again. */
 function isAwaitedByDrain({ plan, settled, caller }: CallRecord, closed: LineOf): boolean {
@@ -24,7 +22,8 @@ export function* recordedFailures({ failures, processes }: History): Iterable<Vi
 
 /** A `drain` that resolves has finished all handlers, requests and jobs. One that times out had a reason. */
 export function* gracefulShutdown(history: History): Iterable<Violation> {
-  for (const { number, ending, closed, runs, calls } of history.processes.filter((one) => areCurrent(one))) {
+  for (const process of history.processes.filter((one) => areCurrent(one))) {
+    const { number, ending, closed, runs, calls } = process;
     if (ending?.how !== "drain" || closed === undefined) continue;
     const running = runs.find(
       (run) => isHandler(run) && isAwaitedByDrain(run.call, closed) && isBefore(closed, run.ended),
@@ -48,7 +47,13 @@ export function* gracefulShutdown(history: History): Iterable<Violation> {
     const hadWork =
       runs.some((run) => isHandler(run) && isLate(run.ended)) || calls.some(({ settled }) => isLate(settled));
     const hadKill = hadEnding(history, ending.at, closed.at, ({ killed }) => killed !== undefined);
-    if (hadWork || hadKill || wasDisconnected(history, ending.at, closed.at)) continue;
+    // A drain waits until its replies are acknowledged.
+    const hadSilentCaller = [process, ...new Set(runs.map(({ call }) => call.caller))].some(
+      (caller) =>
+        wasDisconnected(history, process, caller, ending.at, closed.at) ||
+        2 * blockedMs(history, [caller], ending.at, closed.at) > closed.at - ending.at,
+    );
+    if (hadWork || hadKill || hadSilentCaller) continue;
     yield violation("graceful shutdown", `the drain of peer ${number} failed without a cause`, ending, closed);
   }
 }

@@ -1,0 +1,139 @@
+/** Upper bounds for delays between healthy processes, derived from link speeds, latency, handler times and pauses. */
+import { sliceMs } from "../../../api/handler-slices.js";
+import { smallNetworkMax } from "../../../core/members.js";
+import { receiveBuffer } from "../../receive-buffers.js";
+import type { CallRecord, HandlerRun, History, ProcessRecord } from "../history.js";
+import { isKind } from "../plan.js";
+import { costOf } from "./conditions.js";
+import { needsRelay, runningDuring } from "./outages.js";
+
+/**
+ * The documented flow control: a window starts at 16 KiB and doubles in each round trip, and a session has up to 768 KiB
+ * in flight. These are not imported, because a bound must not follow a change of the code that it checks.
+ */
+const window = { firstBytes: 16_384, maxBytes: 786_432 } as const;
+/** Round trips that any call may need: TCP, TLS and the hello for a new connection, and then the call itself. */
+const setupTrips = 4;
+
+/** If a broadcast tree misses a peer, the announcement that repairs it is batched for up to this long. */
+const announcementMs = 8_000;
+/** Timers that are 50 ms late multiply timeouts by four, and slow a large network down, until up to 8 s later. */
+export const overload = { lateMs: 50, factor: 4, lastsMs: 8_000, pacingMs: 12_000, fetchMs: 20_000 } as const;
+
+/** The runs that have blocked the event loop of a process between two times. */
+function blockingRuns({ runs }: ProcessRecord, fromMs: number, toMs: number): HandlerRun[] {
+  return runs.filter((run) => run.began.at <= toMs && costOf(run) > 0 && run.began.at + costOf(run) >= fromMs);
+}
+
+/** The longest turn of a process's event loop between two times: a time slice, and a handler that starts at its end. */
+function turnMs(process: ProcessRecord, fromMs: number, toMs: number): number {
+  return sliceMs + Math.max(0, ...blockingRuns(process, fromMs, toMs).map(costOf));
+}
+
+/** Whether any of these processes may have counted as overloaded between two times. */
+export function wasOverloaded(processes: readonly ProcessRecord[], fromMs: number, toMs: number): boolean {
+  return processes.some((one) => turnMs(one, fromMs - overload.lastsMs, toMs) >= overload.lateMs);
+}
+
+/** How long a process was frozen between two times. */
+export function pausedMs({ outages }: History, { spawned }: ProcessRecord, fromMs: number, toMs: number): number {
+  return sum(outages, ({ at, outage }) =>
+    outage.do === "freeze" && outage.slot === spawned.slot
+      ? Math.max(0, Math.min(toMs, at + outage.forMs) - Math.max(fromMs, at))
+      : 0,
+  );
+}
+
+/** How long these processes computed or were frozen between two times, in total. */
+export function blockedMs(history: History, processes: readonly ProcessRecord[], fromMs: number, toMs: number): number {
+  return sum(processes, (one) => sum(blockingRuns(one, fromMs, toMs), costOf) + pausedMs(history, one, fromMs, toMs));
+}
+
+/**
+ * How long a request or reply may wait behind the handlers of a process. A dispatcher's backlog is not in the way,
+ * because a worker accepts only `concurrency` jobs at a time. That many may run before each other handler.
+ */
+export function queuedMs(process: ProcessRecord, fromMs: number, toMs: number): number {
+  const runs = blockingRuns(process, fromMs, toMs);
+  const jobs = runs.filter(({ began }) => began.reader === "worker");
+  const jobsAhead = process.slot.concurrency * (runs.length - jobs.length + 1);
+  const jobsMs = sum(jobs, costOf);
+  const aheadMs = sum(runs, costOf) - jobsMs + Math.min(jobsMs, jobsAhead * Math.max(0, ...jobs.map(costOf)));
+  // Handlers share the time equally with other kinds of work.
+  return 2 * aheadMs;
+}
+
+/** The processes that may carry a call between two others: relays, and in a large network the peers of a broadcast tree. */
+export function forwardersOf(
+  history: History,
+  call: CallRecord,
+  receiver: ProcessRecord,
+  toMs: number,
+): ProcessRecord[] {
+  const { caller, called } = call;
+  const others = runningDuring(history, called.at, toMs).filter((one) => one !== caller && one !== receiver);
+  if (mayUseTree(history, call)) return others;
+  return needsRelay(caller, receiver) ? others.filter(({ slot }) => !slot.isBehindNat) : [];
+}
+
+/**
+ * How long a call may take to reach a process and be acknowledged. It waits for the backlog between the two, which
+ * moves by one window per round trip, and for all that shares the slowest uplink. A round trip includes a turn of each
+ * event loop on the path, but no more: one turn can read a whole window, however many handlers are waiting.
+ *
+ * @param toMs - the end of the wait
+ */
+export function transitMs(history: History, call: CallRecord, receiver: ProcessRecord, toMs: number): number {
+  const { caller, called } = call;
+  const forwarders = forwardersOf(history, call, receiver, toMs);
+  const path = [caller, receiver, ...forwarders];
+  const turnOf = (one: ProcessRecord): number => turnMs(one, called.at, toMs);
+  const hopMs = 2 * history.plan.latencyMaxMs;
+  const forwardingMs = Math.max(0, ...forwarders.map((one) => hopMs + 2 * turnOf(one)));
+  const tripMs = hopMs + turnOf(caller) + turnOf(receiver) + forwardingMs;
+  const backlog = [...caller.calls, ...receiver.calls].filter(
+    (one) => one.called.at <= called.at && endMs(one) >= called.at,
+  );
+  const backlogBytes = sum(backlog, bytesOf);
+  const slowStartTrips = Math.log2(1 + Math.min(backlogBytes, window.maxBytes) / window.firstBytes);
+  const bufferTrips = Math.min(receiveBuffer.turnsBeforeGrowth, backlogBytes / receiveBuffer.firstBytes);
+  const trips = setupTrips + Math.ceil(slowStartTrips + bufferTrips + backlogBytes / window.maxBytes);
+  const pausesMs = sum(path, (one) => pausedMs(history, one, called.at, toMs));
+  const pacedMs = wasOverloaded(path, called.at, toMs) ? overload.pacingMs + overload.fetchMs : 0;
+  const treeMs = mayUseTree(history, call) ? announcementMs + pacedMs : 0;
+  return trips * tripMs + uploadMs(history, path, called.at, toMs) + pausesMs + treeMs;
+}
+
+function mayUseTree({ plan }: History, call: CallRecord): boolean {
+  return plan.slots.length > smallNetworkMax && isKind(call.plan, "publish", "enqueue");
+}
+
+/** How long the slowest link of a path needs for all the traffic of this time. Any peer may forward a published message. */
+function uploadMs(history: History, path: readonly ProcessRecord[], fromMs: number, toMs: number): number {
+  const { bytesPerS = Number.POSITIVE_INFINITY, slots } = history.plan;
+  const slowest = Math.min(bytesPerS, ...path.map(({ slot }) => slot.bytesPerS ?? bytesPerS));
+  // A narrow link may still be busy with messages that all others have received long ago.
+  const sinceMs = slowest < bytesPerS ? 0 : fromMs;
+  const bytes = sum([...history.calls.values()], (call) => {
+    if (call.called.at > toMs || endMs(call) < sinceMs) return 0;
+    return bytesOf(call) * (isKind(call.plan, "publish", "live", "enqueue", "ask") ? slots.length - 1 : 1);
+  });
+  return (1_000 * bytes) / slowest;
+}
+
+/** The payload of a call and of its results. */
+export function bytesOf({ plan }: CallRecord): number {
+  // A stream that is broken off has read ahead by two chunks.
+  const pieces = plan.pieces ?? (plan.reads === undefined ? 1 : plan.reads + 2);
+  return (plan.bytes ?? 0) + pieces * (plan.resultBytes ?? 0);
+}
+
+/** When a call had settled and reached all of its receivers. */
+function endMs({ settled, caller, runs }: CallRecord): number {
+  const settledMs = (settled ?? caller.exited)?.at ?? Number.POSITIVE_INFINITY;
+  return runs.reduce((latestMs, { arrived }) => Math.max(latestMs, arrived?.at ?? 0), settledMs);
+}
+
+function sum<Item>(items: readonly Item[], amountOf: (item: Item) => number): number {
+  return items.reduce((total, item) => total + amountOf(item), 0);
+}

@@ -1,0 +1,86 @@
+/** Checks that each `gap` has a cause. */
+import { unretainedSeqMin } from "../../../core/batch.js";
+import { peerConfig } from "../../../core/config.js";
+import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { isKind } from "../plan.js";
+import { areAtLeast, areCurrent, gossipMs, listedSince } from "./conditions.js";
+import { blockedMs, bytesOf, pausedMs } from "./delays.js";
+import { runningDuring, wasDisconnected } from "./outages.js";
+import { type Violation, violation } from "./violation.js";
+
+const { retainedMaxBytes, reorderMaxBytes } = peerConfig({}).history;
+/** A peer reports a missing message after this long without progress. */
+const missingMaxMs = 30_000;
+
+/** A `gap` occurs only if a fault or a documented limit explains the loss. */
+export function* noFalseGap(history: History): Iterable<Violation> {
+  for (const process of history.processes.filter((one) => areCurrent(one))) {
+    for (const gap of process.gaps) {
+      // A gap of unretained messages has a range, even without a count.
+      const hasRange = gap.first <= gap.last;
+      if (hasRange ? explainsLoss(history, process, gap) : explainsUnknownLoss(history, gap)) continue;
+      const message = hasRange
+        ? `peer ${gap.peer} reported a loss that no fault or limit explains`
+        : `peer ${gap.peer} reported a loss of unknown size, although all processes had met`;
+      yield violation("no false gap", message, history.outages.findLast((one) => isBefore(one, gap)) ?? gap, gap);
+    }
+  }
+}
+
+function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap">): boolean {
+  const publisher = history.byName.get(gap.subject)!;
+  if (!areCurrent(publisher)) return true;
+  const { called } = firstLost(publisher, gap);
+  const knewLate = (one: ProcessRecord, other: ProcessRecord): boolean =>
+    (listedSince(one, other, called) ?? called.at) + gossipMs > called.at;
+  const wasApart =
+    knewLate(reader, publisher) ||
+    knewLate(publisher, reader) ||
+    reader.slot.bytesPerS !== undefined ||
+    wasDisconnected(history, publisher, reader, called.at, gap.at);
+  // A process that ends takes with it what it has not sent yet.
+  if (isBefore(publisher.ending, gap)) return true;
+  if (gap.first >= unretainedSeqMin) return wasApart;
+  // The publisher still runs, so a missed message can be fetched unless it is evicted, or the reader gives up waiting.
+  const bytesOfAll = (calls: Iterable<CallRecord>): number =>
+    [...calls].reduce((sum, call) => sum + (isRetained(call) && isBefore(call.called, gap) ? bytesOf(call) : 0), 0);
+  const later = [...history.calls.values()].filter((call) => !isBefore(call.called, called));
+  const mayBeEvicted = bytesOfAll(history.calls.values()) > retainedMaxBytes;
+  return wasApart && (mayBeEvicted || bytesOfAll(later) > reorderMaxBytes || gap.at - called.at >= missingMaxMs);
+}
+
+function isRetained({ plan }: CallRecord): boolean {
+  return isKind(plan, "publish", "enqueue");
+}
+
+/** The earliest call that a gap may be about. Only a `publish` that resolves tells its sequence number. */
+function firstLost(publisher: ProcessRecord, { first }: LineOf<"gap">): Pick<CallRecord, "called"> {
+  const calls = publisher.calls.filter((call) =>
+    first < unretainedSeqMin ? isRetained(call) : call.plan.kind === "live",
+  );
+  const before = calls.findLastIndex(({ settled }) => (settled?.seq ?? first) < first);
+  return calls[before + 1] ?? calls[before]!;
+}
+
+/** A `gap` without a range says that no witness is left. That takes a process that joined while others were out of reach. */
+function explainsUnknownLoss(history: History, gap: LineOf<"gap">): boolean {
+  const { processes } = history;
+  const joinedApart = (one: ProcessRecord): boolean => {
+    const [fromMs, toMs] = [one.spawned.at, witnessAt(history, one, gap)];
+    return runningDuring(history, fromMs, toMs).some(
+      (other) => wasDisconnected(history, one, other, fromMs, toMs) || pausedMs(history, other, fromMs, toMs) > 0,
+    );
+  };
+  return !areAtLeast("0.5", ...processes) || processes.some((one) => isBefore(one.spawned, gap) && joinedApart(one));
+}
+
+/** When a process had met all older ones, and they had probed each other. An earlier probe may have to end first. */
+function witnessAt(history: History, process: ProcessRecord, until: LineOf): number {
+  const { plan, byName, processes } = history;
+  const lastMet = process.memberEvents.findLast(
+    (one) =>
+      one.event === "join" && isBefore(one, until) && isBefore(byName.get(one.subject)?.spawned, process.spawned),
+  );
+  const probedAt = Math.max((process.ready ?? until).at, lastMet?.at ?? 0) + 4 * plan.latencyMaxMs;
+  return probedAt + blockedMs(history, processes, process.spawned.at, probedAt);
+}

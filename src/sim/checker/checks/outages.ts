@@ -1,0 +1,79 @@
+/** The reach of an outage. It excuses only the paths that it affects, and a declared pause is not an outage at all. */
+import type { History, LineOf, ProcessRecord } from "../history.js";
+import type { Outage, Plan } from "../plan.js";
+import { areAtLeast, detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.js";
+
+/** Whether an outage stops the processes of its slot. */
+export function isStop(outage: Outage): boolean {
+  return outage.do === "freeze" || outage.do === "suspend";
+}
+
+/** Whether the path between two processes needs a relay, either to ask for a reverse dial or to carry the connection. */
+export function needsRelay(one: ProcessRecord, other: ProcessRecord): boolean {
+  return one !== other && (one.slot.isBehindNat === true || other.slot.isBehindNat === true);
+}
+
+/** Whether an outage affects the path between two processes. Any process that is not behind a NAT may be their relay. */
+export function affects({ slots }: Plan, outage: Outage, one: ProcessRecord, other: ProcessRecord): boolean {
+  const ends = [one.spawned.slot, other.spawned.slot] as const;
+  if (one === other) return isStop(outage) && outage.slot === ends[0];
+  const hits = (from: number, to: number): boolean =>
+    outage.slot === from && (!("others" in outage) || outage.others.includes(to));
+  const hitsLink = (from: number, to: number): boolean => hits(from, to) || hits(to, from);
+  if (hitsLink(...ends)) return true;
+  return (
+    needsRelay(one, other) &&
+    slots.some(({ isBehindNat }, relay) => !isBehindNat && ends.some((end) => end !== relay && hitsLink(end, relay)))
+  );
+}
+
+/**
+ * Whether an outage is a freeze within its slot's `maxPauseMs`. Stops count as one if the process had no time to refute
+ * its accusations in between. Releases before 0.5 ignore the option.
+ */
+export function isDeclaredPause({ plan, outages, processes }: History, line: LineOf<"outage">): boolean {
+  const { maxPauseMs } = plan.slots[line.outage.slot]!;
+  if (line.outage.do !== "freeze" || maxPauseMs === undefined || !areAtLeast("0.5", ...processes)) return false;
+  let [startMs, endMs] = [0, Number.NEGATIVE_INFINITY];
+  for (const { at, outage, index } of outages) {
+    if (outage.slot !== line.outage.slot || !isStop(outage)) continue;
+    if (at > endMs + gossipMs) {
+      if (index > line.index) break;
+      startMs = at;
+    }
+    endMs = Math.max(endMs, at + outage.forMs);
+  }
+  return endMs - startMs <= maxPauseMs;
+}
+
+/**
+ * Whether two processes may have been unable to reach each other between two times, because of an outage or its
+ * recovery, or for lack of a relay. A process is disconnected from itself while it is stopped.
+ *
+ * @param counts - which outages to consider. Declared pauses never count
+ */
+export function wasDisconnected(
+  history: History,
+  one: ProcessRecord,
+  other: ProcessRecord,
+  fromMs: number,
+  toMs: number,
+  counts: (line: LineOf<"outage">) => boolean = () => true,
+): boolean {
+  const outages = history.outages.filter(
+    (line) => affects(history.plan, line.outage, one, other) && counts(line) && !isDeclaredPause(history, line),
+  );
+  return hadOutage({ outages }, fromMs, toMs) || (needsRelay(one, other) && lackedRelay(history, fromMs, toMs));
+}
+
+/** Whether no dialable process was running all the time, or one has ended that may have been a relay. */
+function lackedRelay(history: History, fromMs: number, toMs: number): boolean {
+  const isSteadyRelay = ({ slot, spawned, ending }: ProcessRecord): boolean =>
+    !slot.isBehindNat && spawned.at + detectionMs <= fromMs && (ending?.at ?? Number.POSITIVE_INFINITY) > toMs;
+  return !history.processes.some(isSteadyRelay) || hadEnding(history, fromMs, toMs, ({ slot }) => !slot.isBehindNat);
+}
+
+/** The processes that have been running at some time between two times. */
+export function runningDuring({ processes }: History, fromMs: number, toMs: number): ProcessRecord[] {
+  return processes.filter(({ spawned, exited }) => spawned.at <= toMs && (exited?.at ?? fromMs) >= fromMs);
+}
