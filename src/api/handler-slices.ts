@@ -136,8 +136,11 @@ export class HandlerSlices {
       this.#sliceMs = Math.min(sliceMaxMs, this.#sliceMs + perCallMs);
       return false;
     }
-    if (this.#handlersMs >= untimedMs) this.#beginSlice(now);
-    return false;
+    if (this.#handlersMs < untimedMs) return false;
+    // One long handler uses up the slice that it starts. Otherwise a second one would follow, and double the stall.
+    const usedMs = this.#handlersMs >= sliceMs ? this.#handlersMs : 0;
+    this.#beginSlice(now, usedMs);
+    return usedMs > 0 && !isUnlimited;
   }
 
   #wasPreempted(): boolean {
@@ -145,16 +148,18 @@ export class HandlerSlices {
     return this.#host.runner!.processorMs!() - this.#processorMs < sliceMaxMs;
   }
 
-  #beginSlice(now: number): void {
+  /** @param usedMs - the time that handlers have already had */
+  #beginSlice(now: number, usedMs = 0): void {
     const runner = this.#host.runner!;
-    this.#handlersMs = 0;
+    const begunAt = now - usedMs;
+    this.#handlersMs = usedMs;
     this.#processorMs = this.#othersMs >= slowTurnMs ? runner.processorMs?.() : undefined;
-    this.#sliceBegunAt = now;
+    this.#sliceBegunAt = begunAt;
     this.#sliceMs = sliceMs;
     this.#turn = runner.nextTurn();
     void this.#turn.then(() => {
       const turnedAt = runner.monotonicMs!();
-      this.#othersMs = turnedAt - now - this.#handlersMs;
+      this.#othersMs = turnedAt - begunAt - this.#handlersMs;
       this.#handlersMs = 0;
       this.#sliceBegunAt = undefined;
       if (this.#state !== "paused") return;

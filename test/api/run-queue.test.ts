@@ -53,8 +53,7 @@ test.each([0, 1, 3])("a burst of handlers that compute after %i awaits lets the 
   const { seen, add, idle } = scene();
   for (let i = 0; i < 200; i++) add(40, 30_000, { awaits });
   await idle();
-  // The first slice begins after the first handler.
-  expect(seen).toMatchObject({ answered: 200, blockedMaxMs: 80 });
+  expect(seen).toMatchObject({ answered: 200, blockedMaxMs: 40 });
 });
 
 test("calls that come one by one within a turn share its slice", async () => {
@@ -64,7 +63,7 @@ test("calls that come one by one within a turn share its slice", async () => {
     for (let microtask = 0; microtask < 5; microtask++) await undefined;
   }
   await idle();
-  expect(seen).toMatchObject({ answered: 20, blockedMaxMs: 80 });
+  expect(seen).toMatchObject({ answered: 20, blockedMaxMs: 40 });
 });
 
 test("of a burst, only what can be answered in time is begun, and nothing that was cancelled", async () => {

@@ -62,6 +62,14 @@ for (const [name, read] of Object.entries(readers)) {
     expect(loop.longestMs).toBeLessThanOrEqual(80);
   });
 
+  test(`${name} that takes longer than a slice gets one message per turn, from the first one on`, async () => {
+    const { peer, hear, loop, compute, handled } = slicedScene();
+    read(peer, () => compute(2_000));
+    hear(...envelopes(1, 3));
+    await handled(3);
+    expect(loop.longestMs).toBe(2_000);
+  });
+
   test(`${name} gets a single message without a turn of the event loop, and causes none`, async () => {
     const { peer, hear, loop, compute } = slicedScene();
     read(peer, () => compute(0.01));
