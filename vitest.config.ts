@@ -53,6 +53,7 @@ const slow = [
   ...under("core/fleet-joins", "core/overlay", "core/reconcile", "core/reused-address", "core/straight/overload"),
   ...under("sim/checker/queues"),
   ...under("sim/checker/checks", "sim/full-uplink", "sim/maps/first-copy", "sim/maps/model", "sim/max-pause"),
+  ...under("sim/listed-peers"),
   ...under("sim/requests-model", "sim/scenario-", "sim/shared-maps", "sim/slow-drain", "sim/undialable"),
   ...under("sim/topics/gossip", "sim/topics/promises", "wire/classic.fuzz", "wire/native.fuzz"),
   ...under("classic/seed", "core/directory/forged-records", "core/hostile-neighbor", "core/straight/retained"),

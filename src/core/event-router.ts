@@ -158,6 +158,7 @@ export class EventRouter {
         break;
       case "doubted":
         parts.flapDamping.silent(now, event.neighbor);
+        parts.suspicion.neighborFailed(now);
         parts.checker.check(now, event.neighbor.contact.id);
         break;
       case "confirmed-silent":
@@ -184,6 +185,8 @@ export class EventRouter {
         const { seed, contacts, classic } = event;
         parts.effects.notify({ type: "registered", seed, contacts: contacts.length });
         parts.hasFoundNetwork ||= contacts.length === 0;
+        parts.suspicion.connectivity.seedAnswered(now);
+        parts.checker.seedAnswered(now);
         parts.overlay.meet(now, contacts);
         parts.directory.met(now, contacts);
         // A seed that was slow before may have been taken for a classic one.
@@ -278,6 +281,10 @@ export class EventRouter {
         break;
       case "unclear":
         parts.checker.probe(now, event.record.id, { indirect: true });
+        break;
+      case "unheard":
+        // With a long `probeIntervalMs`, healthy neighbors are quiet for as long.
+        if (parts.neighbors.length <= 1 || parts.keepalive.isIsolated) parts.registration.probe(now);
         break;
       case "cleared":
         parts.directory.table.clear(now, event.record);
@@ -479,6 +486,7 @@ export class EventRouter {
     parts.directory.neighborDown(now, neighbor, how === "parted");
     if (reason === "unresponsive" && record !== undefined) parts.suspicion.accuse(now, record, "unresponsive");
     else if (how !== "parted") parts.checker.check(now, neighbor.contact.id, hasSpoken);
+    if (how !== "parted") parts.suspicion.neighborFailed(now);
     if (parts.neighbors.length === 0) parts.registration.lastNeighborLost(now);
     this.#callRelayIfAlone(now);
     if (record?.epoch === neighbor.epoch) this.#checkLastMember(now);

@@ -231,7 +231,9 @@ export class PeerParts {
       fetchMessages: fetch.expedite.bind(fetch),
       offerMessages: this.inventory.offer.bind(this.inventory),
     };
-    this.topics = new Topics(self, config.directory, { ...shared, ...draining, directory: this.directory }, io);
+    const isVerdictDelayed = (now: number, id: PeerId) => this.suspicion.isVerdictDelayed(now, id);
+    const polling = { ...shared, ...draining, isVerdictDelayed, directory: this.directory };
+    this.topics = new Topics(self, config.directory, polling, io);
     this.finalSync = new FinalSync(
       {
         ...past,
@@ -262,7 +264,8 @@ export class PeerParts {
     this.straight = new StraightWay(config, { ...shared, sessions: this.sessions, chooseTree }, io);
     const { broadcast, straight } = this;
     const isAlone = () => this.overlay.isAlone;
-    const publishing = { ...shared, own, broadcast, straight, isAlone };
+    const listsOthers = () => members.present > 1;
+    const publishing = { ...shared, own, broadcast, straight, isAlone, listsOthers };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(
@@ -271,6 +274,7 @@ export class PeerParts {
       {
         answerTo: (now, message) => this.states.answer(now, message),
         isWaitingForSeeds: () => !this.registration.isSettled,
+        listsOthers,
         usesOf: (now, neighbor) => this.broadcast.trees.usesOf(now, neighbor),
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),

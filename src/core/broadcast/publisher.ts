@@ -58,6 +58,8 @@ export interface PublisherParts {
   readonly links: Pick<StandingLinks, "progressAt">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
+  /** Whether the directory lists another peer as alive or suspect, with or without a link to it. */
+  listsOthers(): boolean;
 }
 
 interface Waiting {
@@ -240,7 +242,7 @@ export class Publisher {
 
   /** Fails overdue requests. */
   timeout(now: number): void {
-    const code = this.#io.neighbors.length === 0 ? "alone" : "timeout";
+    const code = this.#io.neighbors.length === 0 && !this.#parts.listsOthers() ? "alone" : "timeout";
     while (this.#waiting.first !== undefined && this.#dueAt(this.#waiting.first) <= now) this.#endWait(now, code);
     if (this.#waiting.first !== undefined) this.#deadlineTimer.setBy(this.#dueAt(this.#waiting.first));
     for (const sent of this.#unconfirmed()) {
@@ -303,14 +305,19 @@ export class Publisher {
     else if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors: 0 });
   }
 
+  /**
+   * The link to a paused peer is given up long before that peer is declared dead. Until then it counts like a neighbor
+   * that is slow to acknowledge: batches enter the window, and the next neighbor gets them.
+   */
   #mayGo(now: number, { request, bytes }: Waiting): boolean {
     const { windowMax, windowMaxBytes } = this.#config;
     const { neighbors } = this.#io;
-    if (neighbors.length === 0) return request.allowAlone;
+    if (neighbors.length === 0 && (request.allowAlone || !this.#parts.listsOthers())) return request.allowAlone;
     if (!this.#parts.straight.dispatch.hasRoom(now)) return false;
     if (request.retain === false) return true;
     const { size } = this.#sent;
-    return neighbors.some(hasRoom) && size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
+    if (neighbors.length > 0 && !neighbors.some(hasRoom)) return false;
+    return size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
   }
 
   #takeFirst(): Waiting {
@@ -342,7 +349,7 @@ export class Publisher {
     const readers = straight.publish(now, batch, ack || isHalfFull);
     if (readers !== undefined) broadcast.keep(now, batch);
     const holders = readers === undefined ? this.#gossip(now, batch) : [];
-    const isAlone = this.#io.neighbors.length === 0;
+    const isAlone = allowAlone && this.#io.neighbors.length === 0;
     if (isAlone || !ack) {
       const neighbors = isAlone ? 0 : Math.max(1, readers ?? holders.length);
       this.#io.emit(now, { type: "published", token: request.token, batch, neighbors });
@@ -371,7 +378,7 @@ export class Publisher {
     this.#sentBytes += batch.payloadBytes;
     this.#deadlineTimer.setBy(deadline);
     if (holders.length > 0) this.#askOne(now, sent);
-    else if (readers === undefined) this.#resend(now, sent);
+    else if (readers === undefined && this.#io.neighbors.length > 0) this.#resend(now, sent);
   }
 
   /** Sends a batch on a tree. Over a narrow uplink only one neighbor gets it, and announces it. @returns its holders */

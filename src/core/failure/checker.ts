@@ -214,6 +214,18 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     else this.io.admission.dials.request(now, id, "check", start, notBefore);
   }
 
+  /**
+   * A seed has answered. If this peer has long been without any neighbor, it may be the last one alive. Then no news of
+   * deaths can come, and the sweep would take minutes, so it checks all peers that it does not suspect yet.
+   */
+  seedAnswered(now: number): void {
+    const { members, suspicion } = this.#sources;
+    if (this.io.neighbors.length > 0 || !suspicion.connectivity.arePeersSilent(now)) return;
+    for (const { id } of members.records()) {
+      if (members.statusOf(id) === "alive") this.probe(now, id, { indirect: false });
+    }
+  }
+
   override remove(check: Check): void {
     this.io.admission.dials.release(this.#sources.links.now, check.record.id);
     super.remove(check);
@@ -436,8 +448,11 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     if (isGone && this.io.neighbors.length === 0) this.hurry(now);
     // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
     const wasHeard = links.wasHeardSince(id, begunAt);
+    // A peer whose neighbors are all silent doubts itself first. But a declared pause explains a silence just as well,
+    // and only a suspect's messages are kept until it resumes.
+    const mayBePaused = maxPauseMsOf(current) > 0 && !isUnreachable;
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
-    else if (suspicion.credibility.mayAccuse(now) && !keepalive.isIsolated) {
+    else if (suspicion.credibility.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
       const isUndialed = maxPauseMsOf(current) > 0 ? isUnreachable : hasSpoken && state === "dialing";

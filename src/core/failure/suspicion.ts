@@ -19,6 +19,7 @@ import type { PartIo, PartSelf } from "../part.js";
 import type { Accusation, Evidence, PeerRecord } from "../record.js";
 import { never, type Timer } from "../timing/timers.js";
 import { isUndialable, relaysOf } from "../undialable.js";
+import { Connectivity } from "./connectivity.js";
 import { Credibility } from "./credibility.js";
 import type { UntestedPeers } from "./untested-peers.js";
 
@@ -37,6 +38,8 @@ export type SuspicionEvent =
   | { readonly type: "cleared"; readonly record: PeerRecord }
   /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
   | { readonly type: "unclear"; readonly record: PeerRecord }
+  /** This peer has heard from no other peer for a while. An answer of a seed would show that the fault is not its own. */
+  | { readonly type: "unheard" }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
 /** Parts of the peer that the suspicion reads. */
@@ -82,7 +85,7 @@ const goneAccusersMin = 2;
 const silentAccusersMin = 3;
 /**
  * A suspect that has not refuted after this time is dead, even with few accusers. Up to four times as long while this
- * peer receives nothing from anybody, or is overloaded.
+ * peer receives nothing from any peer or seed, or is overloaded.
  */
 export const suspicionMaxMs = 30_000;
 /** Pause before this peer checks a suspect that has too few accusers, and between such checks. */
@@ -99,9 +102,9 @@ const goneTurns = 2;
 const silentTurns = 2 * refutationTrips;
 /** The longest time to refute after other accusations turned out to be wrong. */
 const doubtMaxMs = 6_000;
-/** A peer that receives nothing for this long is cut off: normally something arrives every second. */
-const unheardMs = 5_000;
-/** Such a peer waits up to this many times {@link suspicionMaxMs}. */
+/** When all peers are silent, each one is still suspect for this long, so that it misses several checks. */
+const lastSuspicionMinMs = 10_000;
+/** A peer that is cut off waits up to this many times {@link suspicionMaxMs}. */
 const unheardFactor = 4;
 /** Accusers remembered per case. A decision needs no more. */
 export const accusersMax = 8;
@@ -126,6 +129,7 @@ export class Suspicion {
   readonly #io: PartIo<SuspicionEvent>;
   readonly #timer: Timer;
   readonly credibility = new Credibility();
+  readonly connectivity: Connectivity;
   readonly #cases = new Map<PeerId, Case>();
 
   constructor(self: PartSelf, config: DirectoryConfig, sources: SuspicionSources, io: PartIo<SuspicionEvent>) {
@@ -133,6 +137,7 @@ export class Suspicion {
     this.#config = config;
     this.#sources = sources;
     this.#io = io;
+    this.connectivity = new Connectivity(sources.keepalive);
     this.#timer = io.timers.add("judge-suspects", (now) => this.timeout(now));
   }
 
@@ -145,6 +150,18 @@ export class Suspicion {
   hasEnoughAccusers(now: number, id: PeerId): boolean {
     const one = this.#cases.get(id);
     return one !== undefined && this.#isAgreed(now, decisive(one));
+  }
+
+  /** Whether only the doubt about this peer's own network keeps a suspect listed, which can last for minutes. */
+  isVerdictDelayed(now: number, id: PeerId): boolean {
+    const one = this.#cases.get(id);
+    if (one === undefined) return true;
+    return one.agreedAt === undefined && now >= one.since + one.maxPauseMs && this.connectivity.isCutOff(now);
+  }
+
+  /** A neighbor is silent or lost. If all of them are, the seeds are probed, even before anybody is accused. */
+  neighborFailed(now: number): void {
+    this.#timer.setBy(Math.max(now, this.connectivity.seedProbeAt));
   }
 
   accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
@@ -191,9 +208,10 @@ export class Suspicion {
 
   /** Decides the cases that are due, and asks for checks of suspects with too few accusers. */
   timeout(now: number): void {
+    this.#probeSeedsIfDue(now);
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
-      if (now - this.#sources.keepalive.lastHeardAt >= unheardMs) one.hearingSince = now;
+      if (this.connectivity.isCutOff(now)) one.hearingSince = now;
       // The limit keeps a peer that streams and never refutes from staying forever.
       if (now - one.since < unheardFactor * suspicionMaxMs)
         one.progressAt = Math.max(one.progressAt, this.#sources.links.lastProgressWith(id));
@@ -214,6 +232,18 @@ export class Suspicion {
         this.#timer.setBy(Math.min(one.checkAt, deadline));
       }
     }
+  }
+
+  /** The probes end when a peer is heard again, or none is left. */
+  #probeSeedsIfDue(now: number): void {
+    const { connectivity } = this;
+    if (this.#sources.members.present === 1) return;
+    const isDue = now >= connectivity.seedProbeAt;
+    if (isDue) {
+      connectivity.seedsProbed(now);
+      this.#io.emit(now, { type: "unheard" });
+    }
+    if (connectivity.isProbingSeeds || this.#cases.size > 0) this.neighborFailed(now);
   }
 
   /**
@@ -295,9 +325,14 @@ export class Suspicion {
     const pauseEndsAt = this.#isAgreed(now, decisive(one)) ? since : load.after(since, maxPauseMs);
     if (agreedAt === undefined) {
       // Checks get their time after an overload, and after this peer was cut off.
-      const timeoutMs = load.scale(this.#unconfirmedMs(one), now - suspicionMaxMs / 2);
+      const after = (start: number, timeoutMs: number): number =>
+        load.after(start, load.scale(timeoutMs, now - suspicionMaxMs / 2));
+      const start = Math.max(one.hearingSince, progressAt);
+      // The last peer alive accuses late, because it doubts itself first and has nobody to share the checks with. So
+      // its wait begins with the silence of all peers. While any peer is heard, this is the later deadline.
+      const asLastAt = Math.max(after(this.connectivity.silentSince, suspicionMaxMs), after(start, lastSuspicionMinMs));
       const latestAt = load.after(since, unheardFactor * suspicionMaxMs);
-      return Math.max(pauseEndsAt, Math.min(latestAt, load.after(Math.max(one.hearingSince, progressAt), timeoutMs)));
+      return Math.max(pauseEndsAt, Math.min(latestAt, asLastAt, after(start, this.#unconfirmedMs(one))));
     }
     const { silentGraceMs } = this.#config;
     const isGone = goneAt !== never;

@@ -108,6 +108,8 @@ export type OverlayEvent =
 export interface OverlayQuestions extends ReconnectQuestions {
   /** Whether a seed was asked that has neither answered nor failed. */
   isWaitingForSeeds(): boolean;
+  /** Whether the directory lists another peer as alive or suspect. Default: false. */
+  listsOthers?(): boolean;
   /** The answer to a question of a peer that is not a neighbor; undefined if it gets none. */
   answerTo(now: number, message: Message): Message | undefined;
   isUndialable?(id: PeerId): boolean;
@@ -231,10 +233,13 @@ export class Overlay {
     this.search(now);
   }
 
-  /** Reports that this peer is alone, once all contacts and seeds were asked. */
+  /**
+   * Reports that this peer is alone, once all contacts and seeds were asked. A paused peer fails every dial, so a search
+   * without success says nothing while a peer is still listed. Failure detection decides about that one.
+   */
   checkAlone(now: number): void {
     const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
-    if (!hasProspects && !this.#ask.isWaitingForSeeds()) this.becomeAlone(now);
+    if (!hasProspects && !this.#ask.isWaitingForSeeds() && !this.#ask.listsOthers?.()) this.becomeAlone(now);
   }
 
   /** There is no other peer. The search goes on, but nothing waits for it. */

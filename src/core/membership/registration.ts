@@ -140,6 +140,15 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
     this.#askDue(now);
   }
 
+  /** Asks the seeds now, to learn whether this peer's own network works. Those that have failed keep their backoff. */
+  probe(now: number): void {
+    for (const seed of this.#seeds) {
+      const mayAnswer = seed.state === "registered" || seed.state === "unasked";
+      if (mayAnswer && this.all.every((one) => one.seed !== seed)) seed.askAt = now;
+    }
+    this.#askDue(now);
+  }
+
   /** This peer has lost its last neighbor. Its earlier calls for contacts had another cause, so their backoff ends. */
   lastNeighborLost(now: number): void {
     this.#helps = 0;

@@ -46,6 +46,8 @@ export interface PollSources {
   ownHead(): TopicHead;
   /** Whether the ack of a peer counts. */
   isTarget(id: PeerId): boolean;
+  /** See `Suspicion.isVerdictDelayed`. */
+  isVerdictDelayed(now: number, id: PeerId): boolean;
   /** Writes this peer's last changes into its log. */
   writeChanges(now: number): void;
   /** A peer drains. @returns a function that says whether the direct messages sent to it so far have arrived */
@@ -252,15 +254,15 @@ export class Polls {
   }
 
   /**
-   * A suspect may be cleared, and must then know what was written. But a peer without neighbors buries nobody. A drain
-   * waits for a suspect whose data still arrives: a full uplink may be why others suspect it.
+   * A suspect may be cleared, and must then know what was written. But a peer that is cut off takes minutes to decide
+   * that. A drain waits for a suspect whose data still arrives: a full uplink may be why others suspect it.
    */
   #awaitsAny(kind: PollKind, ids: Iterable<PeerId>): boolean {
-    const { members, isTarget, links } = this.#sources;
-    const awaitsSuspects = kind === "write" && this.#io.neighbors.length > 0;
+    const { members, isTarget, isVerdictDelayed, links } = this.#sources;
     for (const id of ids) {
       if (!isTarget(id)) continue;
-      if (awaitsSuspects || members.statusOf(id) === "alive") return true;
+      if (members.statusOf(id) === "alive") return true;
+      if (kind === "write" && (this.#io.neighbors.length > 0 || !isVerdictDelayed(links.now, id))) return true;
       if (kind === "drain" && links.now < links.lastProgressWith(id) + transferPauseMs) return true;
     }
     return false;

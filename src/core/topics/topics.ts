@@ -37,7 +37,8 @@ export type TopicsEvent =
   | { readonly type: "mixed-changed" };
 
 /** What the table needs of the other parts. */
-export interface TopicsSources extends Pick<PollSources, "flushTo" | "links" | "fetchMessages" | "offerMessages"> {
+export interface TopicsSources
+  extends Pick<PollSources, "flushTo" | "links" | "fetchMessages" | "offerMessages" | "isVerdictDelayed"> {
   readonly directory: Pick<Directory, "table" | "news">;
   isDirectoryKnown(): boolean;
 }
