@@ -83,7 +83,8 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
     const hold = new RunHold(this.#peer, key);
     let isElected = false;
     try {
-      await this.#ready;
+      // A process that begins to drain during this wait will not ask, so there is nothing to wait for.
+      await this.#ready.finally(this.#peer.onDrain?.(hold.release));
       isElected = !this.#peer.isDraining && (await this.#isElected(key));
       return isElected;
     } finally {

@@ -292,6 +292,13 @@ describe("node-cron", () => {
     expect(isFinished).toBe(true);
   });
 
+  test("a drain does not wait for a coordinator that has not finished starting", async () => {
+    const peer = await startTestPeer({});
+    vi.spyOn(peer, "caughtUp").mockImplementation(never);
+    void new HearsayRunCoordinator(peer).shouldRun("early");
+    await expect(peer.drain(unlimited)).resolves.toBeUndefined();
+  });
+
   test("a drain waits only until its lease ends for a run whose end nobody reports", async () => {
     const peer = await startTestPeer({});
     expect(await new HearsayRunCoordinator(peer).shouldRun("by hand", 100)).toBe(true);
