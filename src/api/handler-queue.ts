@@ -40,6 +40,8 @@ const catchUpMaxMs = 100;
 export class HandlerQueue {
   /** The time that all calls have taken so far. Read-only outside. */
   usedMs = 0;
+  /** How many times calls have blocked the event loop for a whole slice. Read-only outside. */
+  fullSlices = 0;
   readonly #slices: HandlerSlices;
   readonly #order = new CallOrder<QueuedCall>();
   #count = 0;
@@ -150,7 +152,10 @@ export class HandlerQueue {
       if (isOver) break;
     }
     const blockedMs = this.usedMs - usedBeforeMs;
-    if (blockedMs >= sliceMs) this.#caughtUpAt = this.#slices.checkedAt + Math.min(blockedMs, catchUpMaxMs);
+    if (blockedMs >= sliceMs) {
+      this.fullSlices++;
+      this.#caughtUpAt = this.#slices.checkedAt + Math.min(blockedMs, catchUpMaxMs);
+    }
     if (isOver) this.#order.markBacklog();
     this.#isScheduled = false;
     this.#schedule();

@@ -93,11 +93,11 @@ export class MessageBuffer {
   /**
    * Makes room for a message that waits because of the peer. The room goes away as the subscriber catches up.
    *
-   * @param isHeldUp - whether it waits for other handlers. If not, it may wait for the subscriber's own slices, and one
-   * that wants the newest messages gets twice its limits at most, so that it does not fall ever further behind
+   * @param isIdle - whether only other handlers keep the subscriber from reading everything. If not, one that wants the
+   * newest messages gets twice its limits at most, so that it does not fall ever further behind
    */
-  exempt({ payload }: ReceivedMessage, isHeldUp: boolean): void {
-    const isLimited = !isHeldUp && this.#limits.overflow === "drop-oldest";
+  exempt({ payload }: ReceivedMessage, isIdle: boolean): void {
+    const isLimited = !isIdle && this.#limits.overflow === "drop-oldest";
     const { bufferMax, bufferMaxBytes } = isLimited ? this.#limits : exemptMax;
     if (this.#exempt < bufferMax) this.#exempt++;
     if (this.#exemptBytes < bufferMaxBytes) {

@@ -30,6 +30,9 @@ interface Burst extends QueuedCall {
 /** A burst counts as backlog until all of it is read, so it must be small compared with the limits for that. */
 const burstMax = { items: 1_024, bytes: 1_048_576 } as const;
 
+/** Quick I/O takes a few turns of the event loop. A loop that stays away for more slices is slow by itself. */
+const ioSlicesMax = 4;
+
 /** The gate of one iterator. */
 export class ReaderGate {
   readonly #schedule: Schedule;
@@ -45,6 +48,8 @@ export class ReaderGate {
   /** How much longer other calls had lately run than the loop, when the queue had used `#chargedAtMs` in total. */
   #othersLeadMs = 0;
   #chargedAtMs: number;
+  /** The queue's `fullSlices` when the loop last got an item. */
+  #readInSlice = Number.NEGATIVE_INFINITY;
 
   constructor(schedule: Schedule, reader: GatedReader) {
     this.#schedule = schedule;
@@ -52,12 +57,18 @@ export class ReaderGate {
     this.#chargedAtMs = schedule.queue.usedMs;
   }
 
-  /** Whether other handlers are the reason why items pile up, and not the loop. `isWaiting`: it has called `next`. */
-  isHeldUp(isWaiting: boolean): boolean {
+  /**
+   * How other handlers are the reason why items pile up. Undefined if they are not. `idle`: the loop would have read
+   * them all. `slowed`: it awaits I/O, which takes a turn of the event loop, and handlers make these turns long.
+   *
+   * @param isWaiting - whether the loop has called `next`
+   */
+  holdUp(isWaiting: boolean): "idle" | "slowed" | undefined {
     const { queue } = this.#schedule;
+    if (this.#othersLeadMs + queue.usedMs - this.#chargedAtMs <= 0 || !queue.isBusy) return undefined;
     const isResuming = this.#openBursts > 0 && this.#microtasksLeft > 0;
-    const keepsUp = (isWaiting || isResuming) && !this.#isLagging;
-    return keepsUp && queue.isBusy && this.#othersLeadMs + queue.usedMs - this.#chargedAtMs > 0;
+    if ((isWaiting || isResuming) && !this.#isLagging) return "idle";
+    return isWaiting || queue.fullSlices - this.#readInSlice <= ioSlicesMax ? "slowed" : undefined;
   }
 
   /** The number of the burst that the next item will join, if it is from this sender. */
@@ -81,6 +92,7 @@ export class ReaderGate {
   /** The application gets an item. */
   markRead(): void {
     this.#microtasksLeft = resumeMicrotasks;
+    this.#readInSlice = this.#schedule.queue.fullSlices;
   }
 
   /** A call of `next` has begun to wait, for an item or for the next slice. */

@@ -185,9 +185,9 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
     const buffer = this.#buffer;
     const waiting = this.#readers.length;
-    const isHeldUp = this.#gate.isHeldUp(waiting > 0);
+    const holdUp = this.#gate.holdUp(waiting > 0);
     const awaitsSlice = waiting > 0 && this.#sources.schedule.slices.isPaused;
-    if (isHeldUp || awaitsSlice || waiting > buffer.size) buffer.exempt(message, isHeldUp);
+    if (holdUp !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, holdUp === "idle");
     const lost = buffer.add(message, this.#gate.burstOf(message.origin));
     if (lost === 0 || this.request.overflow === "drop-oldest") this.#gate.add(message.origin, message.payload.length);
     if (lost === 0) return;

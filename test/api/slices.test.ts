@@ -190,6 +190,30 @@ describe("a loop that follows prices while a listener works off rows", () => {
     });
   });
 
+  test.each(["error", "drop-newest"] as const)(
+    "with %s catches up if long calls slow its I/O down",
+    async (overflow) => {
+      const { prices, hearRows, hearPrice, turns } = following({ overflow, bufferMax: 1 }, () => nextTurn());
+      for (let call = 0; call < 5; call++) {
+        hearRows(1, 300);
+        await turns(1);
+        for (const seq of range(6)) hearPrice(6 * call + seq, ticker);
+      }
+      await turns(100);
+      expect(prices).toEqual(range(30));
+    },
+  );
+
+  test("overflows if it has stopped reading", async () => {
+    const { subscription, hearRows, tick } = following(
+      { bufferMax: 1, overflow: "drop-newest" },
+      () => new Promise(() => {}),
+    );
+    hearRows(300);
+    await tick(5, ticker);
+    expect(subscription.dropped).toBeGreaterThanOrEqual(2);
+  });
+
   test.each(["drop-oldest", "drop-newest"] as const)("with %s gets another sender's at once", async (overflow) => {
     const { prices, rowsBefore, hearRows, hearPrice, tick, turns } = following({ overflow });
     hearRows(300);
