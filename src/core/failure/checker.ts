@@ -150,8 +150,9 @@ export class Checker extends Conversations<Check, CheckerEvent> {
 
   /** A peer has joined or moved. If it dies right now, those that have links to it still notice. */
   appeared(now: number, { id }: Contact): void {
-    const until = this.io.delays.deadline(undefined, now, untestedFactor * this.#config.checkTimeoutMs);
-    this.#sources.untested.add(id, until);
+    const testMs = untestedFactor * this.#config.checkTimeoutMs;
+    const until = this.io.delays.deadline(undefined, now, testMs);
+    this.#sources.untested.add(id, until, now + testMs);
     // A peer that finds its network late is new there, however long it has been running.
     if (!this.#sources.isDirectoryKnown()) this.#sources.untested.add(this.self.contact.id, until);
   }
@@ -184,7 +185,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { members } = this.#sources;
     const record = members.get(id);
     if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
-    if ((reason !== "refused" && reason !== "timeout") || this.#defersUntested(now, record)) return;
+    if (reason !== "refused" && reason !== "timeout") return;
+    if (this.#defersUntested(now, record, reason === "refused" ? "refused" : "silent")) return;
     if (reason === "refused") this.#accuse(now, record, "refused", true);
     // If many dials time out together, the cause is most likely this peer's path, or a relay.
     else if (this.all.length === 0) this.probe(now, id, { indirect: true });
@@ -360,13 +362,15 @@ export class Checker extends Conversations<Check, CheckerEvent> {
    * A dial may fail only because its peer has yet to name its relays. If so, the peer is checked once it has had time for
    * that: it may also have died together with its only neighbors. @returns whether the failure says nothing yet
    */
-  #defersUntested(now: number, record: PeerRecord): boolean {
+  #defersUntested(now: number, record: PeerRecord, evidence: Evidence): boolean {
     if (isUndialable(record)) return false;
     const { members, untested } = this.#sources;
-    const caughtUpAt = this.io.delays.caughtUpAt(record.id);
-    // A slow start delays the test. That is worth a longer wait only in a network that has a NAT.
-    const maySettle = now < caughtUpAt && [...members.records()].some(isUndialable);
-    const notBefore = Math.max(untested.until(record.id), maySettle ? caughtUpAt : -never);
+    const latestAt = Math.max(untested.until(record.id), this.io.delays.caughtUpAt(record.id));
+    if (now >= latestAt) return false;
+    // Load and a slow start delay the test. That is worth a longer wait only in a network that has a NAT, or a crash
+    // loop, which is a load itself, would keep its killed processes listed. But load also explains a silence.
+    const withoutNatAt = evidence === "silent" ? untested.until(record.id) : untested.unloadedUntil(record.id);
+    const notBefore = [...members.records()].some(isUndialable) ? latestAt : withoutNatAt;
     if (now >= notBefore) return false;
     if (!this.io.admission.dials.isWaiting(record.id)) this.probe(now, record.id, { indirect: true, notBefore });
     return true;
@@ -440,7 +444,7 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { id, address, epoch } = record;
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
-    if (isRoutine && this.#defersUntested(now, record)) return;
+    if (isRoutine && this.#defersUntested(now, record, evidence)) return;
     // Every peer verifies a refusal. If each one became a witness, all would gossip, sweep and report to the seeds.
     if (!check.isFirstHand && suspicion.isSaidGone(id)) return;
     // Without a neighbor no news comes, so only the sweep can find further deaths.

@@ -8,22 +8,28 @@ const rememberedMax = 4_096;
 /** The peers that have not had time to test their address. */
 export class UntestedPeers {
   /** When each one has had that time. Oldest first. */
-  readonly #until = new Map<PeerId, number>();
+  readonly #times = new Map<PeerId, { readonly until: number; readonly unloadedUntil: number }>();
 
-  add(id: PeerId, until: number): void {
-    setRecent(this.#until, id, until, rememberedMax);
+  /** @param unloadedUntil - when it would have had that time without an allowance for load */
+  add(id: PeerId, until: number, unloadedUntil: number = until): void {
+    setRecent(this.#times, id, { until, unloadedUntil }, rememberedMax);
   }
 
   /** When a peer stops counting as untested. */
   until(id: PeerId): number {
-    return this.#until.get(id) ?? -never;
+    return this.#times.get(id)?.until ?? -never;
+  }
+
+  /** Like {@link until}, without an allowance for load. */
+  unloadedUntil(id: PeerId): number {
+    return this.#times.get(id)?.unloadedUntil ?? -never;
   }
 
   /** Frees the entries that have expired. */
   expire(now: number): void {
-    for (const [id, until] of this.#until) {
+    for (const [id, { until }] of this.#times) {
       if (until > now) break;
-      this.#until.delete(id);
+      this.#times.delete(id);
     }
   }
 }

@@ -205,8 +205,9 @@ describe("a check", () => {
     },
   );
 
-  test("of a newcomer that has refused a dial follows as soon as it has had time to name its relays", () => {
+  test.each(["calm", "overloaded"])("of a newcomer that has refused a dial follows after 3.6 s if %s", (load) => {
     const { checker, io, dialed, accused, run } = scene();
+    if (load === "overloaded") io.timers.load.penalize(1_000);
     io.delays.joined(1_000, record.id, 20, 60_000);
     checker.appeared(1_000, record);
     checker.dialFailed(1_500, record, "refused");
