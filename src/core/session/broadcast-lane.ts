@@ -90,6 +90,9 @@ export class BroadcastLane {
   readonly losses: LossReporter;
   readonly #reliable: ReliableLane;
   readonly #context: Context;
+  /** The queued parcels that the process gets only for retention, in whole or in part, and how much of each. */
+  readonly #unsubscribed = new Map<Parcel, number>();
+  #unsubscribedBytes = 0;
   /** What the table had of the process at the last {@link reads}. */
   #known: TopicSet | undefined;
   /** The last topic that the table has listed for the process, until its topics change. Most traffic repeats it. */
@@ -138,6 +141,18 @@ export class BroadcastLane {
       this.interest.isAwaited ||
       (this.#hasSkipped && this.#context.links.now >= this.#reportAt)
     );
+  }
+
+  /** Whether only retention is behind: the link has a backlog of batches that the process doesn't read, and others have. */
+  get isBehindOnRetention(): boolean {
+    const { queue, remote } = this;
+    const hasBacklog = remote.link !== undefined && remote.link.queue.backlog !== "none";
+    return hasBacklog && this.subscribedBytes === 0 && queue.at(queue.size - 1)?.isAcked === true;
+  }
+
+  /** The queued bytes that the process subscribes to. It can get the rest later, so nobody must wait for that. */
+  get subscribedBytes(): number {
+    return this.queue.bytes - this.#unsubscribedBytes;
   }
 
   /** When a loss report is worth a dial. Every publisher has one for a newcomer, and they must not slow its start. */
@@ -213,10 +228,12 @@ export class BroadcastLane {
 
   // Sending
 
-  /** Adds a parcel. Unless `isDue`, it may be held back. @returns whether it is */
-  add(now: number, parcel: Parcel, isDue: boolean): boolean {
+  /** Adds a parcel. It may be held back if the process need not read, confirm or forward it. @returns whether it is */
+  add(now: number, parcel: Parcel): boolean {
     const { queue } = this;
-    const { number, isRetained, batch } = parcel.frame;
+    const { number, isRetained, batch, forward } = parcel.frame;
+    const isSubscribed = !isRetained || this.reads(batch.topics, true);
+    const isDue = isSubscribed || parcel.asked === this || forward !== undefined;
     if (number <= this.#lastNumber) broken("parcels come in the order of their numbers");
     if (!parcel.trustsTable || this.#known === undefined) {
       if (this.interest.theirs === undefined && this.#context.topics.isLegacy(this.remote.process.id))
@@ -230,6 +247,10 @@ export class BroadcastLane {
     if (this.remote.reach === "fine" && queue.bytes < 2 * ackEveryBytes) this.isLagging = false;
     if (parcel.lanes++ === 0) batch.hold?.();
     queue.push(parcel);
+    if (!isSubscribed) this.#countUnsubscribed(parcel, parcel.bytes);
+    // This takes a pass over the messages, so it is skipped for a reader that keeps up.
+    else if (batch.topics.length > 1 && queue.bytes > 2 * ackEveryBytes)
+      this.#countUnsubscribed(parcel, this.#unsubscribedBytesOf(batch));
     this.#lastNumber = number;
     // A dropped parcel frees the window, so from here on only a congested link limits the writing.
     while (queue.bytes > limits.queueBytes && queue.size > 1) {
@@ -471,14 +492,33 @@ export class BroadcastLane {
 
   #shift(): Parcel {
     const parcel = this.queue.shift();
-    if (--parcel.lanes === 0) parcel.frame.batch.release?.();
+    this.#forget(parcel);
     return parcel;
+  }
+
+  #forget(parcel: Parcel): void {
+    if (this.#unsubscribed.size > 0) {
+      this.#unsubscribedBytes -= this.#unsubscribed.get(parcel) ?? 0;
+      this.#unsubscribed.delete(parcel);
+    }
+    if (--parcel.lanes === 0) parcel.frame.batch.release?.();
+  }
+
+  #countUnsubscribed(parcel: Parcel, bytes: number): void {
+    this.#unsubscribed.set(parcel, bytes);
+    this.#unsubscribedBytes += bytes;
+  }
+
+  #unsubscribedBytesOf({ topics, messages }: Batch): number {
+    const others = new Set(topics.filter((topic) => !this.reads([topic], true)));
+    if (others.size === 0) return 0;
+    return messages.reduce((sum, { topic, payload }) => sum + (others.has(topic) ? payload.length : 0), 0);
   }
 
   /** Removes the unwritten parcels that match. */
   #discard(matches: (frame: Straight) => boolean): Parcel[] {
     const parcels = this.queue.takeUnwritten(({ frame }) => matches(frame));
-    for (const parcel of parcels) if (--parcel.lanes === 0) parcel.frame.batch.release?.();
+    for (const parcel of parcels) this.#forget(parcel);
     return parcels;
   }
 }

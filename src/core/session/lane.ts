@@ -44,7 +44,7 @@ export const reliableLimits = {
 export const broadcastLimits = {
   /** Unacknowledged batches: 1 Gbit/s at a round trip of 30 ms. */
   windowBytes: 4_194_304,
-  /** From here on the publisher waits, as long as the reader keeps acknowledging. */
+  /** The publisher waits while a reader subscribes to this much of its queue, and keeps acknowledging. */
   backlogBytes: 8_388_608,
   /** Beyond this the oldest batch is dropped. */
   queueBytes: 33_554_432,

@@ -56,7 +56,7 @@ export class Dispatch {
     return this.#holdTimer.isOn;
   }
 
-  /** False while the uplink is full, or a healthy reader is far behind. One that stops reading is not waited for again. */
+  /** False while the uplink is full, or a subscriber is far behind. One that stops reading is not waited for again. */
   hasRoom(now: number): boolean {
     const { fullUntil } = this.#uplink;
     if (now < fullUntil) {
@@ -66,7 +66,7 @@ export class Dispatch {
     if (this.#behind.size === 0) return true;
     for (const [lane, since] of this.#behind) {
       const deadline = Math.max(since, lane.waitingSince) + readingMs;
-      const isBehind = lane.queue.bytes >= broadcastLimits.backlogBytes;
+      const isBehind = lane.subscribedBytes >= broadcastLimits.backlogBytes;
       if (isBehind && now >= deadline) lane.isLagging = true;
       if (!isBehind || lane.isLagging) this.#behind.delete(lane);
       else {
@@ -140,15 +140,14 @@ export class Dispatch {
   }
 
   #give(now: number, lane: BroadcastLane, parcel: Parcel): void {
-    const { isRetained, batch, forward } = parcel.frame;
+    const { isRetained } = parcel.frame;
     const reader = lane.remote;
     if (reader.reach === "legacy" || reader.reach === "unreachable") {
       if (!isRetained) lane.relay(now, parcel);
       return;
     }
-    const isDue = lane === parcel.asked || !isRetained || forward !== undefined || lane.reads(batch.topics, true);
-    if (lane.add(now, parcel, isDue)) this.#holdTimer.setBy(now + holdMs);
-    if (lane.queue.bytes >= broadcastLimits.backlogBytes && !this.#behind.has(lane)) this.#behind.set(lane, now);
+    if (lane.add(now, parcel)) this.#holdTimer.setBy(now + holdMs);
+    if (lane.subscribedBytes >= broadcastLimits.backlogBytes && !this.#behind.has(lane)) this.#behind.set(lane, now);
     if (reader.link === undefined) reader.connect(now);
   }
 

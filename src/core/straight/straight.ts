@@ -227,7 +227,7 @@ export class StraightWay {
     this.dispatch.askAll(now, true);
     let count = 0;
     for (const { broadcast, reach } of this.#table.all)
-      count += broadcast.relayed + (reach === "fine" ? broadcast.queue.size : 0);
+      count += broadcast.relayed + (reach === "fine" && !broadcast.isBehindOnRetention ? broadcast.queue.size : 0);
     return count;
   }
 
