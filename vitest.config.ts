@@ -58,7 +58,7 @@ const slow = [
   ...under("classic/seed", "core/directory/forged-records", "core/hostile-neighbor", "core/straight/retained"),
   ...under("core/straight/uplink", "core/topics/subscription-filter", "sim/answers", "sim/calls/lost-cancels"),
   ...under("sim/calls/messages", "sim/maps/presence", "sim/requests.", "sim/scenario.", "sim/session-model"),
-  ...under("queue/replication", "sim/slow-links", "web/chronicle"),
+  ...under("queue/replication", "sim/slow-links", "sim/busy-receivers", "sim/narrow-bystanders", "web/chronicle"),
   // Dozens of processes each. The programs of the README run in `main`.
   ...under("cli/doctor.", "cli/http", "cli/life", "cli/native", "cli/output", "cli/peers", "cli/sim", "cli/spacetime"),
   ...under("cli/queue", "examples", "pages", "redis/command-line", "redis/sidecars"),

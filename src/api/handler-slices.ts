@@ -24,6 +24,8 @@ const sliceMaxMs = 50;
  * also block without computing, so they get half of that turn's time at most.
  */
 const slowTurnMs = 200;
+/** No slice of short handlers lasts this long. After a longer one, the sockets need more than a turn to catch up. */
+const stallMs = 100;
 
 /** The slices of one peer. Without a clock, as in virtual time, a slice never ends. */
 export class HandlerSlices {
@@ -158,14 +160,22 @@ export class HandlerSlices {
     this.#sliceMs = sliceMs;
     this.#turn = runner.nextTurn();
     void this.#turn.then(() => {
-      const turnedAt = runner.monotonicMs!();
-      this.#othersMs = turnedAt - begunAt - this.#handlersMs;
-      this.#handlersMs = 0;
-      this.#sliceBegunAt = undefined;
-      if (this.#state !== "paused") return;
-      this.#beginSlice(turnedAt);
-      this.#state = "stepping";
-      this.#step(false);
+      this.#othersMs = runner.monotonicMs!() - begunAt - this.#handlersMs;
+      // If other work makes the turns long, more of them would only starve the handlers.
+      if (this.#handlersMs < Math.max(stallMs, this.#othersMs) || runner.readBreak === undefined) this.#endSlice();
+      else {
+        this.#turn = runner.readBreak(this.#handlersMs);
+        void this.#turn.then(() => this.#endSlice());
+      }
     });
+  }
+
+  #endSlice(): void {
+    this.#handlersMs = 0;
+    this.#sliceBegunAt = undefined;
+    if (this.#state !== "paused") return;
+    this.#beginSlice(this.#host.runner!.monotonicMs!());
+    this.#state = "stepping";
+    this.#step(false);
   }
 }

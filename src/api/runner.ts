@@ -61,6 +61,8 @@ export interface PeerRunner {
   readonly isolated: (code: () => void) => void;
   /** Resolves when other work of the process has had its turn. */
   nextTurn(): Promise<void>;
+  /** Resolves when the sockets have caught up, after handlers have blocked them for this long. Default: after a turn. */
+  readonly readBreak?: (blockedMs: number) => Promise<void>;
   /** Says that handlers wait for microtasks, so virtual time must not pass yet. */
   readonly markActive?: () => void;
   /** A monotonic clock that also moves while code computes. Virtual time has none. */

@@ -8,7 +8,9 @@
  * - The driver keeps one timer per core, for `nextWake`, and reads `nextWake` after every input.
  * - An overdue `wake` comes before any other input. Its delay tells the core how long the process was stopped.
  */
+
 import type { Address } from "./address.js";
+import type { AckTiming } from "./timing/ack-delay.js";
 
 /** Identifies one connection. The driver chooses it, and never uses it twice. */
 export type LinkId = number;
@@ -61,6 +63,11 @@ export interface Effects<Message, Event> {
   notify(event: Event): void;
   /** Whether a dial still waits for an answer of the other machine. That of a frozen process answers at once. */
   isConnecting?(link: LinkId): boolean;
+  /**
+   * How long the bytes of the current input may have waited unread, because this process was stalled. A driver needs to
+   * measure that only while bulk data moves.
+   */
+  stalledMs?(): number;
   /** Without these, two peers that can't be dialed get no link to each other. */
   readonly meetings?: MeetingEffects | undefined;
   /** Without these, bulk data waits in the driver, where no frame overtakes it. */
@@ -101,8 +108,8 @@ export interface Core<Message> {
   /** A link has ended, or could not be made. */
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message): void;
-  /** See {@link FragmentEffects}. */
-  fragmentAcked?(now: number, link: LinkId): void;
+  /** See {@link FragmentEffects}. Releases up to 0.5 send no `timing`. */
+  fragmentAcked?(now: number, link: LinkId, timing?: AckTiming): void;
   /** Bytes have arrived that complete no message, or another {@link progressBytes}. A fast link skips reports. */
   receiving?(now: number, link: LinkId): void;
   /**

@@ -5,10 +5,12 @@
  * (neighbor-request, shuffle, …). Once the two peers are neighbors, it also carries broadcasts, repairs, and news. A
  * link to a seed carries registrations.
  */
+
 import type { Address } from "./address.js";
 import type { Batch, EpochId, MessageId } from "./batch.js";
 import type { Contact, LinkedContact, PeerId } from "./identity.js";
 import type { Accusation, PeerProfile, PeerRecord, PeerState } from "./record.js";
+import type { AckTiming } from "./timing/ack-delay.js";
 
 /** The first message on a link, from each side. */
 export interface Hello {
@@ -229,6 +231,12 @@ export interface Receipt {
   readonly by: PeerId;
   /** The epoch of the peer that received the messages. */
   readonly byEpoch: number;
+  readonly seq: number;
+}
+
+/** A {@link Receipt} for the process at the other end of a standing link. Only for {@link ackDelayCapability}. */
+export interface TimedReceipt extends AckTiming {
+  readonly type: "timed-receipt";
   readonly seq: number;
 }
 
@@ -628,6 +636,7 @@ export type Message =
   | Copy
   | Direct
   | Receipt
+  | TimedReceipt
   | Channel
   | StraightMessage
   | Progress
@@ -662,6 +671,14 @@ export const topicsCapability = 256;
  * reads notes as fields.
  */
 export const sessionCapability = 512;
+/** The capability bit of a peer that understands {@link TimedReceipt}. */
+export const ackDelayCapability = 1_024;
 /** The capability bits that a peer names to its neighbors. */
 export const peerCapabilities =
-  copiesCapability | historyCapability | straightCapability | relayCapability | topicsCapability | sessionCapability;
+  copiesCapability |
+  historyCapability |
+  straightCapability |
+  relayCapability |
+  topicsCapability |
+  sessionCapability |
+  ackDelayCapability;

@@ -41,6 +41,7 @@ import type { EntryRequest } from "./state/replica.js";
 import type { SharedState } from "./state/state.js";
 import type { StoreLimit } from "./state/store.js";
 import type { StraightWay } from "./straight/straight.js";
+import type { AckTiming } from "./timing/ack-delay.js";
 import type { SheddableWork } from "./timing/admission.js";
 import type { Alarms } from "./timing/alarms.js";
 import type { Topics } from "./topics/topics.js";
@@ -354,8 +355,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  fragmentAcked(now: number, link: LinkId): void {
-    this.#linksAt(now).fragmentAcked(now, link);
+  fragmentAcked(now: number, link: LinkId, timing?: AckTiming): void {
+    this.#linksAt(now).fragmentAcked(now, link, timing);
     this.#router.drain(now);
   }
 
@@ -426,6 +427,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       if ((standing.hello.capabilities & sessionCapability) === 0) return false;
       sessions.receive(now, standing, standing.hello.self.id, message);
     } else if (type === "straight" || type === "straight-receipt") straight.receive(now, standing, message);
+    else if (type === "timed-receipt") sessions.receiveTimed(now, standing, message);
     else if (type === "interest" || type === "dropped" || type === "spread") straight.receive(now, standing, message);
     else if (type === "dial-request") requestedDials.test(now, standing, message);
     else if (type === "dial-report") dialability.reported(now, standing, message);

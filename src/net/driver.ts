@@ -9,10 +9,12 @@
  * application before it returns to the event loop. A busy link is written to at most once a millisecond, so that many
  * messages share the cost.
  */
+
 import { createServer, type Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Address, isLoopback, joinAddress, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
+import type { AckTiming } from "../core/timing/ack-delay.js";
 import { LocalLoad } from "../core/timing/local-load.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";
 import { isolated, isolatedTimeout } from "./async-context.js";
@@ -34,12 +36,14 @@ import { OwnIp } from "./own-ip.js";
 import { type DetectionOwner, ProtocolDetection } from "./protocol-detection.js";
 import { PublishLoop } from "./publish-loop.js";
 import { systemRandom } from "./random.js";
+import { ReadBreak } from "./read-break.js";
 import { ReadSlices } from "./read-slices.js";
 import type { Turned } from "./refusals.js";
 import { renewLinks } from "./security/renewals.js";
 import type { Proof, Security } from "./security/security.js";
 import { TlsAcceptor, type TlsAcceptorOwner } from "./security/tls-acceptor.js";
 import { downReasonOf, isLocalIp, leadsBack, localAddressFor, remoteAddress } from "./socket-address.js";
+import { StallWatch } from "./stall-watch.js";
 import { TlsHandshakes } from "./tls-handshakes.js";
 import { WriteCoalescing } from "./write-coalescing.js";
 
@@ -66,7 +70,9 @@ export class Driver<C extends Core<AnyMessage>, Event>
   implements ClassicOwner, NativeOwner, DetectionOwner, TlsAcceptorOwner
 {
   inputAt = 0;
-  readonly reads = new ReadSlices();
+  readonly stalls = new StallWatch();
+  readonly readBreak = new ReadBreak();
+  readonly reads = new ReadSlices(this.stalls);
   readonly writes = new WriteCoalescing(() => this.#settle());
   readonly publishLoop = new PublishLoop();
   readonly faults: FaultInjection;
@@ -301,6 +307,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
     clearTimeout(this.#timer);
     this.#timerAt = Number.POSITIVE_INFINITY;
     this.writes.stop();
+    this.stalls.stop();
     this.#settling.clear();
     this.#meetings.destroy();
     this.#ownIp?.stop();
@@ -324,6 +331,7 @@ export class Driver<C extends Core<AnyMessage>, Event>
       },
       notify: (event) => this.#owner.event(event),
       isConnecting: (link) => this.#connections.get(link)?.isConnecting === true,
+      stalledMs: () => this.stalls.stalledMs,
       fragments: {
         canAwaitAcks: (link) => this.#native(link)?.canAwaitAcks === true,
         send: (link, message, from, to) => this.#native(link)?.sendFragment(message, from, to),
@@ -620,10 +628,10 @@ export class Driver<C extends Core<AnyMessage>, Event>
     else this.#settle();
   }
 
-  fragmentsAcked(connection: NativeConnection, count: number): void {
+  fragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void {
     if (this.#isClosed) return;
     const at = this.#inputTime();
-    for (let i = 0; i < count && connection.isOpen; i++) this.#core.fragmentAcked?.(at, connection.link);
+    for (const timing of acks) if (connection.isOpen) this.#core.fragmentAcked?.(at, connection.link, timing);
     this.#settle();
   }
 

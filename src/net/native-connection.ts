@@ -4,22 +4,26 @@
  * A write to a socket costs some 10 µs, for one message as for a thousand. So this collects messages, and the driver
  * writes them once after each input.
  */
+
 import type { Socket } from "node:net";
 import type { Address } from "../core/address.js";
 import type { Batch } from "../core/batch.js";
 import { type LinkId, progressBytes } from "../core/effects.js";
 import { type Message, sessionCapability } from "../core/message.js";
-import { fragmentAckCode } from "../wire/native/fragments.js";
+import type { AckTiming } from "../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
+import { now } from "./clock.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 import { Fragmenter } from "./fragmenter.js";
+import type { ReadBreak } from "./read-break.js";
 import type { ReadSlices } from "./read-slices.js";
+import type { StallWatch } from "./stall-watch.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
 
-/** A read of this size may have dozens of signatures to check. */
-const bulkReadBytes = 4_096;
+/** A read of this size may have dozens of signatures to check. A read or write of this size may fill a window. */
+const bulkBytes = 4_096;
 /** A fast link brings {@link progressBytes} many times in a millisecond, and the core needs no input for each. */
 const progressPauseMs = 10;
 
@@ -46,12 +50,14 @@ export interface NativeOwner extends ConnectionOwner {
   /** The time of the latest input to the core. */
   readonly inputAt: number;
   readonly reads: ReadSlices;
+  readonly readBreak: Pick<ReadBreak, "bulkRead">;
+  readonly stalls: Pick<StallWatch, "watch" | "stalledMs">;
   /** Gets the connections that have something to write. The owner has them flushed after the input. */
   readonly writes: { add(connection: NativeConnection): void };
   /** Whether the application awaits each `publish` in a loop. */
   readonly isInPublishLoop: boolean;
   /** See `Core.fragmentAcked`. */
-  fragmentsAcked(connection: NativeConnection, count: number): void;
+  fragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void;
   /** See `Core.receiving`. */
   receiving(connection: NativeConnection): void;
   /** The link has become congested, or is no longer. May be called during a flush. */
@@ -71,7 +77,9 @@ export class NativeConnection extends Connection {
   /** What the last read has brought: a fragment, any ack for one, and the acks that the core awaits. */
   #owesAck = false;
   #hasReadAck = false;
-  #ackCount = 0;
+  #acks: (AckTiming | undefined)[] = [];
+  /** Whether a bulk read is being handled. */
+  #isReadingBulk = false;
   /** The batches that `#writer` has not copied. They are held until the socket no longer needs their bytes. */
   #held: Batch[] = [];
   /** Sent with the first frames. */
@@ -109,12 +117,13 @@ export class NativeConnection extends Connection {
     this.#limits = limits;
     const fragments = {
       received: () => {
-        this.#writer.addRaw(fragmentAckCode);
+        owner.stalls.watch();
+        this.#writer.addFragmentAck({ sentAt: now(), delayMs: owner.stalls.stalledMs });
         this.#owesAck = true;
       },
-      acked: () => {
+      acked: (timing: AckTiming | undefined) => {
         this.#hasReadAck = true;
-        if (this.#fragmenter?.acked()) this.#ackCount++;
+        if (this.#fragmenter?.acked()) this.#acks.push(timing);
       },
     };
     this.#reader = new NativeReader({ maxPayloadBytes: limits.maxPayloadBytes, fragments });
@@ -144,23 +153,28 @@ export class NativeConnection extends Connection {
 
   take(bytes: Uint8Array): void {
     if (!this.isOpen) return;
-    const isBulk = this.#reader.heldBytes + bytes.length >= bulkReadBytes;
+    const isBulk = this.#reader.heldBytes + bytes.length >= bulkBytes;
+    if (isBulk) {
+      this.#owner.stalls.watch();
+      this.#owner.readBreak.bulkRead();
+    }
     const begunAt = isBulk ? performance.now() : 0;
     this.#hasReadSincePoll = true;
     this.#hasReadAck = false;
-    this.#ackCount = 0;
     const reading = this.#reader.push(bytes);
     const { messages } = reading;
     if (this.#owesAck) this.#write();
     if (messages.length > 0) {
       if (!this.#isIntroduced && !this.#introduce(messages)) return;
       if (messages[0]!.type === "straight") this.#streamWrites = 0;
+      this.#isReadingBulk = isBulk;
       this.#owner.received(this, messages);
+      this.#isReadingBulk = false;
       // Straight batches need no check, and their receipts must not wait: the publisher would blame its uplink.
       if (isBulk && !messages.some(isStraight)) this.#owner.reads.handled(this, begunAt);
     }
     this.#unreportedBytes += bytes.length;
-    if (this.#ackCount > 0) this.#owner.fragmentsAcked(this, this.#ackCount);
+    if (this.#acks.length > 0) this.#owner.fragmentsAcked(this, this.#acks.splice(0));
     const isPartial = messages.length === 0 && !this.#hasReadAck && this.#isIntroduced;
     if (isPartial || this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());
     if (reading.refusal === undefined || !this.isOpen) return;
@@ -276,6 +290,8 @@ export class NativeConnection extends Connection {
 
   /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
   #isUrgent({ type }: AnyMessage): boolean {
+    // The sender's window waits for these. If they waited for a timer, a busy process would stall before it fires.
+    if (type === "timed-receipt" || (type === "receipt" && this.#isReadingBulk)) return true;
     // A second write in a row is mostly the last one, and waiting would only add a timer and its wake-up.
     if (type !== "straight") return this.#streamWrites === 0 || type === "direct" || type === "straight-receipt";
     // After `unref`, the process may end before a later write.
@@ -333,6 +349,7 @@ export class NativeConnection extends Connection {
     const { socket } = this;
     this.#owesAck = false;
     const unsentBytes = this.#writer.bytes + socket.writableLength;
+    if (unsentBytes >= bulkBytes) this.#owner.stalls.watch();
     const mayCongest = this.#isCongested || unsentBytes > this.#limits.queueMaxBytes / 8;
     const pieces = this.#writer.take();
     if (!socket.writable) {

@@ -193,6 +193,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     },
     isolated,
     nextTurn,
+    readBreak: (blockedMs) => driver.readBreak.take(blockedMs),
     monotonicMs: () => performance.now(),
     processorMs() {
       const { user, system } = process.cpuUsage();

@@ -1,6 +1,8 @@
 /** The kernel's state of each side of a link, and the events in its queue. */
+
 import type { Address } from "../core/address.js";
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
+import type { AckTiming } from "../core/timing/ack-delay.js";
 import type { Parcel, Pipe } from "./pipe.js";
 import type { Queued } from "./queue.js";
 
@@ -41,6 +43,8 @@ export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   frameBytes = 0;
   /** Process number of a `wake`, or the number of a `machine`. */
   process = 0;
+  /** Set for `fragment-ack`. */
+  timing: AckTiming | undefined = undefined;
   readonly kind: EventKind;
   readonly owner: Endpoint<Message>;
   /** The affected side of a link. Undefined for `wake`, `drain` and `datagram`. */

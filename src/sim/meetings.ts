@@ -22,7 +22,7 @@ export class HostedMeetings<Message> {
   }
 
   /** An input on the link of a guest. A guest that waits in vain closes its link by itself. */
-  input({ kind, message, bytes }: SimEvent<Message>, end: LinkEnd<Message>): void {
+  input({ kind, message, bytes, timing }: SimEvent<Message>, end: LinkEnd<Message>): void {
     const other = this.#joined.get(end);
     if (kind === "up") {
       end.seen = "up";
@@ -32,7 +32,7 @@ export class HostedMeetings<Message> {
       if (other === undefined) this.#waiting.get(end)?.push(message as Message);
       else this.#tcp.send(this.#relay, other.id, message as Message, bytes);
     } else if (kind === "slice" || kind === "fragment" || kind === "fragment-ack") {
-      if (other !== undefined) this.#tcp.sendRaw(this.#relay, other.id, kind, bytes);
+      if (other !== undefined) this.#tcp.sendRaw(this.#relay, other.id, kind, bytes, timing);
     } else if (kind === "ended" || kind === "down") {
       for (const one of other === undefined ? [end] : [end, other]) {
         this.#waiting.delete(one);

@@ -29,6 +29,8 @@ export const datagramsMax = 256;
 const noLink: LinkId = 0;
 /** More wake-ups of one core within one millisecond are an endless loop. */
 export const wakesPerMsMax = 1_000;
+/** The size of a fragment's ack with its timing. */
+const fragmentAckBytes = 12;
 const ephemeralPortMin = 49_152;
 const ephemeralPortMax = 65_535;
 
@@ -117,6 +119,9 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   alive = true;
   frozen = false;
   blocked = false;
+  /** See {@link Effects.stalledMs}. */
+  stalledMs = 0;
+  #frozenAt = 0;
   /** If work takes time, all inputs and outputs go through this loop. */
   readonly work: EventLoop<Message> | undefined;
   readonly address: Address;
@@ -224,6 +229,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   }
 
   freeze(): void {
+    if (!this.frozen) this.#frozenAt = this.#world.tcp.queue.now;
     this.frozen = this.alive;
     this.work?.pause();
     this.#isFree = false;
@@ -305,7 +311,11 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       }
       // A due timer comes before all waiting data.
       if (event.kind === "wake") this.#held.unshift(event);
-      else this.#held.push(event);
+      else {
+        // A real process doesn't know when within a stall its input arrived.
+        event.at = this.frozen ? this.#frozenAt : this.#world.tcp.queue.now;
+        this.#held.push(event);
+      }
       if (!this.frozen) this.#scheduleDrain();
     } else {
       this.#isFree = this.#costMs === 0;
@@ -360,6 +370,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   feed(event: SimEvent<Message>): void {
     if (this.#costMs > 0) this.#work();
     this.#isBusy = true;
+    this.stalledMs = this.#world.tcp.queue.now - event.at;
     try {
       if (event.kind === "datagram") {
         this.#world.trace.add(this.#world.tcp.queue.now, this.#number, traceMessage, noLink);
@@ -368,6 +379,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       else this.#feedLink(event, event.end);
     } finally {
       this.#isBusy = false;
+      this.stalledMs = 0;
     }
     if (this.alive) this.#scheduleWake();
   }
@@ -392,9 +404,10 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       if (event.bytes > 0) this.#countArrived(end, event.bytes);
     } else if (event.kind === "slice") this.core.receiving?.(this.now, end.id);
     else if (event.kind === "fragment") {
-      this.socketCall(() => tcp.sendRaw(this, end.id, "fragment-ack"));
+      const timing = { sentAt: this.now, delayMs: this.stalledMs };
+      this.socketCall(() => tcp.sendRaw(this, end.id, "fragment-ack", fragmentAckBytes, timing));
       this.core.receiving?.(this.now, end.id);
-    } else if (event.kind === "fragment-ack") this.core.fragmentAcked?.(this.now, end.id);
+    } else if (event.kind === "fragment-ack") this.core.fragmentAcked?.(this.now, end.id, event.timing);
     else if (event.kind === "up") {
       end.seen = "up";
       trace.add(at, this.#number, traceUp, end.id);
@@ -540,6 +553,10 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
   isConnecting(link: LinkId): boolean {
     const end = this.#world.tcp.links.get(link);
     return end?.socket === "opening" && end.hasSentSyn;
+  }
+
+  stalledMs(): number {
+    return this.#process.stalledMs;
   }
 
   notify(event: Event): void {

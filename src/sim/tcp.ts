@@ -5,8 +5,10 @@
  * keep-alive is simulated only for the guests of a meeting. The methods below say what happens to dials, losses, ends and
  * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
+
 import { type Address, joinAddress } from "../core/address.js";
 import type { Dialect, LinkId } from "../core/effects.js";
+import type { AckTiming } from "../core/timing/ack-delay.js";
 import { frameHeadBytes } from "../wire/native/byte-writer.js";
 import { Alarms } from "./alarms.js";
 import { SimulationError } from "./errors.js";
@@ -101,9 +103,13 @@ export class Tcp<Message> {
     link: LinkId,
     kind: "slice" | "fragment" | "fragment-ack",
     bytes = frameHeadBytes,
+    timing?: AckTiming,
   ): void {
     const end = this.#find(owner, link);
-    if (end?.socket === "open" && !end.hasEnded) this.#sendBytes(end, new SimEvent(kind, end.there!, end.other), bytes);
+    if (end?.socket !== "open" || end.hasEnded) return;
+    const event = new SimEvent(kind, end.there!, end.other);
+    event.timing = timing;
+    this.#sendBytes(end, event, bytes);
   }
 
   #sendBytes(end: LinkEnd<Message>, event: SimEvent<Message>, bytes: number): void {

@@ -105,6 +105,7 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
     close: (link) => effects.close(link),
     notify: (event) => effects.notify(event),
     isConnecting: (link) => effects.isConnecting!(link),
+    stalledMs: () => effects.stalledMs!(),
     meetings: effects.meetings,
     fragments: effects.fragments,
     arrived(batch, _round, arrivedAt) {

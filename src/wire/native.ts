@@ -7,11 +7,13 @@
  *
  * A batch is encoded once, by its publisher. All others pass on the same bytes.
  */
+
 import type { Message } from "../core/message.js";
+import type { AckTiming } from "../core/timing/ack-delay.js";
 import { batchFrameMaxBytes, encodeBatch } from "./native/batch.js";
 import { ByteReader } from "./native/byte-reader.js";
 import { ByteWriter, frameHeadBytes } from "./native/byte-writer.js";
-import { fragmentAckCode, fragmentCode, fragmentMaxBytes } from "./native/fragments.js";
+import { fragmentAckBody, fragmentAckCode, fragmentCode, fragmentMaxBytes } from "./native/fragments.js";
 import { rawMemory, recycle } from "./native/memory.js";
 import { type Codec, codecs, firstSkippable } from "./native/messages.js";
 import { distrustAlert, framingVersion, preamble, preambleMagic } from "./native/preamble.js";
@@ -113,10 +115,21 @@ export class FrameWriter {
 
   /** Appends a frame that is no message. Its body is not copied, and must not change. */
   addRaw(code: number, body?: Uint8Array): void {
+    this.#beginRaw(code);
+    this.bytes += this.#to.endFrame(body);
+  }
+
+  /** Appends the ack of a fragment. */
+  addFragmentAck(timing: AckTiming): void {
+    this.#beginRaw(fragmentAckCode);
+    fragmentAckBody.write(this.#to, timing);
+    this.bytes += this.#to.endFrame(undefined);
+  }
+
+  #beginRaw(code: number): void {
     if (this.#shared !== undefined) this.#to.copyFrame(this.#shared);
     this.#shared = undefined;
     this.#to.beginFrame(code);
-    this.bytes += this.#to.endFrame(body);
   }
 
   /** Everything added since the last call, to be sent in this order. These bytes will not change. */
@@ -139,11 +152,11 @@ export interface NativeReaderOptions {
   /** Largest payload in bytes. Default: {@link defaultMaxPayloadBytes}. */
   readonly maxPayloadBytes?: number | undefined;
   /** Is told of each whole fragment, and of each ack for one. Without it, both are skipped. */
-  readonly fragments?: { received(): void; acked(): void };
+  readonly fragments?: { received(): void; acked(timing: AckTiming | undefined): void };
 }
 
 /** What comes next in the stream. `skip`: the body of a frame of unknown type. */
-type Part = "preamble" | "head" | "body" | "skip" | "fragment";
+type Part = "preamble" | "head" | "body" | "skip" | "fragment" | "fragment-ack";
 
 const codecByCode: readonly (Codec<Message> | undefined)[] = codecTable();
 const nothing = new Uint8Array(0);
@@ -201,6 +214,7 @@ export class NativeReader {
           continue;
         }
         if (this.#part === "body") messages.push(this.#readBody(part, start, isAlone));
+        else if (this.#part === "fragment-ack") this.#readFragmentAck(part, start);
         else if (this.#part === "preamble") checkPreamble(part, start);
         this.#part = "head";
         this.#wanted = frameHeadBytes;
@@ -242,7 +256,13 @@ export class NativeReader {
     this.#part = codec === undefined ? "skip" : "body";
     this.#wanted = length;
     if (isFragment) this.#part = "fragment";
-    else if (code === fragmentAckCode) this.#fragments?.acked();
+    else if (code === fragmentAckCode && this.#fragments !== undefined) this.#part = "fragment-ack";
+  }
+
+  /** Bytes after the known fields are ignored, so that a later release can add more. */
+  #readFragmentAck(bytes: Uint8Array, start: number): void {
+    this.#from.begin(bytes, start, start + this.#wanted);
+    this.#fragments!.acked(this.#wanted === 0 ? undefined : fragmentAckBody.read(this.#from));
   }
 
   /** Passes on as much of a fragment as has come. @returns the place behind that */

@@ -34,6 +34,28 @@ function slicedScene() {
   return { ...all, loop, compute, handled };
 }
 
+test.each([
+  [2_000, 0, [2_000, 2_000, 2_000]],
+  [40, 0, []],
+  [200, 1_000, []],
+])(
+  "handlers of %i ms, with %i ms of other work in a turn, wait for these read breaks: %j",
+  async (ms, otherMs, all) => {
+    const { peer, runner, hear, loop, compute, handled } = slicedScene();
+    const [breaks, turn] = [[], runner.nextTurn];
+    runner.nextTurn = () => turn().then(() => void (loop.ms += otherMs));
+    runner.readBreak = async (blockedMs) => {
+      const before = loop.handled;
+      for (let i = 0; i < 3; i++) await nextTurn();
+      breaks.push(loop.handled === before && blockedMs);
+    };
+    peer.listen("news", () => compute(ms));
+    hear(...envelopes(1, 4));
+    await handled(4);
+    expect(breaks).toEqual(all);
+  },
+);
+
 const gap = { type: "gap", origin: id, epoch: 1, first: 1, last: 1, count: 1 } as const;
 
 const readers: Record<string, (peer: Peer, handle: (seq: number) => void) => unknown> = {

@@ -36,7 +36,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
   const publisher = new Publisher(
     { ...peerDefaults.publish, ...config },
     {
-      links: { progressAt: Number.NEGATIVE_INFINITY },
+      links: { progressAt: Number.NEGATIVE_INFINITY, standingOf: () => undefined },
       own: {
         next: (_at, contents) => new NewBatch({ ...own(++seq), publishedAt: 0, address: "a:1" as never }, contents),
         has: ({ origin }) => origin === ("0" as PeerId),

@@ -16,7 +16,7 @@ const head = { origin: contact.id, address: contact.address, epoch: 1, seq: 1, p
 const large = { type: "repair", ageMs: 0, round: 1, batch: new NewBatch(head, [{ topic: "t", payload }]) };
 
 function side() {
-  const [written, got, events] = [[], [], []];
+  const [written, got, events, timings] = [[], [], [], []];
   const bulk = { reads: 0, reports: 0 };
   // Like a kernel with a large buffer, it takes everything at once.
   const socket = new Duplex({
@@ -28,8 +28,11 @@ function side() {
   });
   const owner = {
     writes: { add() {} },
-    fragmentsAcked(_from, count) {
-      for (let i = 0; i < count; i++) queue.acked(0);
+    stalls: { watch() {}, stalledMs: 0 },
+    readBreak: { bulkRead() {} },
+    fragmentsAcked(_from, acks) {
+      timings.push(...acks);
+      for (const timing of acks) queue.acked(0, timing, 0);
       connection.flush(0);
     },
     receiving: () => bulk.reports++,
@@ -52,7 +55,7 @@ function side() {
     for (const message of messages) queue.send(0, message);
     connection.flush(0);
   };
-  return { connection, queue, written, got, events, bulk, send };
+  return { owner, timings, connection, queue, written, got, events, bulk, send };
 }
 
 function linked(capabilities = sessionCapability) {
@@ -194,4 +197,35 @@ test("a fragment that holds no frames is refused", () => {
   const { reader } = linked();
   reader.connection.take(Uint8Array.of(0, 0, 0, 5, 139, 0, 0, 0, 0, 127));
   expect(reader.events).toEqual(["in a fragment: a frame of type 127"]);
+});
+
+test("the ack of a fragment says how long its reader has stalled", () => {
+  const { sender, reader, carryAll } = linked();
+  reader.owner.stalls.stalledMs = 1_200;
+  sender.send(large);
+  carryAll(7);
+  expect(sender.timings.length).toBeGreaterThan(4);
+  expect(sender.timings).toEqual(sender.timings.map(() => ({ sentAt: expect.any(Number), delayMs: 1_200 })));
+});
+
+test("the empty ack of an older release, and one with more fields, acknowledge a fragment each", () => {
+  const { sender } = linked();
+  sender.send(large);
+  // The head of the frame is a fragment of its own.
+  sender.connection.take(Uint8Array.of(0, 0, 0, 0, 142));
+  sender.connection.take(Uint8Array.of(0, 0, 0, 0, 142, 0, 0, 0, 3, 142, 1, 2, 3));
+  expect([sender.timings, sender.events]).toEqual([[undefined, { sentAt: 1, delayMs: 2 }], []]);
+});
+
+test.each([
+  ["a timed receipt", { type: "timed-receipt", seq: 1, sentAt: 1, delayMs: 0 }, 100, true],
+  ["the receipt for a bulk read", receipt, 10_000, true],
+  ["the receipt for a small read", receipt, 100, false],
+])("on a link that has just written, %s waits only if no window depends on it", (_name, ack, readBytes, isUrgent) => {
+  const { sender, reader, carry } = linked();
+  reader.connection.flush(1);
+  reader.owner.received = () => reader.connection.send(ack);
+  sender.send({ ...large, batch: new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, readBytes) }]) });
+  carry(sender, reader);
+  expect(reader.connection.isAwaited).toBe(isUrgent);
 });

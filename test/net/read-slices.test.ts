@@ -5,10 +5,10 @@ import { ReadSlices } from "../../src/net/read-slices.js";
 afterEach(() => vi.restoreAllMocks());
 
 /** Sockets with reads waiting, of which each takes so many milliseconds. */
-function flooded(names, reads, readMs) {
+function flooded(names, reads, readMs, { lastStallMs = 0, betweenMs = 0 } = {}) {
   let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-  const slices = new ReadSlices();
+  const slices = new ReadSlices({ lastStallMs });
   const handled = [];
   for (const name of names) {
     let [left, isPaused] = [reads, false];
@@ -16,7 +16,7 @@ function flooded(names, reads, readMs) {
       pauseReading: () => (isPaused = true),
       resumeReading() {
         for (isPaused = false; left > 0 && !isPaused; left--) {
-          nowMs += readMs;
+          nowMs += betweenMs + readMs;
           handled.push(name);
           slices.handled(connection, nowMs - readMs);
         }
@@ -45,4 +45,15 @@ test("a single bulk read costs no turn of the event loop", () => {
 
 test("quick reads are never paused", () => {
   expect(flooded("ab", 4, 1).join("")).toBe("aaaabbbb");
+});
+
+test("the application's work between two reads does not use their slice up", () => {
+  expect(flooded("ab", 4, 1, { betweenMs: 1_000 }).join("")).toBe("aaaabbbb");
+});
+
+test("a process with long turns reads for a tenth of each, and resumes several sockets in one", async () => {
+  const handled = flooded("abc", 6, 6, { lastStallMs: 300 });
+  expect(handled.splice(0).join("")).toBe("aaaaabc");
+  await turn();
+  expect(handled.join("")).toBe("abbbbc");
 });

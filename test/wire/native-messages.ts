@@ -248,6 +248,12 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     removed: fc.array(text),
   }),
   dropped: fc.record({ type: fc.constant("dropped" as const), number, count: number, seq: number }),
+  "timed-receipt": fc.record({
+    type: fc.constant("timed-receipt" as const),
+    seq: fc.maxSafeNat(),
+    sentAt: fc.maxSafeNat(),
+    delayMs: fc.maxSafeNat(),
+  }),
   progress: fc.constant({ type: "progress" as const }),
   spread: fc.record({ type: fc.constant("spread" as const), seq: number, count: number }),
   "dial-request": fc.record({ type: fc.constant("dial-request" as const), address }),

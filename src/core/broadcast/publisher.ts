@@ -55,7 +55,7 @@ export interface PublisherParts {
   readonly broadcast: Pick<Broadcast, "publish" | "keep" | "resend">;
   readonly straight: Pick<StraightWay, "dispatch" | "publish" | "publishUnretained" | "uplink">;
   readonly keepalive: Pick<Keepalive, "request">;
-  readonly links: Pick<StandingLinks, "progressAt">;
+  readonly links: Pick<StandingLinks, "progressAt" | "standingOf">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
   /** Whether the directory lists another peer as alive or suspect, with or without a link to it. */
@@ -445,7 +445,9 @@ export class Publisher {
     const { token, batch, neighbors, sentAt } = sent;
     this.#settle(sent);
     const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
-    this.#parts.straight.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes);
+    const { links, straight } = this.#parts;
+    const isBusy = sent.holders.every(({ link }) => links.standingOf(link)?.queue.isWaitingForProcess);
+    straight.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes, isBusy);
     if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
   }
 

@@ -8,6 +8,7 @@ import type { Batch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import type { Effects, LinkId } from "../effects.js";
 import type { Copy, Entries, Message, Straight } from "../message.js";
+import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
 import { packetBytes } from "../timing/fan-out.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
 
@@ -46,6 +47,8 @@ export class SendQueue {
   readonly #effects: Pick<Effects<Message, never>, "send" | "fragments">;
   /** Undefined while all frames are written at once. */
   #flow: Flow | undefined;
+  readonly #ackDelay = new AckDelay();
+  #isWaitingForProcess = false;
   readonly #waiting = new Queue<Entry>();
   #waitingBytes = 0;
   /** The number of entries at the front that a repair must not overtake: earlier repairs, and a frame that has begun. */
@@ -111,12 +114,15 @@ export class SendQueue {
     this.#drain(now, flow, this.#waitingBytes - bytes > queueMaxBytes);
   }
 
-  /** The receiver has acknowledged the oldest fragment. @returns false if there is none */
-  acked(now: number): boolean {
+  /** The receiver has acknowledged the oldest fragment: see {@link AckDelay.measure}. @returns false if there is none */
+  acked(now: number, timing: AckTiming | undefined, stalledMs: number): boolean {
     const [flow, fragment] = [this.#flow, this.#unacked.shift()];
     if (flow === undefined || fragment === undefined) return false;
-    flow.measured(now, fragment.bytes, fragment.sentAt);
-    flow.release(fragment.bytes);
+    const { bytes, sentAt } = fragment;
+    const ackDelayMs = this.#ackDelay.measure(now, sentAt, timing, stalledMs);
+    this.#isWaitingForProcess = 2 * ackDelayMs > now - sentAt && now - sentAt > stallResolutionMs;
+    flow.measured(now, bytes, sentAt, ackDelayMs);
+    flow.release(bytes);
     if (fragment.ends !== undefined) this.#forget(fragment.ends);
     this.#drain(now, flow, false);
     return true;
@@ -125,6 +131,11 @@ export class SendQueue {
   /** What waits for the window. */
   get backlog(): Backlog {
     return this.#waiting.size === 0 ? "none" : this.#urgentCount > 0 ? "repairs" : "broadcasts";
+  }
+
+  /** Whether the last ack has waited longer for a busy process than for the link. */
+  get isWaitingForProcess(): boolean {
+    return this.#isWaitingForProcess;
   }
 
   /** See {@link Flow.isCompeting}. */

@@ -25,8 +25,10 @@ import {
   type StraightMessage,
   sessionCapability,
   straightCapability,
+  type TimedReceipt,
   undialableBit,
 } from "../message.js";
+import type { AckTiming } from "../timing/ack-delay.js";
 import type { Timer } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";
 import type { HelloSelf } from "./handshake.js";
@@ -37,7 +39,7 @@ export interface StandingLink
   extends Readonly<Pick<Connection, "link" | "remote" | "isCongested" | "progressAt" | "receivingAt" | "isDialed">> {
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;
-  readonly queue: Pick<SendQueue, "backlog" | "dropCopies">;
+  readonly queue: Pick<SendQueue, "backlog" | "dropCopies" | "isWaitingForProcess">;
   /** The links of parts that it carries, by channel. */
   readonly channels: ReadonlyMap<number, LinkId>;
 }
@@ -67,7 +69,10 @@ interface Target {
   readonly id: PeerId | undefined;
 }
 
-type LinkEffects = Pick<Effects<Message, never>, "dial" | "send" | "close" | "isConnecting" | "meetings" | "fragments">;
+type LinkEffects = Pick<
+  Effects<Message, never>,
+  "dial" | "send" | "close" | "isConnecting" | "stalledMs" | "meetings" | "fragments"
+>;
 
 class Connection {
   /** The driver's id. Later connections have higher ones. */
@@ -319,11 +324,19 @@ export class StandingLinks {
     return connection !== undefined && this.#effects.isConnecting?.(connection.link) === true;
   }
 
+  /** See {@link Effects.stalledMs}. */
+  get stalledMs(): number {
+    return this.#effects.stalledMs?.() ?? 0;
+  }
+
   isOpen({ link }: Pick<StandingLink, "link">): boolean {
     return this.#connections.has(link);
   }
 
-  sendStraight(standing: StandingLink, message: StraightMessage | RelayMessage | Direct | Receipt): void {
+  sendStraight(
+    standing: StandingLink,
+    message: StraightMessage | RelayMessage | Direct | Receipt | TimedReceipt,
+  ): void {
     this.#write(standing, message);
   }
 
@@ -486,11 +499,11 @@ export class StandingLinks {
     this.#write(connection, { type: "progress" });
   }
 
-  fragmentAcked(now: number, link: LinkId): void {
+  fragmentAcked(now: number, link: LinkId, timing: AckTiming | undefined): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     this.#tellCongestion(now, connection);
-    if (!connection.queue.acked(now)) return;
+    if (!connection.queue.acked(now, timing, this.stalledMs)) return;
     this.#heard(now, connection);
     this.#uploaded(now, connection);
     this.#tellCongestion(now, connection);

@@ -15,8 +15,9 @@ import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
-import { type Direct, type DirectKind, sessionCapability } from "../message.js";
+import { ackDelayCapability, type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
+import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
 import { backoffMs } from "../timing/backoff.js";
 import { Distance } from "../timing/distance.js";
 import { never } from "../timing/timers.js";
@@ -67,6 +68,8 @@ interface Entry {
   batch: Batch | undefined;
   /** When it took its room in the window of slices; `never` if it has none. */
   slicedAt: number;
+  /** When it was last written. */
+  writtenAt: number;
 }
 
 /** The first retransmission timeout, as in RFC 6298. It doubles up to the limit. */
@@ -135,6 +138,7 @@ export class ReliableLane {
   /** The payload that was acknowledged within {@link rateMs} before the last ack, and the time of that ack. */
   #recentBytes = 0;
   #ackedAt = -never;
+  readonly #ackDelay = new AckDelay();
   #retries = 0;
   #retryAt = never;
   #expiresAt = never;
@@ -142,6 +146,10 @@ export class ReliableLane {
   #ackAt = never;
   #ackRoute: Route | undefined;
   #unackedBytes = 0;
+  /** The earliest time at which a frame that it covers may have arrived. */
+  #arrivedAt = never;
+  /** Whether it covers a slice, whose sender measures the link by it. */
+  #coversSlice = false;
 
   constructor(remote: RemoteProcess, context: LaneContext) {
     this.#remote = remote;
@@ -219,9 +227,10 @@ export class ReliableLane {
       const batch = queue.next.batch ?? this.#number(queue.next);
       if (batch === undefined) return;
       if (queue.writtenCount === 0) this.#timedAt = kind === "question" && queue.next.slicedAt === never ? now : never;
+      queue.next.writtenAt = now;
       queue.advance();
-      this.#ackAt = never;
-      this.#unackedBytes = 0;
+      if (this.#ackAt !== never) this.#sendTimedAck(now);
+      this.#clearAck();
       // Earlier numbers were acknowledged or given up, so the receiver must not wait for them.
       const first = (queue.first?.batch ?? broken("frames are numbered in order")).seq;
       const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard: this.#ackSeq, batch };
@@ -230,24 +239,27 @@ export class ReliableLane {
     }
   }
 
-  /** The process has everything up to this number. */
-  acked(now: number, seq: number): void {
+  /** The process has everything up to this number. @returns whether that is news */
+  acked(now: number, seq: number, timing?: AckTiming): boolean {
     const queue = this.#queue;
     const before = queue.size;
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
-      const { bytes, slicedAt } = queue.first;
-      this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / rateMs);
+      const { bytes, slicedAt, writtenAt } = queue.first;
+      const ackDelayMs = this.#ackDelay.measure(now, writtenAt, timing, this.#context.links.stalledMs);
+      // A busy process acknowledges once per turn, so the window must last for that turn too.
+      this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / (rateMs + ackDelayMs));
       this.#ackedAt = now;
-      if (slicedAt !== never) this.#slices.measured(now, bytes, slicedAt);
+      if (slicedAt !== never) this.#slices.measured(now, bytes, slicedAt, ackDelayMs);
       if (slicedAt !== never) this.#context.links.progressAt = now;
       this.#tell(now, this.#release(queue.shift()));
     }
-    if (queue.size === before) return;
+    if (queue.size === before) return false;
     if (this.#timedAt !== never) this.distance.measured(now, now - this.#timedAt);
     this.#timedAt = never;
     if (this.#bulk.size > 0) this.#slice(now);
     if (this.#writtenOn !== undefined && this.#writtenOn === this.#remote.ownRoute) this.#remote.prove(now);
     if (queue.size > 0) this.#restart(now);
+    return true;
   }
 
   /** A frame has come. @returns its message, unless it is a duplicate, is refused, or awaits more slices */
@@ -268,6 +280,8 @@ export class ReliableLane {
     const delayMs = isPrompt ? 0 : kind === "question" ? questionAckDelayMs : replyAckDelayMs;
     this.#ackAt = Math.min(this.#ackAt, now + delayMs);
     this.#ackRoute = route;
+    this.#arrivedAt = Math.min(this.#arrivedAt, now - this.#context.links.stalledMs);
+    this.#coversSlice ||= taken !== frame;
     this.acked(now, frame.heard);
     this.resume(now);
     if (isRefused) this.#refuse(now, batch);
@@ -279,8 +293,9 @@ export class ReliableLane {
   /** Sends an ack that could not be piggybacked, if it is due by then. */
   sendAckBy(at: number): void {
     if (this.#ackAt > at || this.#ackRoute === undefined) return;
-    this.#ackAt = never;
-    this.#unackedBytes = 0;
+    const isSent = this.#sendTimedAck(this.#context.links.now);
+    this.#clearAck();
+    if (isSent) return;
     const { id: to, epoch: toEpoch } = this.#remote.process;
     const { contact, epoch: byEpoch } = this.#context.self;
     this.#context.send(this.#ackRoute, {
@@ -334,6 +349,23 @@ export class ReliableLane {
     return this.#refused.first === undefined ? this.receivedSeq : this.#refused.first - 1;
   }
 
+  /** Sends the owed ack with its delay, if the sender could take that delay for a slow link. @returns whether it has */
+  #sendTimedAck(now: number): boolean {
+    const [link, delayMs] = [this.#ackRoute, now - this.#arrivedAt];
+    if (!this.#coversSlice && delayMs <= questionAckDelayMs + stallResolutionMs) return false;
+    // A relay would take the ack for its own.
+    if (typeof link !== "object" || link.hello.self.id !== this.#remote.process.id) return false;
+    if ((link.hello.capabilities & ackDelayCapability) === 0) return false;
+    this.#context.links.sendStraight(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
+    return true;
+  }
+
+  #clearAck(): void {
+    this.#ackAt = this.#arrivedAt = never;
+    this.#unackedBytes = 0;
+    this.#coversSlice = false;
+  }
+
   #refuse(now: number, { seq, topics, publishedAt }: Batch): void {
     const contents = [{ topic: topics[0]!, payload: new Uint8Array(0) }];
     this.send(now, { kind: "no-handler", about: seq, orderingKey: "none", contents, publishedAt }, () => {});
@@ -364,7 +396,7 @@ export class ReliableLane {
     let bytes = 0;
     for (const { payload } of messages.contents) bytes += payload.length;
     const load = isReply(messages) ? this.replies : messages.isControl ? this.control : this.requests;
-    return { messages, offset: 0, bytes, load, outcome, batch: undefined, slicedAt: never };
+    return { messages, offset: 0, bytes, load, outcome, batch: undefined, slicedAt: never, writtenAt: -never };
   }
 
   #count(entry: Entry, sign: 1 | -1): Entry {

@@ -10,6 +10,7 @@
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
 import type { Direct, Receipt } from "../message.js";
+import type { AckTiming } from "../timing/ack-delay.js";
 import { never } from "../timing/timers.js";
 import { BroadcastLane, type ParcelObserver } from "./broadcast-lane.js";
 import { transitLimits } from "./lane.js";
@@ -98,7 +99,19 @@ export class Session extends RemoteProcess {
   /** A frame of the reliable lane has come on a link. If processors are short, that link was slow and is not stuck. */
   heardOn(now: number, link: StandingLink): void {
     this.reliableUsedAt = now;
-    if (link !== this.link || link.link > this.stuckUpTo || this.#context.io.admission.permits("optional")) return;
+    if (link.link <= this.stuckUpTo && !this.#context.io.admission.permits("optional")) this.#useAgain(now, link);
+  }
+
+  /**
+   * The process has acknowledged frames of the reliable lane. An ack returns on the route of its frames, so a link that
+   * seemed stuck works after all. Its other end was busy, and would take several long turns to accept a new link.
+   */
+  acked(now: number, route: Route, seq: number, timing?: AckTiming): void {
+    if (this.reliable.acked(now, seq, timing) && typeof route === "object") this.#useAgain(now, route);
+  }
+
+  #useAgain(now: number, link: StandingLink): void {
+    if (link !== this.link || link.link > this.stuckUpTo) return;
     this.stuckUpTo = -never;
     this.routeChanged(now);
   }

@@ -7,7 +7,7 @@ import type { LinkId } from "../effects.js";
 import type { PeerId } from "../identity.js";
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
-import { type Direct, epochKey, type Hello, type Receipt } from "../message.js";
+import { type Direct, epochKey, type Hello, type Receipt, type TimedReceipt } from "../message.js";
 import type { PartIo, PartSelf } from "../part.js";
 import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
@@ -197,7 +197,7 @@ export class Sessions {
     if (typeof route === "object") this.table.onLink(now, route).heardOn(now, route);
     if (frame.to !== contact.id) this.#forward(now, from, frame);
     else if (frame.toEpoch !== epoch) return;
-    else if (frame.type === "receipt") this.table.find(frame.by, frame.byEpoch)?.reliable.acked(now, frame.seq);
+    else if (frame.type === "receipt") this.table.find(frame.by, frame.byEpoch)?.acked(now, route, frame.seq);
     else if (frame.batch.origin === from || this.context.self.signatures.judge(frame) === "believed") {
       const { origin: id, epoch: itsEpoch, address } = frame.batch;
       if (id === contact.id) return;
@@ -205,6 +205,15 @@ export class Sessions {
       const message = session.reliable.receive(now, route, frame, this.#admits);
       if (message !== undefined) this.#deliver(now, session.key, message);
     }
+    this.#setTimer();
+  }
+
+  /** The process at the other end of a link has acknowledged frames, and says how long that took. */
+  receiveTimed(now: number, link: StandingLink, receipt: TimedReceipt): void {
+    if (this.#hasLeft) return;
+    const session = this.table.onLink(now, link);
+    session.heardOn(now, link);
+    session.acked(now, link, receipt.seq, receipt);
     this.#setTimer();
   }
 

@@ -155,7 +155,7 @@ export class Dispatch {
   readonly acked = (now: number, parcel: Parcel, by: BroadcastLane | undefined): void => {
     if (by !== undefined) {
       if (parcel.isAwaited && by !== this.#quickest && !this.#isObserver(by.remote)) this.#quickest = by;
-      this.#uplink.carried(now, parcel, by.queue.bytes);
+      this.#uplink.carried(now, parcel, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
     }
     this.#settle(now, parcel);
   };

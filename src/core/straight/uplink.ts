@@ -117,16 +117,21 @@ export class Uplink {
     parcel.underWayBytes = this.#sentBytes - this.#carriedBytes;
   }
 
-  /** A batch has its first receipt, from a reader with `queuedBytes` behind it. */
-  carried(now: number, upload: Upload, queuedBytes: number): void {
+  /**
+   * A batch has its first receipt, from a reader with `queuedBytes` behind it.
+   *
+   * @param isBusy - whether a busy process holds that reader's acks up. Its receipt then can't show a full uplink
+   */
+  carried(now: number, upload: Upload, queuedBytes: number, isBusy = false): void {
     const { bytes, readers, isAwaited, publishedAt, uplinkPlace, underWayBytes } = upload;
-    if (this.#relief?.isNarrow && now - publishedAt <= tardyMs) this.#checkNarrow(now, this.#relief, bytes * readers);
+    const isPrompt = isBusy || now - publishedAt <= tardyMs;
+    if (this.#relief?.isNarrow && isPrompt) this.#checkNarrow(now, this.#relief, bytes * readers);
     this.#carriedBytes = Math.max(this.#carriedBytes, uplinkPlace);
     if (readers > 2) this.#movedAt = now;
-    if (now - publishedAt <= tardyMs) this.#provenBytes = Math.max(this.#provenBytes, underWayBytes);
+    if (isPrompt) this.#provenBytes = Math.max(this.#provenBytes, underWayBytes);
     if (this.#tardy !== undefined) this.#tardy.bytes += bytes * readers;
     if (!isAwaited) return;
-    if (now - publishedAt <= tardyMs || (queuedBytes + bytes) * readers <= tardyMinBytes || readers <= 2) {
+    if (isPrompt || (queuedBytes + bytes) * readers <= tardyMinBytes || readers <= 2) {
       this.#tardy = undefined;
       return;
     }

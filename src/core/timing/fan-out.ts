@@ -63,9 +63,9 @@ export class FanOut {
     return true;
   }
 
-  /** Records an ack. Late ones still double the limit per round trip, because the receiver may be the slow part. */
-  acked(now: number, flow: InFlight, bytes: number, delayMs: number): void {
-    flow.admittedBytes = admitted(now, flow) + (delayMs <= promptMs ? firstWindowBytes : bytes);
+  /** Records an ack. Late ones still double the limit per round trip, because the receiver's own path may be slow. */
+  acked(now: number, flow: InFlight, bytes: number, delayMs: number, ackDelayMs: number): void {
+    flow.admittedBytes = admitted(now, flow) + (delayMs - ackDelayMs <= promptMs ? firstWindowBytes : bytes);
     this.#awaitsAck = false;
     flow.admittedUntil = now + recentMs + delayMs;
   }

@@ -5,7 +5,8 @@
  * bytes of all flows share one window, which follows the queueing delay as in LEDBAT (RFC 6817). Each active flow gets
  * an equal share, and waits only for its own acks. A frozen receiver therefore blocks nobody else.
  *
- * A delay that only one flow sees is on its own path, and lowers only that flow's cap.
+ * A delay that only one flow sees is on its own path, and lowers only that flow's cap. The time that data waits for a
+ * busy process is no delay of the link at all: see `ack-delay.ts`.
  */
 import { FanOut, firstWindowBytes, InFlight, sliceMinBytes } from "./fan-out.js";
 import type { LocalLoad } from "./local-load.js";
@@ -119,8 +120,12 @@ export class Flow {
     this.take(-bytes);
   }
 
-  /** Records an ack, before its {@link release}. In a round trip the window meets the target, but at most doubles. */
-  measured(now: number, bytes: number, sentAt: number): void {
+  /**
+   * Records an ack, before its {@link release}. In a round trip the window meets the target, but at most doubles.
+   *
+   * @param ackDelayMs - the part of the round trip that the link has not caused
+   */
+  measured(now: number, bytes: number, sentAt: number, ackDelayMs = 0): void {
     const uplink = this.#uplink;
     const delayMs = Math.max(1, now - sentAt);
     // An old base is measured again, because the path may have become longer.
@@ -129,10 +134,10 @@ export class Flow {
       this.#baseMeasuredAt = now;
     }
     this.#isUnqueued = false;
-    uplink.fanOut.acked(now, this.#inFlight, bytes, delayMs);
+    uplink.fanOut.acked(now, this.#inFlight, bytes, delayMs, ackDelayMs);
     if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
-    // A slice and its ack wait for four turns of busy event loops. That is not a delay of the link.
-    const queuedMs = delayMs - this.#baseDelayMs - 4 * uplink.load.lagMs;
+    // A slice and its ack wait for four turns of event loops. On a busy machine, turns too short for a stall add up.
+    const queuedMs = delayMs - this.#baseDelayMs - Math.max(ackDelayMs, 4 * uplink.load.lagMs);
     const isSlowStart = queuedMs < targetDelayMs / 4 && now - uplink.queuedAt > lastingMs;
     const gain = isSlowStart ? 1 : Math.min(1, (targetDelayMs - queuedMs) / delayMs);
     if (gain >= 0) {
@@ -140,7 +145,7 @@ export class Flow {
       uplink.promptAt = now;
       this.#grow(now, bytes * gain);
     }
-    // A slow link spaces its acks. If a whole window has them at once, a busy receiver or jitter has delayed it.
+    // A slow link spaces its acks. If a whole window has them at once, jitter or an older, busy receiver has delayed it.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
     else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)

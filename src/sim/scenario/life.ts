@@ -151,6 +151,7 @@ export class Life {
           },
           notify: (event) => effects.notify(event),
           isConnecting: (link) => effects.isConnecting!(link),
+          stalledMs: () => effects.stalledMs!(),
           meetings: effects.meetings,
           fragments: {
             ...fragments,

@@ -7,6 +7,7 @@ import type { Address } from "../../core/address.js";
 import type { Core, Dialect, DownReason, LinkId } from "../../core/effects.js";
 import type { Message } from "../../core/message.js";
 import type { PeerCore } from "../../core/peer-core.js";
+import type { AckTiming } from "../../core/timing/ack-delay.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import type { SecondDials } from "./second-dials.js";
 
@@ -57,8 +58,8 @@ export class ShiftedCore implements Core<AnyMessage> {
     else this.core.receive(now + this.aheadMs, link, message);
   }
 
-  fragmentAcked(now: number, link: LinkId): void {
-    this.core.fragmentAcked(now + this.aheadMs, link);
+  fragmentAcked(now: number, link: LinkId, timing?: AckTiming): void {
+    this.core.fragmentAcked(now + this.aheadMs, link, timing);
   }
 
   receiving(now: number, link: LinkId): void {

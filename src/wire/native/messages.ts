@@ -48,6 +48,7 @@ import {
   u32,
   varint,
 } from "./fields.js";
+import { ackTimingFields } from "./fragments.js";
 import { poll, pollAck, topicHead, topicPage } from "./topic-fields.js";
 
 /** The message of a type. */
@@ -106,6 +107,7 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   copy: plain("copy", 131, { isAll: choice(false, true), entries: list(entry, listMax) }),
   direct: withBatch("direct", 34, { ...directFields, proof: optional(proof) }),
   receipt: plain("receipt", 35, { to: peerId, toEpoch: varint, by: peerId, byEpoch: varint, seq: varint }),
+  "timed-receipt": plain("timed-receipt", 143, { seq: varint, ...ackTimingFields }),
   channel: plain("channel", 132, { action: choice("open", "accept", "use", "close"), number: varint }),
   straight: straightCodec(),
   "straight-receipt": plain("straight-receipt", 134, {

@@ -1,0 +1,48 @@
+/**
+ * The part of a round trip that the path to the receiver has not caused.
+ *
+ * To a sender, a late ack looks the same whether its data queued on a slow link or lay unread while the receiver
+ * computed. The first calls for a smaller window and the second for a larger one, so the receiver says how long it has
+ * held the ack up, like the ack delay of QUIC (RFC 9002).
+ *
+ * An ack can also wait after it is written: in the TLS layer until the receiver's event loop turns, behind data in the
+ * other direction, or unread at the sender. Its timestamp shows that wait, without synchronized clocks.
+ */
+
+/** What a receiver says about the time of an ack. */
+export interface AckTiming {
+  /** When the ack was written, by the receiver's clock. */
+  readonly sentAt: number;
+  /** How long before that the acknowledged data may have arrived. */
+  readonly delayMs: number;
+}
+
+/** A driver may miss shorter stalls, and they are within the uplink window's target anyway. */
+export const stallResolutionMs = 50;
+
+/** The quickest return is forgotten at this rate, because clocks drift and paths change. */
+const agingMsPerMs = 0.01;
+
+/** Estimates the delay of the acks of one receiver. */
+export class AckDelay {
+  /** The shortest way back of a recent ack, including the difference between the two clocks. */
+  #quickestMs = Number.POSITIVE_INFINITY;
+  #ackedAt = 0;
+
+  /**
+   * Records an ack for data that was written at `sentAt`.
+   *
+   * @param timing - undefined if the receiver has not told it
+   * @param stalledMs - how long the ack may have waited unread in this process
+   * @returns an upper bound for the time that the data and its ack have waited anywhere but on the way there
+   */
+  measure(now: number, sentAt: number, timing: AckTiming | undefined, stalledMs: number): number {
+    if (timing === undefined) return stalledMs;
+    const returnMs = now - timing.sentAt;
+    const quickestMs = Math.min(returnMs, this.#quickestMs + agingMsPerMs * (now - this.#ackedAt));
+    // No ack is older than its data, so this clock must have jumped.
+    this.#quickestMs = returnMs - quickestMs > now - sentAt ? returnMs : quickestMs;
+    this.#ackedAt = now;
+    return timing.delayMs + Math.max(stalledMs, returnMs - this.#quickestMs);
+  }
+}

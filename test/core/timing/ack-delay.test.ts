@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { AckDelay } from "../../../src/core/timing/ack-delay.js";
+
+/** An estimator that has seen one prompt ack, from a receiver whose clock is ahead. */
+function afterPromptAck(aheadMs = 86_400_000) {
+  const ackDelay = new AckDelay();
+  const measure = (now, sentAt, writtenAt, delayMs, stalledMs = 0) =>
+    Math.round(ackDelay.measure(now, sentAt, { sentAt: writtenAt + aheadMs, delayMs }, stalledMs));
+  expect(measure(20, 0, 10, 0)).toBe(0);
+  return measure;
+}
+
+test.each([86_400_000, -5_000])("a queue on the way to a receiver whose clock is %i ms ahead is no ack delay", (ms) => {
+  expect(afterPromptAck(ms)(2_020, 0, 2_010, 0)).toBe(0);
+});
+
+test("the stall that a receiver reports is an ack delay", () => {
+  expect(afterPromptAck()(1_220, 0, 1_210, 1_200)).toBe(1_200);
+});
+
+test("the time for which a written ack waits is an ack delay, less a margin for drift", () => {
+  expect(afterPromptAck()(1_020, 0, 10, 0)).toBe(990);
+});
+
+test("the sender's own stall counts once, also with a receiver that tells nothing", () => {
+  expect(afterPromptAck()(1_020, 0, 10, 0, 1_000)).toBe(1_000);
+  expect(new AckDelay().measure(1_020, 0, undefined, 1_000)).toBe(1_000);
+});
+
+test("a jump of the sender's clock is no ack delay", () => {
+  const measure = afterPromptAck();
+  expect(measure(3_602_020, 3_600_000, 2_010, 0)).toBe(0);
+});
