@@ -276,6 +276,7 @@ export class EventRouter {
         break;
       case "accused":
         parts.directory.accused(now, event);
+        if (parts.neighbors.length === 0) parts.publisher.roomMade(now);
         if (event.from !== undefined)
           parts.keepalive.accused(now, event.record.id, parts.config.directory.checkTimeoutMs);
         break;

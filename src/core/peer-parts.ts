@@ -265,7 +265,8 @@ export class PeerParts {
     const { broadcast, straight } = this;
     const isAlone = () => this.overlay.isAlone;
     const listsOthers = () => members.present > 1;
-    const publishing = { ...shared, own, broadcast, straight, isAlone, listsOthers };
+    const hasSilentSuspect = () => this.suspicion.hasSilentSuspect;
+    const publishing = { ...shared, own, broadcast, straight, isAlone, listsOthers, hasSilentSuspect };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(

@@ -58,6 +58,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
       keepalive: { request: (_now, { slot }, mark) => log.push(`request ${slot} ${mark}`) },
       isAlone: () => world.isAlone,
       listsOthers: () => false,
+      hasSilentSuspect: () => false,
     },
     io,
   );

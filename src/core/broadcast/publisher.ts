@@ -60,6 +60,8 @@ export interface PublisherParts {
   isAlone(): boolean;
   /** Whether the directory lists another peer as alive or suspect, with or without a link to it. */
   listsOthers(): boolean;
+  /** Whether a suspect may only be paused. */
+  hasSilentSuspect(): boolean;
 }
 
 interface Waiting {
@@ -307,12 +309,13 @@ export class Publisher {
 
   /**
    * The link to a paused peer is given up long before that peer is declared dead. Until then it counts like a neighbor
-   * that is slow to acknowledge: batches enter the window, and the next neighbor gets them.
+   * that is slow to acknowledge: batches enter the window, and the next neighbor gets them. Without such a peer,
+   * requests wait for a neighbor or for the end of the last peer, so that `alone` can still say that nothing was sent.
    */
   #mayGo(now: number, { request, bytes }: Waiting): boolean {
     const { windowMax, windowMaxBytes } = this.#config;
     const { neighbors } = this.#io;
-    if (neighbors.length === 0 && (request.allowAlone || !this.#parts.listsOthers())) return request.allowAlone;
+    if (neighbors.length === 0 && (request.allowAlone || !this.#parts.hasSilentSuspect())) return request.allowAlone;
     if (!this.#parts.straight.dispatch.hasRoom(now)) return false;
     if (request.retain === false) return true;
     const { size } = this.#sent;

@@ -141,6 +141,12 @@ export class Suspicion {
     this.#timer = io.timers.add("judge-suspects", (now) => this.timeout(now));
   }
 
+  /** Whether there is a suspect that nobody has found gone. */
+  get hasSilentSuspect(): boolean {
+    for (const { accusations } of this.#cases.values()) if (!accusations.some(saysGone)) return true;
+    return false;
+  }
+
   /** Whether enough observers say that a peer's process is gone. */
   isSaidGone(id: PeerId): boolean {
     return (this.#cases.get(id)?.goneAt ?? never) !== never;
