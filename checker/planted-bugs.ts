@@ -80,6 +80,58 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "poison fails alone",
     edits: [{ file: "src/api/calls/runs.ts", from: "!run.hasBegun && question.credit", to: "question.credit" }],
   },
+  "starved-stream": {
+    violates: "progress",
+    edits: [
+      { file: "src/core/timing/ack-delay.ts", from: "if (timing === undefined) return stalledMs;", to: "return 0;" },
+    ],
+  },
+  "narrow-bystander": {
+    violates: "progress",
+    edits: [
+      {
+        file: "src/core/session/broadcast-lane.ts",
+        from: "this.queue.bytes - this.#unsubscribedBytes",
+        to: "this.queue.bytes",
+      },
+    ],
+  },
+  "starved-loop": {
+    violates: "idle readers lose nothing",
+    edits: [
+      {
+        file: "src/api/subscription.ts",
+        from: 'mayPassBacklog: request.overflow !== "error"',
+        to: "mayPassBacklog: false",
+      },
+      { file: "src/api/subscription.ts", from: "this.#gate.holdUp(waiting > 0)", to: "undefined" },
+    ],
+  },
+  "slow-last-replica": {
+    violates: "failures are noticed",
+    edits: [
+      {
+        file: "src/core/failure/connectivity.ts",
+        from: "this.arePeersSilent(now) && now - this.#seedAnsweredAt >= unheardMs",
+        to: "this.arePeersSilent(now)",
+      },
+    ],
+  },
+  "alone-during-pause": {
+    violates: "result or stated error",
+    edits: [
+      {
+        file: "src/core/broadcast/publisher.ts",
+        from: "(request.allowAlone || !this.#parts.listsOthers())",
+        to: "true",
+      },
+      { file: "src/core/membership/overlay.ts", from: " && !this.#ask.listsOthers?.()", to: "" },
+    ],
+  },
+  "double-stall": {
+    violates: "alive means alive",
+    edits: [{ file: "src/api/handler-slices.ts", from: "this.#handlersMs >= sliceMs ? this.#handlersMs : 0", to: "0" }],
+  },
   "ack-before-replication": queueBug(
     "no job lost",
     "leader/leader",

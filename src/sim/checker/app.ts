@@ -153,10 +153,10 @@ export class App {
   }
 
   /** @returns the id of the handler run */
-  #begin(reader: Reader, { id }: Label): string {
+  #begin(reader: Reader, { id, computeMs }: Label): string {
     const run = `${this.#host.number}/${++this.#runs}`;
     this.#host.record({ event: "began", call: id, run, reader });
-    this.#inspectBuffers();
+    this.#inspectBuffers(computeMs !== undefined && reader !== "subscriber" && reader !== "loop");
     return run;
   }
 
@@ -164,12 +164,12 @@ export class App {
    * A handler can't tell whether its message was late on the network, or has waited behind other handlers. But buffers
    * fill on arrival, and a busy process runs a handler in each turn of its event loop, so each handler looks at them.
    */
-  #inspectBuffers(): void {
+  #inspectBuffers(willCompute: boolean): void {
     const buffered = this.#subscription?.buffered ?? 0;
     const total = this.#readCount + buffered;
     if (buffered > 0 && total > this.#arrivedCount) this.#host.record({ event: "buffered", total });
     this.#arrivedCount = total;
-    this.#loop?.inspect();
+    this.#loop?.inspect(willCompute);
   }
 
   #finish(run: string, { throws = 0, refuses, resultBytes }: Label, attempt: number): Labelled {

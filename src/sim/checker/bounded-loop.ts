@@ -13,7 +13,8 @@ export class BoundedLoop {
   readonly #subscription: Subscription;
   #readCount = 0;
   #droppedCount = 0;
-  #arrivedCount = 0;
+  /** The number of messages that had arrived before the current burst. */
+  #earlierCount = 0;
   #isAwaiting = false;
   /** Whether the body has awaited a timer since the buffer was last empty. */
   #hasAwaited = false;
@@ -29,13 +30,18 @@ export class BoundedLoop {
     });
   }
 
-  /** Records the losses since the last call. The `overflow` event would come too late, because it waits for handlers. */
-  inspect(): void {
+  /**
+   * Records the losses since the last call. The `overflow` event would come too late, because it waits for handlers.
+   *
+   * @param takesTime - whether the caller is about to compute or to await, so that later messages are a new burst
+   */
+  inspect(takesTime = false): void {
     const { buffered, dropped } = this.#subscription;
     const total = this.#readCount + buffered + dropped;
-    const [count, arrived] = [dropped - this.#droppedCount, total - this.#arrivedCount];
+    const [count, arrived] = [dropped - this.#droppedCount, total - this.#earlierCount];
     if (count > 0) this.#host.record({ event: "dropped", count, arrived, buffered, hasAwaited: this.#hasAwaited });
-    [this.#droppedCount, this.#arrivedCount] = [dropped, total];
+    this.#droppedCount = dropped;
+    if (takesTime || buffered === 0) this.#earlierCount = total;
     if (buffered === 0) this.#hasAwaited = this.#isAwaiting;
   }
 
@@ -44,6 +50,7 @@ export class BoundedLoop {
       this.#readCount++;
       onRead(labelOf(this.#host, message));
       if (waitMs === undefined) continue;
+      this.inspect(true);
       this.#isAwaiting = this.#hasAwaited = true;
       await this.#host.sleep(waitMs);
       this.#isAwaiting = false;

@@ -48,6 +48,31 @@ test("most plans have up to four peers, half have no seeds, and payloads range f
   expect(new Set(calls.map(({ kind }) => kind)).size).toBe(15);
 });
 
+test("plans have long handlers, declared pauses, every overflow policy, and steady traffic next to a narrow link", () => {
+  const plans = numbers.map((number) => drawPlan(number));
+  const slots = plans.flatMap((plan) => plan.slots);
+  expect(Math.max(...plans.flatMap(callsOf).map(({ computeMs = 0 }) => computeMs))).toBe(2_000);
+  const policies = new Set(slots.flatMap(({ loop }) => loop?.overflow ?? []));
+  expect([...policies].sort()).toEqual(["drop-newest", "drop-oldest", "error"]);
+  const hasPause = (plan: Plan) =>
+    plan.steps.some((step) => step.do === "freeze" && step.forMs <= (plan.slots[step.slot]!.maxPauseMs ?? 0));
+  expect(plans.some(hasPause)).toBe(true);
+  const narrow = plans.filter((plan) => plan.slots.some(({ isBystander, bytesPerS }) => isBystander && bytesPerS));
+  expect(callsOf(narrow[0]!).reduce((sum, { bytes = 0 }) => sum + bytes, 0)).toBeGreaterThan(19_000_000);
+});
+
+test("after a stall, a process reads only as much of a burst as its receive buffer holds", async () => {
+  const stall = { atMs: 4_000, slot: 1, do: "freeze", forMs: 1_000 } as const;
+  const burst = [{ kind: "send", to: 1, bytes: 10_000, times: 60, waitMs: 0 }] as const;
+  // The first burst opens the sender's window.
+  const warmUp = { atMs: 3_500, slot: 0, do: "calls", stages: [burst, burst, burst] } as const;
+  const plan = planOf([0, 0], [...burst]);
+  const { history } = await simulate({ ...plan, bytesPerS: 125_000_000, steps: [warmUp, stall, ...plan.steps] });
+  const read = history.processes[1]!.arrivals.filter(({ at }) => at === 5_000).length;
+  expect(read).toBeGreaterThan(10);
+  expect(read).toBeLessThan(16);
+});
+
 test("one run of the swarm in eight is the checker's, without the faults that are left out", () => {
   const kinds = (without: string[]) => {
     const plans = numbers.map((number) => drawPlan(number, without));

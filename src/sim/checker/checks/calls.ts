@@ -3,7 +3,7 @@ import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessR
 import { isKind, messageKinds, modelOf, questionKinds } from "../plan.js";
 import { areCurrent, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
 import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.js";
-import { wasDisconnected } from "./outages.js";
+import { runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
 /** The default `timeoutMs` of requests. */
@@ -113,7 +113,8 @@ export function isExcused(history: History, call: CallRecord): boolean {
   if (isCutOff(caller)) return true;
   if (called.to !== undefined || isKind(plan, ...questionKinds)) return partners.some(isCutOff);
   if (partners.length > 0) return partners.every(isCutOff);
-  return listedDuring(history, call).some(isCutOff);
+  // Without a steady member, the call may have gone to any peer that had a connection for a moment.
+  return runningDuring(history, called.at, settled.at).some(isCutOff);
 }
 
 /** The processes that a call has gone to, or may have gone to. */

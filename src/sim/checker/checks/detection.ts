@@ -9,8 +9,8 @@ import { type Violation, violation } from "./violation.js";
 
 /** With too few accusers the grace period is 30 s, after the probe and the check. */
 const unconfirmedMs = 35_000;
-/** An observer that hears neither a peer nor a seed may be the one that is cut off, so it waits 120 s. */
-const unheardMs = 125_000;
+/** An observer that hears neither a peer nor a seed may be the one that is cut off, so it lists the others for about 130 s. */
+const unheardMs = 135_000;
 /** So many accusers decide at once, or all other peers if there are fewer. */
 const accusersMin = 3;
 
@@ -60,22 +60,37 @@ function* failuresOf(history: History): Iterable<Failure> {
 /** When the observer must have declared the subject dead. */
 function deadlineOf(history: History, failure: Failure, endMs: number): number {
   const { observer, subject, cause } = failure;
-  const isKilled = cause.event === "ending";
-  const others = runningDuring(history, cause.at, endMs).filter((one) => one !== subject);
-  const witnesses = others.filter((one) => !wasDisconnected(history, observer, one, cause.at, cause.at + detectionMs));
-  const listed = history.processes.filter((one) => one !== subject && listedSince(observer, one, cause) !== undefined);
-  // The processes of a crash loop are not waited for, but only a refused connection is evidence enough without them.
-  const accusers = listed.filter((one) => witnesses.includes(one) && (isKilled || (one.ending?.at ?? endMs) >= endMs));
-  const possible = isKilled ? listed.filter((one) => others.includes(one)) : listed;
-  const isConfirmed = accusers.length >= Math.min(accusersMin, possible.length) && !wasDoubtful(history, failure);
-  const hearsPeer = witnesses.some(
-    (one) => one !== observer && listed.includes(one) && (one.ending?.at ?? endMs) >= endMs,
+  const reachable = runningDuring(history, cause.at, endMs).filter(
+    (one) => one !== subject && !wasDisconnected(history, observer, one, cause.at, cause.at + detectionMs),
   );
-  const limitMs = isConfirmed ? detectionMs : hearsPeer || history.plan.seeds > 0 ? unconfirmedMs : unheardMs;
-  const pauseMs = isKilled || cause.outage.do !== "freeze" ? 0 : (subject.slot.maxPauseMs ?? 0);
-  const isSlowed = history.plan.slots.length > smallNetworkMax || wasOverloaded(witnesses, cause.at, endMs);
-  const factor = isSlowed && !isKilled ? overload.factor : 1;
-  return cause.at + factor * limitMs + pauseMs + blockedMs(history, witnesses, cause.at, endMs);
+  const limitMs = limitOf(history, failure, reachable, endMs);
+  const blockingMs = blockedMs(history, reachable, cause.at, endMs);
+  // A refused connection is neither a pause nor a sign of load.
+  if (cause.event === "ending") return cause.at + limitMs + blockingMs;
+  const isSlowed = history.plan.slots.length > smallNetworkMax || wasOverloaded(reachable, cause.at, endMs);
+  const pauseMs = cause.outage.do === "freeze" ? (subject.slot.maxPauseMs ?? 0) : 0;
+  return cause.at + (isSlowed ? overload.factor : 1) * limitMs + pauseMs + blockingMs;
+}
+
+/** The documented time for the witnesses that an observer has. `reachable`: the processes that it can hear, and itself. */
+function limitOf(history: History, failure: Failure, reachable: readonly ProcessRecord[], endMs: number): number {
+  const { observer, subject, cause } = failure;
+  const listed = history.processes.filter((one) => one !== subject && listedSince(observer, one, cause) !== undefined);
+  const lasting = listed.filter((one) => reachable.includes(one) && (one.ending?.at ?? endMs) >= endMs);
+  // The processes of a crash loop are not waited for, but only a refused connection is evidence enough without them.
+  const isKilled = cause.event === "ending";
+  const possible = isKilled ? listed.filter(({ exited }) => (exited?.at ?? endMs) >= cause.at) : listed;
+  const accusers = isKilled ? possible.filter((one) => reachable.includes(one)) : lasting;
+  const isDoubtful = wasDoubtful(history, failure);
+  if (accusers.length >= Math.min(accusersMin, possible.length) && !isDoubtful) return detectionMs;
+  const accusingMs = isDoubtful ? detectionMs : 0;
+  if (lasting.some((one) => one !== observer)) return accusingMs + unconfirmedMs;
+  // The wait of the last replica starts again whenever it hears from a peer.
+  const aloneMs = accusingMs + (history.plan.seeds > 0 ? unconfirmedMs : unheardMs);
+  let heardMs = cause.at;
+  for (const { event, at } of observer.memberEvents)
+    if ((event === "alive" || event === "join") && at > heardMs && at < heardMs + aloneMs) heardMs = at;
+  return heardMs - cause.at + aloneMs;
 }
 
 /** Whether another outage of the subject's path has hidden a refusal, or has made timeouts longer by refuting accusations. */

@@ -1,0 +1,248 @@
+/** For each rule of the checker, a history that violates it, and a similar one that does not. */
+import { describe, expect, test } from "vitest";
+import { isExcused, resultOrStatedError } from "../../../src/sim/checker/checks/calls.js";
+import { failuresAreNoticed } from "../../../src/sim/checker/checks/detection.js";
+import { noFalseGap } from "../../../src/sim/checker/checks/gaps.js";
+import { dropsAreReported, noIdleDrop } from "../../../src/sim/checker/checks/loops.js";
+import { aliveMeansAlive } from "../../../src/sim/checker/checks/members.js";
+import { callsArrive, handlersKeepUp } from "../../../src/sim/checker/checks/progress.js";
+import type { Call, Loop, Outage } from "../../../src/sim/checker/plan.js";
+import { Story } from "./histories.js";
+
+const freeze = (slot: number, forMs = 8_000): Outage => ({ do: "freeze", slot, forMs });
+const partition = (slot: number, others: number[], forMs = 8_000): Outage => ({ do: "partition", slot, others, forMs });
+const three = [{}, {}, {}];
+const four = [{}, {}, {}, {}];
+
+describe("a false death", () => {
+  const isReported = (story: Story) => story.add(25_000, 1, { event: "dead", subject: "p2" }).violates(aliveMeansAlive);
+
+  test("is excused by an outage of either process, but not of a third one", () => {
+    const reported = [0, 1, 2].map((slot) => isReported(new Story(three).outage(20_000, freeze(slot))));
+    expect(reported).toEqual([false, false, true]);
+  });
+
+  test("is excused by a partition only between its sides", () => {
+    expect(isReported(new Story(three).outage(20_000, partition(1, [0])))).toBe(false);
+    expect(isReported(new Story(three).outage(20_000, partition(2, [0, 1])))).toBe(true);
+  });
+
+  test("is excused by an outage of a possible relay if one of the processes is behind a NAT", () => {
+    const slots = [{}, { isBehindNat: true }, {}, { isBehindNat: true }];
+    expect(isReported(new Story(slots).outage(20_000, freeze(2)))).toBe(false);
+    expect(isReported(new Story(slots).outage(20_000, freeze(3)))).toBe(true);
+  });
+
+  test("is not excused by a freeze within maxPauseMs, unless a peer's release ignores that option", () => {
+    const pausing = { maxPauseMs: 10_000 };
+    expect(isReported(new Story([{}, pausing]).outage(20_000, freeze(1)))).toBe(true);
+    expect(isReported(new Story([{}, pausing, { release: "0.5" }]).outage(20_000, freeze(1)))).toBe(true);
+    expect(isReported(new Story([{}, pausing, { release: "0.4" }]).outage(20_000, freeze(1)))).toBe(false);
+  });
+
+  test("is excused by freezes that exceed maxPauseMs together", () => {
+    const story = new Story([{}, { maxPauseMs: 10_000 }]).outage(12_000, freeze(1)).outage(20_100, freeze(1));
+    expect(isReported(story)).toBe(false);
+  });
+});
+
+describe("an error", () => {
+  function isReported(story: Story, plan: Call, code: string, at = 26_000): boolean {
+    story.call(21_000, 1, plan, { at, code });
+    return story.violates(resultOrStatedError);
+  }
+
+  test("of a send is excused only by an outage of its own path", () => {
+    const reports = (slot: number) =>
+      isReported(new Story(three).outage(20_000, freeze(slot)), { kind: "send", to: 1 }, "gone");
+    expect([reports(1), reports(2)]).toEqual([false, true]);
+  });
+
+  test("of a request is excused only by an outage of the responder that ran it", () => {
+    const reports = (slot: number) => {
+      const story = new Story(three).outage(20_000, freeze(slot));
+      const call = story.call(21_000, 1, { kind: "request" }, { at: 51_000, code: "timeout" });
+      return story.run(21_001, 2, call, "responder").violates(resultOrStatedError);
+    };
+    expect([reports(1), reports(2)]).toEqual([false, true]);
+  });
+
+  test("of a publish is excused only if no peer could acknowledge it", () => {
+    const reports = (outage: Outage) =>
+      isReported(new Story(three).outage(20_000, outage), { kind: "publish" }, "timeout");
+    expect([reports(partition(0, [1, 2])), reports(partition(0, [1]))]).toEqual([false, true]);
+  });
+
+  test("of a publish during a declared pause may be a timeout, but never alone", () => {
+    const paused = (forMs: number) => new Story([{}, { maxPauseMs: 10_000 }]).outage(20_000, freeze(1, forMs));
+    expect(isReported(paused(8_000), { kind: "publish" }, "timeout")).toBe(false);
+    expect(isReported(paused(3_000), { kind: "publish" }, "timeout")).toBe(true);
+    expect(isReported(paused(8_000), { kind: "publish" }, "alone")).toBe(true);
+  });
+
+  test("of a publish is not excused by a narrow bystander, unless that is the only other peer", () => {
+    const bystander = { concurrency: 0, isBystander: true, bytesPerS: 100_000 };
+    const call: Call = { kind: "publish", bytes: 1_000_000 };
+    expect(isReported(new Story([{}, {}, bystander]), call, "timeout")).toBe(true);
+    expect(isReported(new Story([{}, bystander]), call, "timeout")).toBe(false);
+  });
+
+  test("counts as excused in the summary only for calls on an affected path", () => {
+    const story = new Story(three).outage(20_000, freeze(2));
+    for (const to of [1, 2]) story.call(21_000, 1, { kind: "send", to }, { at: 29_000, code: "resolved" });
+    const { history } = story;
+    expect([...history.calls.values()].map((call) => isExcused(history, call))).toEqual([false, true]);
+  });
+});
+
+describe("progress", () => {
+  /** Whether it is a violation that 200 kB take so long from the first process to the second. */
+  function isLate(story: Story, tookMs: number): boolean {
+    const call = story.call(20_000, 1, { kind: "publish", bytes: 200_000 });
+    return story.run(20_000 + tookMs, 2, call, "subscriber").violates(callsArrive);
+  }
+
+  function withBusyWorker(): Story {
+    const story = new Story(three);
+    for (let at = 15_000; at < 60_000; at += 1_000)
+      story.run(at, 2, story.call(15_000, 3, { kind: "job", computeMs: 1_000 }), "worker");
+    return story;
+  }
+
+  test("is bounded by the speed of the link", () => {
+    expect(isLate(new Story(three, { bytesPerS: 50_000 }), 10_000)).toBe(false);
+    expect(isLate(new Story(three, { bytesPerS: 5_000_000 }), 10_000)).toBe(true);
+  });
+
+  test("may take some turns of a busy receiver, but not its whole backlog of jobs", () => {
+    expect([isLate(withBusyWorker(), 8_000), isLate(withBusyWorker(), 25_000)]).toEqual([false, true]);
+  });
+
+  test("does not depend on a narrow bystander, nor on an outage of a third process", () => {
+    expect(isLate(new Story([{}, {}, { isBystander: true, bytesPerS: 1_000 }]), 10_000)).toBe(true);
+    expect(isLate(new Story(three).outage(19_000, freeze(2)), 10_000)).toBe(true);
+    expect(isLate(new Story(three).outage(19_000, freeze(1)), 10_000)).toBe(false);
+  });
+
+  test("resumes when a declared pause ends", () => {
+    const paused = () => new Story([{}, { maxPauseMs: 10_000 }]).outage(19_000, freeze(1));
+    expect([isLate(paused(), 8_000), isLate(paused(), 15_000)]).toEqual([false, true]);
+  });
+
+  test("on the network ends when a message is buffered, and then depends on the receiver's handlers", () => {
+    const violated = (story: Story) => {
+      const call = story.call(20_000, 1, { kind: "publish" });
+      story.add(20_010, 2, { event: "buffered", total: 1 });
+      story.run(50_000, 2, call, "subscriber").run(50_000, 2, call, "listener");
+      return [story.violates(callsArrive), story.violates(handlersKeepUp)];
+    };
+    expect(violated(withBusyWorker())).toEqual([false, false]);
+    expect(violated(new Story(three))).toEqual([false, true]);
+  });
+});
+
+describe("a gap", () => {
+  function isReported(story: Story, kind: "publish" | "live", at = 30_000): boolean {
+    const seq = kind === "live" ? 10 ** 15 + 1 : 1;
+    story.call(21_000, 1, { kind }, { at: 21_010, code: "resolved", seq });
+    return story.add(at, 2, { event: "gap", subject: "p1", first: seq, last: seq, count: 1 }).violates(noFalseGap);
+  }
+
+  test("of unretained messages needs an outage between publisher and reader, which a declared pause is not", () => {
+    expect(isReported(new Story(three).outage(20_000, freeze(1)), "live")).toBe(false);
+    expect(isReported(new Story(three).outage(20_000, freeze(2)), "live")).toBe(true);
+    expect(isReported(new Story([{}, { maxPauseMs: 10_000 }]).outage(20_000, freeze(1)), "live")).toBe(true);
+  });
+
+  test("of retained messages also needs a limit that prevents the repair, or the end of the publisher", () => {
+    expect(isReported(new Story(three).outage(20_000, freeze(1)), "publish")).toBe(true);
+    expect(isReported(new Story(three).outage(20_000, freeze(1, 40_000)), "publish", 61_000)).toBe(false);
+    expect(isReported(new Story(three).add(21_020, 1, { event: "ending", how: "crash" }), "publish")).toBe(false);
+  });
+});
+
+describe("a loop with a small buffer", () => {
+  const loopOf = (overflow: Loop["overflow"]) => new Story([{}, { loop: { overflow, bufferMax: 4 } }]);
+
+  test("may lose messages only to a burst or to its own slowness", () => {
+    const isReported = (arrived: number, buffered: number, hasAwaited: boolean) =>
+      loopOf("drop-oldest")
+        .add(9_000, 2, { event: "dropped", count: 1, arrived, buffered, hasAwaited })
+        .violates(noIdleDrop);
+    expect([isReported(5, 4, false), isReported(1, 4, true)]).toEqual([false, false]);
+    expect([isReported(1, 4, false), isReported(1, 1, true)]).toEqual([true, true]);
+  });
+
+  /** Two messages arrive, and the loop reads one of them. */
+  function reading(overflow: Loop["overflow"], index: number, count: number): Story {
+    const story = loopOf(overflow);
+    const calls = [0, 1].map(() => story.call(9_000, 1, { kind: "publish" }));
+    for (const call of calls) story.run(9_001, 2, call, "subscriber");
+    if (count > 0) story.add(9_001, 2, { event: "dropped", count, arrived: 2, buffered: 1, hasAwaited: true });
+    return story.run(9_002, 2, calls[index]!, "loop");
+  }
+
+  test("counts what it loses", () => {
+    expect([1, 0].map((count) => reading("drop-newest", 0, count).violates(dropsAreReported))).toEqual([false, true]);
+  });
+
+  test("keeps the newest message with drop-oldest", () => {
+    expect([1, 0].map((index) => reading("drop-oldest", index, 1).violates(dropsAreReported))).toEqual([false, true]);
+  });
+
+  test("fails after a loss with the policy error", () => {
+    expect(reading("error", 0, 1).add(9_003, 2, { event: "overflowed" }).violates(dropsAreReported)).toBe(false);
+    expect(reading("error", 0, 1).violates(dropsAreReported)).toBe(true);
+  });
+});
+
+describe("detection", () => {
+  /** Whether it is a violation that the first observer declares these subjects dead so long after their failure at 20 s. */
+  function isLate(story: Story, afterMs: number, observers: number[], subjects: number[]): boolean {
+    for (const observer of observers)
+      for (const subject of subjects) story.add(20_000 + afterMs, observer, { event: "dead", subject: `p${subject}` });
+    return [...failuresAreNoticed(story.history)].some(({ message }) => message.startsWith("peer 1 "));
+  }
+
+  test.each([
+    ["frozen", freeze(3, 60_000)],
+    ["cut-off", partition(3, [0, 1, 2], 60_000)],
+  ])("of a %s process takes seconds if enough peers witness it", (_name, outage) => {
+    const reports = (afterMs: number) => isLate(new Story(four).outage(20_000, outage), afterMs, [1, 2, 3], [4]);
+    expect([reports(4_000), reports(15_000)]).toEqual([false, true]);
+  });
+
+  test("is not due for a process that others can still reach, or that is back in time", () => {
+    expect(isLate(new Story(four).outage(20_000, partition(3, [0], 200_000)), 0, [], [])).toBe(false);
+    expect(isLate(new Story(four).outage(20_000, freeze(3)), 0, [], [])).toBe(false);
+  });
+
+  test("waits for maxPauseMs after a freeze, but not after the loss of the machine", () => {
+    const reports = (how: "freeze" | "suspend", afterMs: number) => {
+      const story = new Story([...three, { maxPauseMs: 20_000 }]).outage(20_000, { do: how, slot: 3, forMs: 60_000 });
+      return isLate(story, afterMs, [1, 2, 3], [4]);
+    };
+    expect([reports("freeze", 24_000), reports("freeze", 40_000), reports("suspend", 24_000)]).toEqual([
+      false,
+      true,
+      true,
+    ]);
+  });
+
+  test("takes the last survivor 35 s if it has a seed, and two minutes otherwise", () => {
+    const reports = (seeds: number, afterMs: number) => {
+      const story = new Story(three, { seeds }).outage(20_000, freeze(1, 200_000)).outage(20_000, freeze(2, 200_000));
+      return isLate(story, afterMs, [1], [2, 3]);
+    };
+    expect([reports(1, 33_000), reports(1, 37_000)]).toEqual([false, true]);
+    expect([reports(0, 130_000), reports(0, 150_000)]).toEqual([false, true]);
+  });
+
+  test("of a killed process is excused by an outage of the observer, but not by that of one witness in four", () => {
+    const reports = (slot: number) => {
+      const story = new Story([...four, {}]).add(20_000, 5, { event: "ending", how: "crash" });
+      return isLate(story.outage(19_000, freeze(slot)), 15_000, [1], [5]);
+    };
+    expect([reports(0), reports(1)]).toEqual([false, true]);
+  });
+});
