@@ -24,7 +24,7 @@ export interface QueuedCall extends OrderedCall {
  * functions of its own. No runtime tells when the microtask queue is empty, and a turn per reply would cost too much.
  */
 export const resumeMicrotasks = 32;
-/** A group shares one write to the socket, but no slice ends within it. */
+/** A group shares one write to the socket. It ends early if it takes a slice: a cheap handler can turn slow. */
 export const groupMax = 8;
 
 /**
@@ -131,6 +131,7 @@ export class HandlerQueue {
       let microtasks = call.run();
       const mayGroup = call.group !== undefined && !call.hasMore && ++grouped < groupMax;
       follower = mayGroup ? this.#order.nextOfGroup(place) : undefined;
+      if (follower !== undefined && this.#slices.now - chosenAt >= sliceMs) follower = undefined;
       if (follower === undefined) grouped = 0;
       else microtasks = 0;
       // An async handler may compute after some awaits, and that time must not be charged to the other side.

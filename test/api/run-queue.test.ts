@@ -56,6 +56,16 @@ test.each([0, 1, 3])("a burst of handlers that compute after %i awaits lets the 
   expect(seen).toMatchObject({ answered: 200, blockedMaxMs: 40 });
 });
 
+test("slow calls of a handler that used to be cheap do not run back to back", async () => {
+  const { seen, add, idle } = scene();
+  for (let i = 0; i < 200; i++) add(0.001, 30_000);
+  await idle();
+  for (let i = 0; i < 4; i++) add(1_200, 30_000);
+  await idle();
+  expect(seen.answered).toBe(204);
+  expect(seen.blockedMaxMs).toBeLessThan(2 * 1_200);
+});
+
 test("calls that come one by one within a turn share its slice", async () => {
   const { seen, add, idle } = scene();
   for (let i = 0; i < 20; i++) {
