@@ -40,6 +40,8 @@ const catchUpMaxMs = 100;
 export class HandlerQueue {
   /** The time that all calls have taken so far. Read-only outside. */
   usedMs = 0;
+  /** How many calls have begun so far. Read-only outside. */
+  begun = 0;
   /** How many times calls have blocked the event loop for a whole slice. Read-only outside. */
   fullSlices = 0;
   readonly #slices: HandlerSlices;
@@ -128,6 +130,7 @@ export class HandlerQueue {
       if (place === undefined) break;
       const call = place.call!;
       this.#isCalling = true;
+      this.begun++;
       let microtasks = call.run();
       const mayGroup = call.group !== undefined && !call.hasMore && ++grouped < groupMax;
       follower = mayGroup ? this.#order.nextOfGroup(place) : undefined;

@@ -41,6 +41,9 @@ export class ReaderGate {
   #growing: Burst | undefined;
   #nextNumber = 0;
   #openBursts = 0;
+  #closedBursts = 0;
+  /** The calls that the queue had begun when the loop last had a turn, or began to wait for one. */
+  #begunBefore = 0;
   /** How long the queue still waits for the next call of `next`. */
   #microtasksLeft = 0;
   /** Whether the loop has come back from I/O to readable items, and has not read all of them since. */
@@ -65,6 +68,8 @@ export class ReaderGate {
    */
   holdUp(isWaiting: boolean): "idle" | "slowed" | undefined {
     const { queue } = this.#schedule;
+    const isPassedOver = this.#closedBursts > 0 && this.#openBursts === 0 && queue.begun > this.#begunBefore;
+    if (isWaiting && isPassedOver && !this.#isLagging) return "idle";
     if (this.#othersLeadMs + queue.usedMs - this.#chargedAtMs <= 0 || !queue.isBusy) return undefined;
     const isResuming = this.#openBursts > 0 && this.#microtasksLeft > 0;
     if ((isWaiting || isResuming) && !this.#isLagging) return "idle";
@@ -141,14 +146,17 @@ export class ReaderGate {
       charge: this.#charge,
     };
     if (isOpen) this.#openBursts++;
+    else if (this.#closedBursts++ === 0) this.#begunBefore = this.#schedule.queue.begun;
     this.#schedule.queue.push(burst);
     return burst;
   }
 
   #run(burst: Burst): undefined {
     if (this.#growing === burst) this.#growing = undefined;
+    this.#begunBefore = this.#schedule.queue.begun;
     if (!burst.isOpen) {
       burst.isOpen = true;
+      this.#closedBursts--;
       this.#openBursts++;
       this.#reader.open(burst.items, burst.number);
     }

@@ -226,6 +226,14 @@ describe("a loop that follows prices while a listener works off rows", () => {
     },
   );
 
+  test("loses no price that arrives between two quick calls of a listener", async () => {
+    const { peer, hear, prices, hearPrice, turns } = following({ overflow: "drop-oldest", bufferMax: 1 });
+    peer.listen("news", ({ seq }) => hearPrice(seq, ticker));
+    hear(...envelopes(1, 10));
+    await turns(5);
+    expect(prices).toEqual(range(10));
+  });
+
   test("overflows if it has stopped reading", async () => {
     const { subscription, hearRows, tick } = following(
       { bufferMax: 1, overflow: "drop-newest" },
