@@ -83,7 +83,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "starved-stream": {
     violates: "progress",
     edits: [
-      { file: "src/core/timing/ack-delay.ts", from: "if (timing === undefined) return stalledMs;", to: "return 0;" },
+      { file: "src/core/timing/ack-delay.ts", from: 'if (timing === "prompt") return stalledMs;', to: "return 0;" },
     ],
   },
   "narrow-bystander": {

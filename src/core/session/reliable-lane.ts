@@ -15,6 +15,7 @@ import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
+import type { StandingLink } from "../links/standing-links.js";
 import { ackDelayCapability, type Direct, type DirectKind, sessionCapability } from "../message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
@@ -99,6 +100,11 @@ export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolea
 /** The key of the frames that must wait while this one does. */
 function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
   return orderingKey === "none" ? kind : orderingKey;
+}
+
+/** Whether the other end of a route sends and reads timed receipts. */
+function hasAckDelay(route: Route | undefined): route is StandingLink {
+  return typeof route === "object" && (route.hello.capabilities & ackDelayCapability) !== 0;
 }
 
 /** Cuts the first bytes off an entry. The rest keeps the outcome. */
@@ -243,9 +249,10 @@ export class ReliableLane {
   acked(now: number, seq: number, timing?: AckTiming): boolean {
     const queue = this.#queue;
     const before = queue.size;
+    const told = timing ?? (hasAckDelay(this.#writtenOn) ? "prompt" : undefined);
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
       const { bytes, slicedAt, writtenAt } = queue.first;
-      const ackDelayMs = this.#ackDelay.measure(now, writtenAt, timing, this.#context.links.stalledMs);
+      const ackDelayMs = this.#ackDelay.measure(now, writtenAt, told, this.#context.links.stalledMs);
       // A busy process acknowledges once per turn, so the window must last for that turn too.
       this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / (rateMs + ackDelayMs));
       this.#ackedAt = now;
@@ -354,8 +361,7 @@ export class ReliableLane {
     const [link, delayMs] = [this.#ackRoute, now - this.#arrivedAt];
     if (!this.#coversSlice && delayMs <= questionAckDelayMs + stallResolutionMs) return false;
     // A relay would take the ack for its own.
-    if (typeof link !== "object" || link.hello.self.id !== this.#remote.process.id) return false;
-    if ((link.hello.capabilities & ackDelayCapability) === 0) return false;
+    if (!hasAckDelay(link) || link.hello.self.id !== this.#remote.process.id) return false;
     this.#context.links.sendStraight(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
     return true;
   }

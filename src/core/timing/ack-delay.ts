@@ -9,6 +9,8 @@
  * other direction, or unread at the sender. Its timestamp shows that wait, without synchronized clocks.
  */
 
+import { AckSpacing } from "../../legacy/core/timing/ack-spacing.js";
+
 /** What a receiver says about the time of an ack. */
 export interface AckTiming {
   /** When the ack was written, by the receiver's clock. */
@@ -28,16 +30,18 @@ export class AckDelay {
   /** The shortest way back of a recent ack, including the difference between the two clocks. */
   #quickestMs = Number.POSITIVE_INFINITY;
   #ackedAt = 0;
+  readonly #spacing = new AckSpacing();
 
   /**
    * Records an ack for data that was written at `sentAt`.
    *
-   * @param timing - undefined if the receiver has not told it
+   * @param timing - `prompt` if the receiver had no delay to tell, and undefined if it can't tell any
    * @param stalledMs - how long the ack may have waited unread in this process
    * @returns an upper bound for the time that the data and its ack have waited anywhere but on the way there
    */
-  measure(now: number, sentAt: number, timing: AckTiming | undefined, stalledMs: number): number {
-    if (timing === undefined) return stalledMs;
+  measure(now: number, sentAt: number, timing: AckTiming | "prompt" | undefined, stalledMs: number): number {
+    if (timing === "prompt") return stalledMs;
+    if (timing === undefined) return Math.max(stalledMs, this.#spacing.measure(now, sentAt));
     const returnMs = now - timing.sentAt;
     const quickestMs = Math.min(returnMs, this.#quickestMs + agingMsPerMs * (now - this.#ackedAt));
     // No ack is older than its data, so this clock must have jumped.

@@ -145,7 +145,7 @@ export class Flow {
       uplink.promptAt = now;
       this.#grow(now, bytes * gain);
     }
-    // A slow link spaces its acks. If a whole window has them at once, jitter or an older, busy receiver has delayed it.
+    // A slow link spaces its acks. If a whole window has them at once, jitter has delayed it.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
     else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)

@@ -31,3 +31,18 @@ test("a jump of the sender's clock is no ack delay", () => {
   const measure = afterPromptAck();
   expect(measure(3_602_020, 3_600_000, 2_010, 0)).toBe(0);
 });
+
+/** The delays of untimed acks that arrive at these times, for data that was sent at time 0. */
+function guessed(times, timing = undefined) {
+  const ackDelay = new AckDelay();
+  return times.map((now) => ackDelay.measure(now, 0, timing, 0));
+}
+
+test("the silence of an older release counts as a stall after several acks at once, and not between single ones", () => {
+  expect(guessed([1_000, 1_001, 2_200, 2_201])).toEqual([0, 0, 1_200, 1_200]);
+  expect(guessed([1_000, 2_200, 3_400])).toEqual([0, 0, 0]);
+});
+
+test("nothing is guessed about a receiver that would have told a delay", () => {
+  expect(guessed([1_000, 1_001, 2_200], "prompt")).toEqual([0, 0, 0]);
+});
