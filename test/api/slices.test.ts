@@ -43,7 +43,10 @@ test.each([
   async (ms, otherMs, all) => {
     const { peer, runner, hear, loop, compute, handled } = slicedScene();
     const [breaks, turn] = [[], runner.nextTurn];
-    runner.nextTurn = () => turn().then(() => void (loop.ms += otherMs));
+    runner.nextTurn = async () => {
+      await turn();
+      loop.ms += otherMs;
+    };
     runner.readBreak = async (blockedMs) => {
       const before = loop.handled;
       for (let i = 0; i < 3; i++) await nextTurn();

@@ -14,16 +14,24 @@ async function started(randomSeed, size) {
   return { world, sender: world.peers[0], others: world.peers.slice(1), trouble };
 }
 
-/** Lets time pass while some processes compute. They read for a moment between two turns, so a window is split. */
+/** Lets time pass while some processes compute. Between two turns they read what their receive buffers hold. */
 async function computing(world, peers, turnMs, forMs, everyMs, step = () => {}) {
   const processes = peers.map((peer) => world.of(peer).process);
+  const stall = () => {
+    for (const process of processes) {
+      process.freeze();
+      world.network.reportTurn(process, true);
+    }
+  };
+  stall();
   for (let atMs = everyMs; atMs <= forMs; atMs += everyMs) {
-    for (const process of processes) process.freeze();
     step();
     await world.run(everyMs);
+    world.frames.length = 0;
     if (atMs % turnMs >= everyMs) continue;
     for (const process of processes) process.thaw();
-    await world.run(3);
+    await world.run(1);
+    stall();
   }
 }
 
@@ -53,11 +61,11 @@ describe.each([
       }
       await world.run(1_000);
       const payload = new Uint8Array(bytes);
-      await computing(world, others, turnMs, 36_000, 400, () => {
+      await computing(world, others, turnMs, 48_000, 400, () => {
         for (let i = 0; i < count; i++, sent += size)
           for (const result of call(sender, others, payload)) result.catch(({ code }) => trouble.push(code));
       });
-      // What is missing was sent in the last two turns.
+      // The backlog of the slow start is gone. What is missing was sent in the last two turns.
       expect(sent - got).toBeLessThanOrEqual((2 * turnMs * count * size) / 400);
       expect(trouble).toEqual([]);
     });
@@ -76,15 +84,4 @@ seededRuns("a busy receiver behind a slow link does not fill that link's queue",
     sender.request("ping", "", { timeoutMs: 4_000 }).catch(({ code }) => trouble.push(code));
   });
   expect(trouble).toEqual([]);
-});
-
-seededRuns("a late ack keeps the link of a process that was busy at its first call", 3, async (randomSeed) => {
-  const { world, sender, others } = await started(randomSeed, 2);
-  const [busy] = others;
-  let got = 0;
-  busy.answer("data", () => `${got++}`);
-  await world.run(1_000);
-  sender.request("data", new Uint8Array(100_000)).catch(() => {});
-  await computing(world, [busy], 2_000, 6_000, 400);
-  expect(got).toBe(1);
 });

@@ -8,7 +8,7 @@ import type { Batch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import type { Effects, LinkId } from "../effects.js";
 import type { Copy, Entries, Message, Straight } from "../message.js";
-import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
+import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
 import { packetBytes } from "../timing/fan-out.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
 
@@ -48,7 +48,6 @@ export class SendQueue {
   /** Undefined while all frames are written at once. */
   #flow: Flow | undefined;
   readonly #ackDelay = new AckDelay();
-  #isWaitingForProcess = false;
   readonly #waiting = new Queue<Entry>();
   #waitingBytes = 0;
   /** The number of entries at the front that a repair must not overtake: earlier repairs, and a frame that has begun. */
@@ -119,9 +118,7 @@ export class SendQueue {
     const [flow, fragment] = [this.#flow, this.#unacked.shift()];
     if (flow === undefined || fragment === undefined) return false;
     const { bytes, sentAt } = fragment;
-    const ackDelayMs = this.#ackDelay.measure(now, sentAt, timing, stalledMs);
-    this.#isWaitingForProcess = 2 * ackDelayMs > now - sentAt && now - sentAt > stallResolutionMs;
-    flow.measured(now, bytes, sentAt, ackDelayMs);
+    flow.measured(now, bytes, sentAt, this.#ackDelay.measure(now, sentAt, timing, stalledMs));
     flow.release(bytes);
     if (fragment.ends !== undefined) this.#forget(fragment.ends);
     this.#drain(now, flow, false);
@@ -133,9 +130,9 @@ export class SendQueue {
     return this.#waiting.size === 0 ? "none" : this.#urgentCount > 0 ? "repairs" : "broadcasts";
   }
 
-  /** Whether the last ack has waited longer for a busy process than for the link. */
+  /** See {@link Flow.isWaitingForProcess}. */
   get isWaitingForProcess(): boolean {
-    return this.#isWaitingForProcess;
+    return this.#flow?.isWaitingForProcess === true;
   }
 
   /** See {@link Flow.isCompeting}. */

@@ -26,6 +26,9 @@ const standingMs = 10_000;
 /** Acks within this time count as one arrival. */
 const bunchMs = 50;
 
+/** With this much in flight, the receive buffer of a stalled process may be full. Linux starts with twice as much. */
+const receiveBufferMinBytes = 65_536;
+
 /** Until a path has proved slow, whole frames may exceed their share up to this size, so that bursts need no slow start. */
 const burstBytes = 131_072;
 
@@ -63,6 +66,7 @@ export class Flow {
   readonly #maxBytes: number;
   #capBytes = firstWindowBytes;
   #isPathSlow = false;
+  #isWaitingForProcess = false;
   #queuedAt = Number.NEGATIVE_INFINITY;
   #baseDelayMs = baseDelayMaxMs;
   #baseMeasuredAt = Number.NEGATIVE_INFINITY;
@@ -80,6 +84,11 @@ export class Flow {
   /** Unacknowledged bytes. */
   get usedBytes(): number {
     return this.#inFlight.trackedBytes;
+  }
+
+  /** Whether a busy process explains the delay of the last ack, which then says nothing about the uplink. */
+  get isWaitingForProcess(): boolean {
+    return this.#isWaitingForProcess;
   }
 
   /** The size of the slice that may be written now. If it is 0, ask again after this flow's next ack. */
@@ -140,11 +149,15 @@ export class Flow {
     const queuedMs = delayMs - this.#baseDelayMs - Math.max(ackDelayMs, 4 * uplink.load.lagMs);
     const isSlowStart = queuedMs < targetDelayMs / 4 && now - uplink.queuedAt > lastingMs;
     const gain = isSlowStart ? 1 : Math.min(1, (targetDelayMs - queuedMs) / delayMs);
+    const isStalled = ackDelayMs > targetDelayMs && delayMs > targetDelayMs;
+    this.#isWaitingForProcess = isStalled && (gain >= 0 || this.usedBytes >= receiveBufferMinBytes);
     if (gain >= 0) {
       uplink.promptFlow = this;
       uplink.promptAt = now;
       this.#grow(now, bytes * gain);
     }
+    // A stalled process reads one receive buffer in each turn. The rest queues in this connection, and delays no other.
+    else if (this.#isWaitingForProcess) this.#capBytes = Math.max(windowMinBytes, this.#capBytes + bytes * gain);
     // A slow link spaces its acks. If a whole window has them at once, jitter has delayed it.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
     else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);

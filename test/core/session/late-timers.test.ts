@@ -79,3 +79,20 @@ test.each([
   sessions.receive(3_500, standing, other.id, receipt);
   expect(session.ownRoute === standing).toBe(isUsed);
 });
+
+test.each([
+  ["receipt", "receive"],
+  ["timed-receipt", "receiveTimed"],
+])("a link that seemed stuck is used again when a %s on it acknowledges a frame", (type, method) => {
+  const { sessions, links, runEvery } = linkedScene();
+  const standing = links.to(other.id, 1);
+  sessions.send(0, { ...question, token: 1 });
+  runEvery(1, 0, 3_500);
+  const session = sessions.table.find(other.id, 1)!;
+  expect(session.ownRoute).toBeUndefined();
+  const ends = { to: processOf(1).id, toEpoch: 1, by: other.id, byEpoch: 1 };
+  const ack = { type, ...ends, seq: session.reliable.sentSeq, sentAt: 3_500, delayMs: 3_500 };
+  if (method === "receive") sessions.receive(3_500, standing, other.id, ack);
+  else sessions.receiveTimed(3_500, standing, ack);
+  expect(session.ownRoute).toBe(standing);
+});

@@ -69,7 +69,7 @@ test.each([
 });
 
 /** The bytes of each round trip of a flow that starts beside two others, which never get an ack. */
-function thirdFlow(delayMs, rounds) {
+function thirdFlow(delayMs, rounds, ackDelayMs = 0) {
   const uplink = new UplinkWindow({ lagMs: 0 });
   uplink.bytes = 1_000_000;
   uplink.fanOut.receiverCount = 5;
@@ -87,7 +87,7 @@ function thirdFlow(delayMs, rounds) {
     }
     const { usedBytes } = flow;
     for (const bytes of slices) {
-      flow.measured(sentAt + delayMs, bytes, sentAt);
+      flow.measured(sentAt + delayMs, bytes, sentAt, ackDelayMs);
       flow.release(bytes);
     }
     return usedBytes;
@@ -98,7 +98,11 @@ test("a third flow starts with one slice, and gets its window after one prompt a
   expect(thirdFlow(80, 2)).toEqual([512, 16_384]);
 });
 
-test("a third flow to a receiver with slow handlers is not starved", () => {
+test("an ack that only its receiver's stall has delayed counts as prompt", () => {
+  expect(thirdFlow(2_000, 2, 1_990)).toEqual([512, 16_384]);
+});
+
+test("a third flow with late acks is not starved", () => {
   expect(thirdFlow(2_000, 5)).toEqual([512, 1_024, 2_048, 4_096, 8_192]);
 });
 
