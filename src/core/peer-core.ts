@@ -19,6 +19,7 @@ import { inReleaseOrder } from "./history/sequencer.js";
 import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
 import { type LinkOwner, type StandingLink, type StandingLinks, transferPauseMs } from "./links/standing-links.js";
+import { maxPauseMsOf } from "./max-pause.js";
 import {
   type Entry,
   type Hello,
@@ -409,6 +410,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       needsCall: (id) => relaysOf(directory.table.get(id)).length > 0,
       call: (now, id) => reverseDials.want(now, id),
       isWanted: (hello) => straight.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
+      mayPauseBehindNat: ({ self: { id }, epoch }) => {
+        const record = directory.table.isPresent(id) ? directory.table.get(id) : undefined;
+        return record?.epoch === epoch && relaysOf(record).length > 0 && maxPauseMsOf(record) > 0;
+      },
     };
   }
 

@@ -156,3 +156,36 @@ test.each([0, 20_000])("a replica that loses its seed %i ms after its peers doub
   await network.advance(40_000);
   expect([statuses(), events]).toEqual([["alive"], []]);
 });
+
+describe.each([2, 3, 5])("among %i replicas, one behind NAT with maxPauseMs", (count) => {
+  const ofLast = { dialable: false, maxPauseMs: 40_000 };
+
+  seededRuns("is not declared dead during its pause, and gets its messages afterwards", 3, async (randomSeed) => {
+    const { network, last, others } = await replicas({ count, randomSeed, ofLast });
+    const [dead, got] = [[], []];
+    for (const peer of others) peer.on("dead", () => dead.push(network.now));
+    last.listen("orders", (message) => got.push(message.text()));
+    await network.advance(1_000);
+    network.freeze(last);
+    await network.advance(30_000);
+    void outcomeOf(others[0].publish("orders", "tea", { retain: false }));
+    await network.advance(8_000);
+    network.thaw(last);
+    await network.advance(30_000);
+    await network.close();
+    expect([dead, got]).toEqual([[], ["tea"]]);
+  });
+
+  seededRuns("is declared dead promptly if it is killed during its pause", 3, async (randomSeed) => {
+    const { network, last, others } = await replicas({ count, randomSeed, ofLast });
+    const dead = [];
+    for (const peer of others) peer.on("dead", () => dead.push(peer.id));
+    network.freeze(last);
+    await network.advance(20_000);
+    expect(dead).toEqual([]);
+    network.crash(last);
+    await network.advance(5_000);
+    await network.close();
+    expect(dead).toHaveLength(count - 1);
+  });
+});

@@ -454,12 +454,13 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const wasHeard = links.wasHeardSince(id, begunAt);
     // A peer whose neighbors are all silent doubts itself first. But a declared pause explains a silence just as well,
     // and only a suspect's messages are kept until it resumes.
-    const mayBePaused = maxPauseMsOf(current) > 0 && !isUnreachable;
+    // The machine of a paused peer still accepts connections, unless it is behind NAT and never does.
+    const mayBePaused = maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current));
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (suspicion.credibility.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
-      const isUndialed = maxPauseMsOf(current) > 0 ? isUnreachable : hasSpoken && state === "dialing";
+      const isUndialed = maxPauseMsOf(current) > 0 ? !mayBePaused : hasSpoken && state === "dialing";
       const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
       if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent);
       else if (!wasHeard) this.#accuse(now, current, "silent", isUrgent);

@@ -61,6 +61,8 @@ export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "re
   call(now: number, id: PeerId): void;
   /** Whether a connection to this process should stay without any channel. */
   isWanted(hello: Hello): boolean;
+  /** Whether a process may be in a declared pause, and can't be dialed. Its relays must not lose their links to it. */
+  mayPauseBehindNat(hello: Hello): boolean;
 }
 
 /** Where a part has dialed. */
@@ -673,7 +675,8 @@ export class StandingLinks {
     this.#unwanted = 0;
     for (const connection of this.#connections.values()) {
       if (connection.channels.size > 0) continue;
-      const isUseless = connection.isDoubted || !this.#stays(connection);
+      const isUseless =
+        !this.#stays(connection) || (connection.isDoubted && !this.owner.mayPauseBehindNat(connection.hello!));
       // At a busy peer, an answer or a new request may wait unread. A new handshake could outlast that request.
       const isSpared =
         isUseless &&
