@@ -11,6 +11,9 @@ const policies = ["error", "drop-oldest", "drop-oldest", "drop-newest"] as const
 /** The simulator has flow control only on links with a limit. This one is a gigabit. */
 const fastBytesPerS = 125_000_000;
 
+/** Enough to fill every queue between a publisher and a slow peer, and less than peers retain. */
+const steadyBytes = 60_000_000;
+
 /** Adds each kind of stress to some of the plans. */
 export function withStress(dice: Dice, plan: Plan, mayLimitBandwidth: boolean): Plan {
   const stresses: readonly (readonly [oneIn: number, Stress])[] = [
@@ -108,12 +111,13 @@ function lostMachine(dice: Dice, plan: Plan): Plan {
 
 /** One process sends several MB/s. A bystander subscribes to nothing, and its link is too narrow for that traffic. */
 function steadyTraffic(dice: Dice, plan: Plan, hasBystander: boolean): Plan {
-  const kind = dice.pick(hasBystander ? ["publish", "enqueue"] : ["publish", "enqueue", "live", "send", "request"]);
-  const [bytesPerS, everyMs] = [dice.pick([2_000_000, 3_000_000, 5_000_000]), dice.pick([40, 100])];
+  const kind = dice.pick(
+    hasBystander ? ["publish", "publish", "enqueue"] : ["publish", "enqueue", "live", "send", "request"],
+  );
+  const [bytesPerS, everyMs] = [dice.pick([3_000_000, 5_000_000]), dice.pick([40, 100])];
   const call: Call = { ...callOf(kind, anySlot(dice, plan)), bytes: (bytesPerS * everyMs) / 1_000 };
-  const totalBytes = dice.pick([20_000_000, 40_000_000]);
-  const steps = series(anySlot(dice, plan), call, startOf(dice, plan), everyMs, totalBytes / call.bytes!);
-  const bystander: Slot = { concurrency: 0, isBystander: true, bytesPerS: dice.pick([150_000, 1_500_000]) };
+  const steps = series(anySlot(dice, plan), call, startOf(dice, plan), everyMs, steadyBytes / call.bytes!);
+  const bystander: Slot = { concurrency: 0, isBystander: true, bytesPerS: dice.pick([150_000, 1_500_000, 1_500_000]) };
   const slots = hasBystander ? [...plan.slots, bystander] : plan.slots;
   return withSteps({ ...plan, bytesPerS: fastBytesPerS, slots }, steps);
 }

@@ -1,5 +1,6 @@
 /** Runs a plan on a back end, and checks its history. */
 import { atMostOnce, callsSettle, isExcused, resultOrStatedError } from "./checks/calls.js";
+import { catchUpMs } from "./checks/delays.js";
 import { failuresAreNoticed } from "./checks/detection.js";
 import { noFalseGap } from "./checks/gaps.js";
 import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
@@ -78,7 +79,8 @@ export interface CheckReport {
 export async function runPlan(cluster: Cluster): Promise<CheckReport> {
   const { history } = cluster;
   const supervisor = new Supervisor(cluster);
-  const eventually: Eventually = (checks, limitMs = stallMs) => waitFor(cluster, supervisor, checks, limitMs);
+  const eventually: Eventually = (checks, limitMs = stallMs) =>
+    waitFor(cluster, supervisor, checks, limitMs + catchUpMs(history));
   const isQueue = history.plan.queue !== undefined;
   const phases: readonly Phase[] = [
     async () => {

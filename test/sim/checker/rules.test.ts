@@ -40,6 +40,11 @@ describe("a false death", () => {
     expect(isReported(new Story([{}, pausing, { release: "0.4" }]).outage(20_000, freeze(1)))).toBe(false);
   });
 
+  test("is excused by a declared pause during which other peers can't reach the process's port", () => {
+    const partitioned = () => new Story([{}, { maxPauseMs: 10_000 }, {}]).outage(19_000, partition(2, [1]));
+    expect([isReported(partitioned().outage(20_000, freeze(1))), isReported(partitioned())]).toEqual([false, true]);
+  });
+
   test("is excused by freezes that exceed maxPauseMs together", () => {
     const story = new Story([{}, { maxPauseMs: 10_000 }]).outage(12_000, freeze(1)).outage(20_100, freeze(1));
     expect(isReported(story)).toBe(false);

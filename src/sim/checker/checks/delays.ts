@@ -8,10 +8,10 @@ import { costOf } from "./conditions.js";
 import { needsRelay, runningDuring } from "./outages.js";
 
 /**
- * The documented flow control: a window starts at 16 KiB and doubles in each round trip, and a session has up to 768 KiB
- * in flight. These are not imported, because a bound must not follow a change of the code that it checks.
+ * The documented flow control: a window starts at 16 KiB and doubles in each round trip, up to 4 MiB of published
+ * messages and 768 KiB of other calls. These are not imported, because a bound must not follow the code that it checks.
  */
-const window = { firstBytes: 16_384, maxBytes: 786_432 } as const;
+const window = { firstBytes: 16_384, publishedBytes: 4_194_304, directBytes: 786_432 } as const;
 /** Round trips that any call may need: TCP, TLS and the hello for a new connection, and then the call itself. */
 const setupTrips = 4;
 
@@ -95,13 +95,18 @@ export function transitMs(history: History, call: CallRecord, receiver: ProcessR
     (one) => one.called.at <= called.at && endMs(one) >= called.at,
   );
   const backlogBytes = sum(backlog, bytesOf);
-  const slowStartTrips = Math.log2(1 + Math.min(backlogBytes, window.maxBytes) / window.firstBytes);
+  const slowStartTrips = Math.log2(1 + Math.min(backlogBytes, window.publishedBytes) / window.firstBytes);
   const bufferTrips = Math.min(receiveBuffer.turnsBeforeGrowth, backlogBytes / receiveBuffer.firstBytes);
-  const trips = setupTrips + Math.ceil(slowStartTrips + bufferTrips + backlogBytes / window.maxBytes);
+  const windows = sum(backlog, (one) => bytesOf(one) / (isPublished(one) ? window.publishedBytes : window.directBytes));
+  const trips = setupTrips + Math.ceil(slowStartTrips + bufferTrips + windows);
   const pausesMs = sum(path, (one) => pausedMs(history, one, called.at, toMs));
   const pacedMs = wasOverloaded(path, called.at, toMs) ? overload.pacingMs + overload.fetchMs : 0;
   const treeMs = mayUseTree(history, call) ? announcementMs + pacedMs : 0;
   return trips * tripMs + uploadMs(history, path, called.at, toMs) + pausesMs + treeMs;
+}
+
+function isPublished({ plan }: CallRecord): boolean {
+  return isKind(plan, "publish", "live", "enqueue");
 }
 
 function mayUseTree({ plan }: History, call: CallRecord): boolean {
@@ -116,9 +121,15 @@ function uploadMs(history: History, path: readonly ProcessRecord[], fromMs: numb
   const sinceMs = slowest < bytesPerS ? 0 : fromMs;
   const bytes = sum([...history.calls.values()], (call) => {
     if (call.called.at > toMs || endMs(call) < sinceMs) return 0;
-    return bytesOf(call) * (isKind(call.plan, "publish", "live", "enqueue", "ask") ? slots.length - 1 : 1);
+    return bytesOf(call) * (isPublished(call) || call.plan.kind === "ask" ? slots.length - 1 : 1);
   });
   return (1_000 * bytes) / slowest;
+}
+
+/** How long a process on a narrow link may need for all traffic so far. It runs no handler that would show its progress. */
+export function catchUpMs(history: History): number {
+  const narrow = history.survivors.filter(({ slot }) => slot.bytesPerS !== undefined);
+  return narrow.length === 0 ? 0 : uploadMs(history, narrow, 0, history.last.at);
 }
 
 /** The payload of a call and of its results. */

@@ -43,7 +43,15 @@ export function isDeclaredPause({ plan, outages, processes }: History, line: Lin
     }
     endMs = Math.max(endMs, at + outage.forMs);
   }
-  return endMs - startMs <= maxPauseMs;
+  // The allowance holds only while the port accepts connections. Peers that can't reach it report a lost machine.
+  const hidesPort = ({ at, outage }: LineOf<"outage">): boolean =>
+    at <= endMs && at + outage.forMs >= startMs && dropsPackets(outage, line.outage.slot);
+  return endMs - startMs <= maxPauseMs && !outages.some(hidesPort);
+}
+
+function dropsPackets(outage: Outage, slot: number): boolean {
+  if ("others" in outage) return outage.slot === slot || outage.others.includes(slot);
+  return outage.slot === slot && (outage.do === "suspend" || outage.do === "loss");
 }
 
 /**
