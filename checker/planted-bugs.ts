@@ -130,7 +130,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "double-stall": {
     violates: "alive means alive",
-    edits: [{ file: "src/api/handler-slices.ts", from: "this.#handlersMs >= sliceMs ? this.#handlersMs : 0", to: "0" }],
+    edits: [{ file: "src/api/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" }],
   },
   "ack-before-replication": queueBug(
     "no job lost",

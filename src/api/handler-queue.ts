@@ -123,6 +123,7 @@ export class HandlerQueue {
     let chosenAt = 0;
     let isOver = false;
     const usedBeforeMs = this.usedMs;
+    this.#slices.setCalling(true);
     // Calls that the handlers themselves cause wait for the next task.
     for (let left = this.#order.size; left > 0 || follower !== undefined; left--) {
       if (follower === undefined) chosenAt = this.#slices.checkedAt;
@@ -155,6 +156,7 @@ export class HandlerQueue {
       if (isOver && call.hasMore) this.#order.requeue(place);
       if (isOver) break;
     }
+    this.#slices.setCalling(false);
     const blockedMs = this.usedMs - usedBeforeMs;
     if (blockedMs >= sliceMs) {
       this.fullSlices++;

@@ -44,6 +44,7 @@ export class HandlerSlices {
   #sliceBegunAt: number | undefined;
   #sliceMs = sliceMs;
   #isUnlimited = false;
+  #isCalling = false;
   /** The turn that ends the current slice. */
   #turn: Promise<void> | undefined;
 
@@ -70,6 +71,11 @@ export class HandlerSlices {
   setUnlimited(isUnlimited: boolean): void {
     this.#isUnlimited = isUnlimited;
     if (isUnlimited && this.#state === "paused") this.#stepSoon(false);
+  }
+
+  /** Marks the start and the end of a task's calls. They go on in microtasks, so the event loop does not turn. */
+  setCalling(isCalling: boolean): void {
+    this.#isCalling = isCalling;
   }
 
   /** See `PeerRunner.markActive`. */
@@ -140,7 +146,9 @@ export class HandlerSlices {
     }
     if (this.#handlersMs < untimedMs) return false;
     // One long handler uses up the slice that it starts. Otherwise a second one would follow, and double the stall.
-    const usedMs = this.#handlersMs >= sliceMs ? this.#handlersMs : 0;
+    // Code that checks on its own may instead have been idle since the last check, for any length of time.
+    const hasBlocked = this.#isCalling || this.#state === "stepping";
+    const usedMs = hasBlocked && this.#handlersMs >= sliceMs ? this.#handlersMs : 0;
     this.#beginSlice(now, usedMs);
     return usedMs > 0 && !isUnlimited;
   }
