@@ -127,6 +127,23 @@ export class MessageBuffer {
     return this.lost - before;
   }
 
+  /**
+   * The subscriber has proved slow. If it wants the newest ones, it must not work
+   * through all that has piled up while it was idle.
+   *
+   * @returns number of messages lost
+   */
+  skipAhead(): number {
+    const { overflow, bufferMax, bufferMaxBytes } = this.#limits;
+    if (overflow !== "drop-oldest") return 0;
+    const before = this.lost;
+    while (this.#readable.size > 1 && (this.#count > 2 * bufferMax || this.#bytes > 2 * bufferMaxBytes)) {
+      this.lost++;
+      this.#dropOldest();
+    }
+    return this.lost - before;
+  }
+
   /** Makes the messages of a burst readable. */
   release(burst: number): void {
     const gated = this.#gated.get(burst);

@@ -53,6 +53,7 @@ export class ReaderGate {
   #chargedAtMs: number;
   /** The queue's `fullSlices` when the loop last got an item. */
   #readInSlice = Number.NEGATIVE_INFINITY;
+  #outsideAtReadMs = Number.POSITIVE_INFINITY;
 
   constructor(schedule: Schedule, reader: GatedReader) {
     this.#schedule = schedule;
@@ -74,6 +75,16 @@ export class ReaderGate {
     const isResuming = this.#openBursts > 0 && this.#microtasksLeft > 0;
     if ((isWaiting || isResuming) && !this.#isLagging) return "idle";
     return isWaiting || queue.fullSlices - this.#readInSlice <= ioSlicesMax ? "slowed" : undefined;
+  }
+
+  /** Whether the loop has spent more than a slice outside of the queue since its last item, as on slow I/O. */
+  get wasAwayLong(): boolean {
+    return this.#openBursts === 0 && this.#outsideMs - this.#outsideAtReadMs > sliceMs;
+  }
+
+  /** A clock that stands still while calls of the queue run. */
+  get #outsideMs(): number {
+    return this.#schedule.slices.checkedAt - this.#schedule.queue.usedMs;
   }
 
   /** The number of the burst that the next item will join, if it is from this sender. */
@@ -98,6 +109,7 @@ export class ReaderGate {
   markRead(): void {
     this.#microtasksLeft = resumeMicrotasks;
     this.#readInSlice = this.#schedule.queue.fullSlices;
+    this.#outsideAtReadMs = this.#outsideMs;
   }
 
   /** A call of `next` has begun to wait, for an item or for the next slice. */

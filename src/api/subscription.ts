@@ -190,10 +190,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (holdUp !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, holdUp === "idle");
     const lost = buffer.add(message, this.#gate.burstOf(message.origin));
     if (lost === 0 || this.request.overflow === "drop-oldest") this.#gate.add(message.origin, message.payload.length);
-    if (lost === 0) return;
-    // One event for all losses of a burst.
-    if (this.#untoldLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
-    this.#untoldLosses += lost;
+    if (lost > 0) this.#countLosses(lost);
   }
 
   /** Ends the subscription. Messages in the buffer can still be read. */
@@ -212,6 +209,8 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
     const mustWait = this.#readers.length > 0 || this.#sources.schedule.slices.isOver();
+    const lost = this.#gate.wasAwayLong ? this.#buffer.skipAhead() : 0;
+    if (lost > 0) this.#countLosses(lost);
     const message = mustWait ? undefined : this.#read();
     if (message !== undefined) return Promise.resolve({ done: false, value: message });
     const failure = this.#failure;
@@ -250,6 +249,12 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   #paced<Result>(promise: Promise<Result>): Promise<Result> {
     return this.#sources.schedule.pacing.paceUnordered(promise);
+  }
+
+  /** One event reports all losses of a burst. */
+  #countLosses(lost: number): void {
+    if (this.#untoldLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
+    this.#untoldLosses += lost;
   }
 
   #reportLosses(): void {

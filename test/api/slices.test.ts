@@ -59,6 +59,27 @@ test.each([
   },
 );
 
+test("the time for which a loop awaits I/O causes no read break", async () => {
+  const { peer, runner, hear, loop, compute, handled } = slicedScene();
+  const breaks = [];
+  runner.readBreak = async (blockedMs) => void breaks.push(blockedMs);
+  void (async () => {
+    for await (const _message of peer.subscribe("news")) {
+      await nextTurn();
+      await nextTurn();
+      loop.ms += 20_000;
+      compute(0);
+      await undefined;
+    }
+  })();
+  for (const seq of [1, 2, 3]) {
+    hear(...envelopes(seq, seq));
+    await handled(seq);
+    for (let i = 0; i < 5; i++) await nextTurn();
+  }
+  expect(breaks).toEqual([]);
+});
+
 const gap = { type: "gap", origin: id, epoch: 1, first: 1, last: 1, count: 1 } as const;
 
 const readers: Record<string, (peer: Peer, handle: (seq: number) => void) => unknown> = {
@@ -283,6 +304,18 @@ describe("a loop that follows prices while a listener works off rows", () => {
     }
     expect(mostBuffered).toBeLessThan(20);
     await all.peer.close();
+  });
+
+  test("skips the prices that piled up behind its sender's rows, once its I/O turns out to be slow", async () => {
+    const all = following({ overflow: "drop-oldest", bufferMax: 1 }, async () => {
+      await all.turns(3);
+      all.loop.ms += 200;
+    });
+    all.hearRows(300);
+    await all.turns(2);
+    for (const seq of range(50)) all.hearPrice(seq, id);
+    await all.turns(300);
+    expect([all.prices, all.subscription.dropped]).toEqual([[1, 49, 50], 47]);
   });
 
   test("is not held up by the backlog of another loop that drops messages", async () => {
