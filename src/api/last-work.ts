@@ -61,7 +61,8 @@ export class LastWork {
     await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
     await this.#finishBacklog(() => drainHooks.backlog);
     if (callersMs > 0) await this.#settle(() => server.isWithdrawalKnown, callersMs, callersMs);
-    this.#admitMessages(() => false);
+    // A task may be waiting for a reply that comes to its adapter's listener.
+    this.#admitMessages((topic) => hasTasks() && listeners.isUnawaited(topic));
     await this.#finishBacklog(() => this.#inbox.directBacklog);
     const running = (): number => (schedule.isEnded ? 0 : calls() + listeners.running);
     await this.#settle(() => running() === 0, Number.POSITIVE_INFINITY);

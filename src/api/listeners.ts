@@ -83,6 +83,7 @@ interface LiveListener extends Reader {
   pending: number;
   /** During a drain it takes `direct` messages only, or `none`. */
   takes: "all" | "direct" | "none";
+  readonly awaitOnDrain: boolean;
   /** Takes no further published messages. */
   unsubscribe(): void;
 }
@@ -120,6 +121,7 @@ export class Listeners {
     const reader: LiveListener = {
       pending: 0,
       takes: "all",
+      awaitOnDrain: request.awaitOnDrain,
       filter,
       buffered: 0,
       dropped: 0,
@@ -192,6 +194,12 @@ export class Listeners {
       if (listener.takes === "none") return false;
     }
     return true;
+  }
+
+  /** Whether a topic has listeners, and a drain waits for none of them. */
+  isUnawaited(topic: string): boolean {
+    const matching = [...this.#all].filter(({ filter }) => filter.matches(topic));
+    return matching.length > 0 && matching.every(({ awaitOnDrain }) => !awaitOnDrain);
   }
 
   #call(

@@ -179,6 +179,20 @@ test("a task that never ends leaves time for the handlers of a steady sender, an
   await world.until(sending);
 });
 
+test("a task gets a reply through a listener with awaitOnDrain: false until the drain times out", async () => {
+  const { world, peers } = await pair();
+  const [other, peer] = peers;
+  const tasks = new Set([{ name: "nested call" }]);
+  peer.onDrain({ tasks: () => tasks });
+  peer.listen("reply", () => tasks.clear(), { awaitOnDrain: false });
+  peer.listen("t", () => {});
+  const drained = codeOf(peer.drain());
+  await world.run(23_000);
+  expect(await world.until(codeOf(other.send(peer.id, "t", "")))).toBe("gone");
+  expect(await world.until(codeOf(other.send(peer.id, "reply", "")))).toBe("resolved");
+  expect([await world.until(drained), tasks.size]).toEqual(["resolved", 0]);
+});
+
 test("a drain waits for a task, and tells it of code that waits for the drain", async () => {
   const { world, peers } = await pair();
   const tasks = new Set([{ name: "slow" }]);
