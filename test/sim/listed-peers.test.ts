@@ -189,3 +189,14 @@ describe.each([2, 3, 5])("among %i replicas, one behind NAT with maxPauseMs", (c
     expect(dead).toHaveLength(count - 1);
   });
 });
+
+test.each([true, false])("a peer that is cut off reports no success with ack: false and retain: %s", async (retain) => {
+  const { network, last, others } = await replicas({ count: 3, seeds: 0 });
+  for (const other of others) other.listen("orders", () => {});
+  await network.advance(1_000);
+  network.partition([last], others);
+  await network.advance(20_000);
+  const outcome = await network.until(outcomeOf(last.publish("orders", "tea", { ack: false, retain })));
+  await network.close();
+  expect(outcome).toBe("timeout");
+});

@@ -339,10 +339,12 @@ export class Publisher {
 
   #go(now: number, { request, deadline }: Waiting): void {
     const { own, broadcast, straight } = this.#parts;
-    const { contents, allowAlone, ack = true, retain = true, publishedAt = now } = request;
+    const { contents, allowAlone, retain = true, publishedAt = now } = request;
+    // Without a neighbor, only an ack can show that the batch has left. This peer may be the one that is cut off.
+    const ack = request.ack !== false || (!allowAlone && this.#io.neighbors.length === 0);
     const batch = own.next(publishedAt, contents, retain);
     if (!retain) {
-      this.#goUnretained(now, request, batch, deadline);
+      this.#goUnretained(now, { token: request.token, allowAlone, batch, deadline }, ack);
       return;
     }
     this.#io.admission.published(now, batch.count);
@@ -394,11 +396,12 @@ export class Publisher {
     return [neighbor];
   }
 
-  #goUnretained(now: number, { token, allowAlone, ack = true }: PublishRequest, batch: Batch, deadline: number): void {
+  #goUnretained(now: number, unretained: Unretained & { readonly token: number }, ack: boolean): void {
+    const { token, batch, deadline } = unretained;
     const neighbors = this.#parts.straight.publishUnretained(now, batch, ack);
     if (neighbors === 0 || !ack) this.#io.emit(now, { type: "published", token, batch, neighbors });
     else {
-      this.#unretained.set(batch.seq, { token, allowAlone, batch, deadline });
+      this.#unretained.set(batch.seq, unretained);
       this.#deadlineTimer.setBy(deadline);
     }
   }

@@ -367,8 +367,8 @@ export class Checker extends Conversations<Check, CheckerEvent> {
     const { members, untested } = this.#sources;
     const latestAt = Math.max(untested.until(record.id), this.io.delays.caughtUpAt(record.id));
     if (now >= latestAt) return false;
-    // Load and a slow start delay the test. That is worth a longer wait only in a network that has a NAT, or a crash
-    // loop, which is a load itself, would keep its killed processes listed. But load also explains a silence.
+    // Load and a slow start delay the test. That is worth a longer wait only in a network that has a NAT. Otherwise
+    // the load of a crash loop would keep its killed processes listed. A silence always gets the longer wait.
     const withoutNatAt = evidence === "silent" ? untested.until(record.id) : untested.unloadedUntil(record.id);
     const notBefore = [...members.records()].some(isUndialable) ? latestAt : withoutNatAt;
     if (now >= notBefore) return false;

@@ -143,7 +143,7 @@ export class BroadcastLane {
     );
   }
 
-  /** Whether only retention is behind: the link has a backlog of batches that the process doesn't read, and others have. */
+  /** Whether the link has a backlog that nobody needs to wait for: it is unsubscribed, and another peer has confirmed it. */
   get isBehindOnRetention(): boolean {
     const { queue, remote } = this;
     const hasBacklog = remote.link !== undefined && remote.link.queue.backlog !== "none";
