@@ -285,7 +285,9 @@ export class EventRouter {
         break;
       case "unheard":
         // With a long `probeIntervalMs`, healthy neighbors are quiet for as long.
-        if (parts.neighbors.length <= 1 || parts.keepalive.isIsolated) parts.registration.probe(now);
+        if (parts.neighbors.length > 1 && !parts.keepalive.isIsolated) break;
+        parts.suspicion.connectivity.seedsAsked(now);
+        parts.registration.probe(now);
         break;
       case "cleared":
         parts.directory.table.clear(now, event.record);

@@ -18,6 +18,7 @@ export class Connectivity {
   readonly #keepalive: Pick<Keepalive, "lastHeardAt">;
   #seedsProbedAt = -never;
   #seedAnsweredAt = -never;
+  #unansweredSince: number | undefined;
   /** When the answer of a seed last ended a time of being cut off. */
   #restoredAt = -never;
 
@@ -54,8 +55,16 @@ export class Connectivity {
     this.#seedsProbedAt = now;
   }
 
+  /** The seeds have really been asked, which waits until all neighbors are doubted. */
+  seedsAsked(now: number): void {
+    this.#unansweredSince ??= now;
+  }
+
   seedAnswered(now: number): void {
-    if (this.isCutOff(now)) this.#restoredAt = now;
+    // A busy or distant peer doubts its neighbors late. A prompt answer to its first question shows no outage.
+    const isPrompt = this.#unansweredSince !== undefined && now - this.#unansweredSince < seedProbeIntervalMs;
+    if (this.isCutOff(now) && !isPrompt) this.#restoredAt = now;
     this.#seedAnsweredAt = now;
+    this.#unansweredSince = undefined;
   }
 }
