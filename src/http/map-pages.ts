@@ -4,7 +4,7 @@ import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/identity.js";
 import type { Entry } from "../core/message.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
-import { queuePrefix } from "../queue/members.js";
+import { queuePrefix } from "../queue/replication/members.js";
 import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, Someone } from "./schemas.js";
 
 /** The shared maps of a peer. */

@@ -2,15 +2,15 @@
 import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import { Client } from "./client.js";
-import { Group, type GroupListener } from "./group.js";
-import type { Totals } from "./leader/term.js";
+import { Client } from "./jobs/client.js";
+import { Worker } from "./jobs/worker.js";
 import { registryOf } from "./local-queues.js";
 import { type Reply, type Request, refusal } from "./messages.js";
 import type { ReplicaSettings } from "./options.js";
-import { Replica } from "./replica.js";
+import { Group, type GroupListener } from "./replication/group.js";
+import { Replica } from "./replication/replica.js";
+import type { Totals } from "./replication/term.js";
 import type { JobHandler, LocalQueue } from "./types.js";
-import { Worker } from "./worker.js";
 
 /** It ends with its last handle, or with the peer. */
 export class Endpoint implements GroupListener {

@@ -3,13 +3,13 @@ import { limit } from "../api/call-options.js";
 import { HearsayError } from "../api/errors.js";
 import { checkNames } from "../api/option-names.js";
 import type { PayloadOf } from "../api/topic-types.js";
-import { queueClosedError } from "./client.js";
 import type { Endpoint } from "./endpoint.js";
-import { DeadLetter } from "./jobs.js";
+import { queueClosedError } from "./jobs/client.js";
+import { DeadLetter } from "./jobs/jobs.js";
 import type { FailedCursor, LeaderRequest, Reply } from "./messages.js";
 import { jobOf, optionsOf, waitMsOf } from "./options.js";
 import { type JobRecord, keyOf, type StateRecord } from "./records.js";
-import type { Replica } from "./replica.js";
+import type { Replica } from "./replication/replica.js";
 import type { AddOptions, FailedJob, JobHandler, Queue, QueueCallOptions, QueueCounts, QueueStatus } from "./types.js";
 
 /** See {@link Queue}. */

@@ -1,7 +1,7 @@
 /** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
 import type { Peer } from "../api/peer.js";
-import { DiskFile } from "./file/disk-file.js";
 import { openQueue as open } from "./open-queue.js";
+import { DiskFile } from "./replication/file/disk-file.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 export { localQueues } from "./local-queues.js";

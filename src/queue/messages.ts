@@ -82,6 +82,9 @@ export interface Reply extends WithRecords {
   readonly status?: QueueStatus;
 }
 
+/** What an operation contributes to its reply. */
+export type Change = Omit<Reply, "ok">;
+
 /** The reply to a request that has had no effect. */
 export const refusal: Reply = { ok: false };
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { RealDisk, watchSyncs } from "../../checker/soak/real-disk.js";
-import { DiskFile } from "../../src/queue/file/disk-file.js";
+import { DiskFile } from "../../src/queue/replication/file/disk-file.js";
 
 test("a commit counts as synced and fails on a full disk, and a plain write is not synced", async () => {
   const folder = await mkdtemp(join(tmpdir(), "hearsay-disk-"));

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/file/format.js";
 import { openQueue } from "../../src/queue/index.js";
+import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/replication/file/format.js";
 import { empty, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 function diskWith(content: Buffer) {

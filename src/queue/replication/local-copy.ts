@@ -1,9 +1,10 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
+
+import type { QueueRecord } from "../records.js";
+import type { QueueStorage } from "../types.js";
 import { Journal } from "./file/journal.js";
 import type { Group } from "./group.js";
-import type { QueueRecord } from "./records.js";
 import { Store } from "./store.js";
-import type { QueueStorage } from "./types.js";
 
 /** A smaller lead of the clock over its record in the file is not worth a write. */
 const skewStepMs = 100;

@@ -2,9 +2,9 @@
 import { constants, existsSync, fstatSync, statSync } from "node:fs";
 import { copyFile, type FileHandle, link, mkdir, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
-import { whenUnlocked } from "../../net/file-locks.js";
-import { removeDrafts, targetOf, writeWhole } from "../../storage/whole-file.js";
-import type { QueueStorage } from "../types.js";
+import { whenUnlocked } from "../../../net/file-locks.js";
+import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
+import type { QueueStorage } from "../../types.js";
 import { FileLock } from "./lock.js";
 
 const readMaxBytes = 67_108_864;

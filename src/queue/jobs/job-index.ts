@@ -1,7 +1,7 @@
 /** Orders the stored jobs by state. Followers keep it up to date too, so a new leader has nothing to sort. */
-import { Heap } from "../core/collections/heap.js";
-import type { JobRecord, StateRecord } from "./records.js";
-import type { QueueCounts } from "./types.js";
+import { Heap } from "../../core/collections/heap.js";
+import type { JobRecord, StateRecord } from "../records.js";
+import type { QueueCounts } from "../types.js";
 
 /** A job at a replica. */
 export interface StoredJob {

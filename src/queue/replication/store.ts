@@ -1,6 +1,6 @@
 /** The replicated state of a queue. Records are its only way to change, and applying one twice does no harm. */
-import { JobIndex, type StoredJob } from "./job-index.js";
-import { RangeSet } from "./range-set.js";
+import { JobIndex, type StoredJob } from "../jobs/job-index.js";
+import { RangeSet } from "../jobs/range-set.js";
 import {
   contentBytes,
   type DoneRecord,
@@ -10,7 +10,7 @@ import {
   type QueueRecord,
   recordOverheadBytes,
   type StateRecord,
-} from "./records.js";
+} from "../records.js";
 
 /** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
 const completionsMaxAgeMs = 86_400_000;

@@ -1,14 +1,14 @@
 /** Keeps a replica's state in an append-only log, with group commit and compaction. */
-import { HearsayError } from "../../api/errors.js";
-import type { Schedule } from "../../api/schedule.js";
-import { Queue } from "../../core/collections/queue.js";
-import { backoffMs } from "../../core/timing/backoff.js";
-import { fileTrouble } from "../../storage/file-trouble.js";
-import { asBuffer } from "../codec.js";
-import { pageMaxBytes, sourceOf, takePage } from "../pages.js";
-import { contentBytes, type QueueRecord } from "../records.js";
+import { HearsayError } from "../../../api/errors.js";
+import type { Schedule } from "../../../api/schedule.js";
+import { Queue } from "../../../core/collections/queue.js";
+import { backoffMs } from "../../../core/timing/backoff.js";
+import { fileTrouble } from "../../../storage/file-trouble.js";
+import { asBuffer } from "../../codec.js";
+import { pageMaxBytes, sourceOf, takePage } from "../../pages.js";
+import { contentBytes, type QueueRecord } from "../../records.js";
+import type { QueueStorage } from "../../types.js";
 import type { Store } from "../store.js";
-import type { QueueStorage } from "../types.js";
 import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "./format.js";
 import { Watchdog } from "./watchdog.js";
 

@@ -1,9 +1,10 @@
 /** Decides which replicas hold copies, and when a change has enough of them. */
-import { byPreference } from "../members.js";
-import type { StreamPosition } from "../messages.js";
+
+import type { Change, Reply, StreamPosition } from "../messages.js";
 import type { QueueRecord } from "../records.js";
+import { byPreference } from "./members.js";
 import { ReplicaLink } from "./replica-link.js";
-import type { Term } from "./term.js";
+import { holdMs, type Term } from "./term.js";
 
 /** What nobody waits for is batched for this long: completions, and everything for the spare copy. */
 const lazyFlushMs = 50;
@@ -185,6 +186,31 @@ export class Replication {
       const needed = Math.min(this.#term.settings.copies - 1, this.#count(isStaying));
       return isFlushed() && this.#count((link) => isStaying(link) && link.position >= position) >= needed;
     };
+  }
+
+  /**
+   * Applies a change once enough replicas can take it, and replies once they have it.
+   *
+   * @param producer - the peer that has asked, if it may confirm a copy of its own
+   */
+  async change(apply: () => Change, producer?: string): Promise<Reply> {
+    const isReady = (): boolean => this.isReconciled && this.missingCopies === 0;
+    // A shortage of replicas can last, and a held change would take effect after its caller has given up.
+    const isHopeless = (): boolean =>
+      this.#term.group.replicas.length < this.#term.settings.copies || this.fileError !== undefined;
+    if (!isReady()) await this.#term.changes.until(() => isReady() || isHopeless(), holdMs);
+    if (this.#term.changes.isEnded || !isReady()) return { ok: false, reason: this.#whyUnready };
+    const change = apply();
+    const voter = producer === undefined ? undefined : this.soleVoter(producer);
+    const awaits = voter && (await this.commitWith(voter));
+    if (awaits !== undefined) return { ok: true, ...change, awaits };
+    if (await this.commit()) return { ok: true, ...change };
+    return { ...change, ok: false, reason: this.#whyUnready };
+  }
+
+  get #whyUnready(): string {
+    const { fileError, links } = this;
+    return fileError ?? links.find((link) => link.sizeError)?.sizeError ?? "its replicas are still synchronizing";
   }
 
   end(): void {

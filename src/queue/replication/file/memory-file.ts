@@ -1,6 +1,6 @@
 /** A queue file in a test network, where real I/O would make no progress. */
-import type { VirtualLogs } from "../../api/runner.js";
-import type { QueueStorage } from "../types.js";
+import type { VirtualLogs } from "../../../api/runner.js";
+import type { QueueStorage } from "../../types.js";
 
 /** The file at a path of the network. Each write is durable at once. */
 export function memoryFile(logs: VirtualLogs, path: string): QueueStorage {

@@ -1,11 +1,11 @@
 /** Calls the leader, and repeats each call until a leader confirms it. Jobs go out in batches, in the order of `add`. */
-import { HearsayError } from "../api/errors.js";
-import { abortable, type Wait } from "../api/waiting.js";
-import type { Group } from "./group.js";
-import type { LeaderRequest, Reply, StreamPosition } from "./messages.js";
-import { waitMsOf } from "./options.js";
-import { idOf, type JobRecord, recordBytes } from "./records.js";
-import type { QueueCallOptions } from "./types.js";
+import { HearsayError } from "../../api/errors.js";
+import { abortable, type Wait } from "../../api/waiting.js";
+import type { LeaderRequest, Reply, StreamPosition } from "../messages.js";
+import { waitMsOf } from "../options.js";
+import { idOf, type JobRecord, recordBytes } from "../records.js";
+import type { Group } from "../replication/group.js";
+import type { QueueCallOptions } from "../types.js";
 
 /** Limits for the jobs of one process that wait for the leader. */
 const pendingMax = 100_000;

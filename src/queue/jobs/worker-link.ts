@@ -1,13 +1,13 @@
 /** Sends jobs to one worker, and takes its results. */
 import { Queue } from "../../core/collections/queue.js";
-import { isSuspect, type StoredJob } from "../job-index.js";
-import type { Member } from "../members.js";
 import type { Reply } from "../messages.js";
 import { takePage } from "../pages.js";
 import { idOf, type JobKey, type QueueRecord, type ResultRecord, type StateRecord } from "../records.js";
-import { Link } from "./link.js";
-import type { Replication } from "./replication.js";
-import type { Term } from "./term.js";
+import { Link } from "../replication/link.js";
+import type { Member } from "../replication/members.js";
+import type { Replication } from "../replication/replication.js";
+import type { Term } from "../replication/term.js";
+import { isSuspect, type StoredJob } from "./job-index.js";
 
 /** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
 export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;

@@ -2,8 +2,8 @@
  * The bytes of a queue file: a preamble, a block with the queue's name, a snapshot, an empty block, and later changes.
  * Unlike in a map file, each block has its own checksum. So a commit takes one sync, and damage costs only its block.
  */
-import { decodePage, encodePage } from "../codec.js";
-import type { QueueRecord } from "../records.js";
+import { decodePage, encodePage } from "../../codec.js";
+import type { QueueRecord } from "../../records.js";
 
 const magic = "hearsayq";
 const formatVersion = 1;

@@ -1,7 +1,6 @@
 /** The records with which a leader moves a job from one state to the next. */
 import { retryDelayMs } from "../../api/retry-backoff.js";
 import type { Random } from "../../core/random.js";
-import { dueAtOf, type StoredJob } from "../job-index.js";
 import {
   type DoneRecord,
   defaultAttempts,
@@ -11,6 +10,7 @@ import {
   type StateRecord,
   settingsOf,
 } from "../records.js";
+import { dueAtOf, type StoredJob } from "./job-index.js";
 
 /** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
 const retryVersions = 2 ** 24;

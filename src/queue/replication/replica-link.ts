@@ -1,13 +1,13 @@
 /** Merges another replica's state into the leader's, sends it what it lacks, and then streams changes to it. */
 import { Queue } from "../../core/collections/queue.js";
-import type { StoredJob } from "../job-index.js";
-import { fits, type ReplicaMember, whyTooLarge } from "../members.js";
+import type { StoredJob } from "../jobs/job-index.js";
+import { failed, versionOf } from "../jobs/transitions.js";
 import { sourceOf, takePage } from "../pages.js";
 import { type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
-import { recordsOf } from "../store.js";
 import { Link, SessionEnded } from "./link.js";
+import { fits, type ReplicaMember, whyTooLarge } from "./members.js";
+import { recordsOf } from "./store.js";
 import type { Term } from "./term.js";
-import { failed, versionOf } from "./transitions.js";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
 const backlogSlackBytes = 524_288 * recordOverheadBytes;

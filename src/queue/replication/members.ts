@@ -1,8 +1,8 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
 
-import type { Present } from "../api/shared-maps.js";
-import { type Address, splitAddress } from "../core/address.js";
-import { contentBytes, idOf, type JobRecord } from "./records.js";
+import type { Present } from "../../api/shared-maps.js";
+import { type Address, splitAddress } from "../../core/address.js";
+import { contentBytes, idOf, type JobRecord } from "../records.js";
 
 /** Begins the name of a queue's presence list and topic. */
 export const queuePrefix = "\u0001hearsay/queue/";

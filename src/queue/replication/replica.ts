@@ -1,17 +1,17 @@
 /** A process that stores a queue. It follows the leader or leads, and hands its jobs over before it leaves. */
-import { HearsayError } from "../api/errors.js";
+import { HearsayError } from "../../api/errors.js";
+import type { StoredJob } from "../jobs/job-index.js";
+import { Leader } from "../leader.js";
+import { type ReplicaRequest, type Reply, refusal, type StreamPosition, type WithRecords } from "../messages.js";
+import type { ReplicaSettings } from "../options.js";
+import { type RecordSource, sourceOf, takePage } from "../pages.js";
+import { idOf, type QueueRecord } from "../records.js";
+import type { ReplicaRole } from "../types.js";
 import type { Group } from "./group.js";
-import type { StoredJob } from "./job-index.js";
-import { Leader } from "./leader/leader.js";
-import type { Totals } from "./leader/term.js";
 import { LocalCopy } from "./local-copy.js";
 import { fits, type ReplicaTraits, whyTooLarge } from "./members.js";
-import { type ReplicaRequest, type Reply, refusal, type StreamPosition, type WithRecords } from "./messages.js";
-import type { ReplicaSettings } from "./options.js";
-import { type RecordSource, sourceOf, takePage } from "./pages.js";
-import { idOf, type QueueRecord } from "./records.js";
 import { recordsOf } from "./store.js";
-import type { ReplicaRole } from "./types.js";
+import type { Totals } from "./term.js";
 
 /** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
 const ownCopyTimeoutMs = 250;

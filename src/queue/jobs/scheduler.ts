@@ -1,11 +1,11 @@
 /** Gives due jobs to free workers, and decides what follows each attempt. */
 
 import { type Random, seededRandom } from "../../core/random.js";
-import type { StoredJob } from "../job-index.js";
-import { fits, whyTooLarge } from "../members.js";
 import { idOf, type ResultRecord } from "../records.js";
-import type { Replication } from "./replication.js";
-import type { Term } from "./term.js";
+import { fits, whyTooLarge } from "../replication/members.js";
+import type { Replication } from "../replication/replication.js";
+import type { Term, Work } from "../replication/term.js";
+import type { StoredJob } from "./job-index.js";
 import {
   adopted,
   attemptFailed,
@@ -26,7 +26,7 @@ const startsMax = 2_048;
 const crash: Failure = { kind: "crash", error: "its worker crashed, was closed or became unreachable" };
 
 /** The workers of a leader. */
-export class Scheduler {
+export class Scheduler implements Work {
   /** By member name. Read-only outside. */
   readonly links = new Map<string, WorkerLink>();
   readonly #term: Term;
@@ -48,6 +48,10 @@ export class Scheduler {
   get isReconciled(): boolean {
     for (const link of this.links.values()) if (link.isAwaited) return false;
     return this.#replication.isReconciled;
+  }
+
+  get awaitsResults(): boolean {
+    return [...this.links.values()].some((link) => link.member.worker === "stopped" && link.attempts.size > 0);
   }
 
   /** The workers that can be given jobs. */

@@ -1,15 +1,15 @@
 /** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
-import { closedError, detailOf, HearsayError } from "../api/errors.js";
-import { redactPayload } from "../api/redaction.js";
-import type { Address } from "../core/address.js";
-import { Queue } from "../core/collections/queue.js";
-import type { PeerId } from "../core/identity.js";
-import type { Group } from "./group.js";
+import { closedError, detailOf, HearsayError } from "../../api/errors.js";
+import { redactPayload } from "../../api/redaction.js";
+import type { Address } from "../../core/address.js";
+import { Queue } from "../../core/collections/queue.js";
+import type { PeerId } from "../../core/identity.js";
+import { type Reply, refusal, type WithRecords, type WorkerRequest } from "../messages.js";
+import { takePage } from "../pages.js";
+import { idOf, type JobRecord, type QueueRecord, type ResultRecord, type StateRecord, settingsOf } from "../records.js";
+import type { Group } from "../replication/group.js";
+import type { JobHandler } from "../types.js";
 import { RunningJob } from "./jobs.js";
-import { type Reply, refusal, type WithRecords, type WorkerRequest } from "./messages.js";
-import { takePage } from "./pages.js";
-import { idOf, type JobRecord, type QueueRecord, type ResultRecord, type StateRecord, settingsOf } from "./records.js";
-import type { JobHandler } from "./types.js";
 
 const errorCharactersMax = 1_000;
 /** How long a draining worker with unreported results waits for a replica, if there is none. */

@@ -1,13 +1,24 @@
 /** What the parts of a leader share, from its election until it resigns. */
 import type { Condition } from "../condition.js";
-import type { Group } from "../group.js";
-import type { LocalCopy } from "../local-copy.js";
 import type { ReplicaSettings } from "../options.js";
 import type { QueueRecord } from "../records.js";
 import type { QueueTotals } from "../types.js";
+import type { Group } from "./group.js";
+import type { LocalCopy } from "./local-copy.js";
+
+/** How long a request waits for the leader to become ready, before its sender is told to try again. */
+export const holdMs = 1_000;
 
 /** The counters of a process, which outlive its terms. */
 export type Totals = { -readonly [Name in keyof QueueTotals]: number };
+
+/** What a handover must know about the workers. */
+export interface Work {
+  /** Whether all replicas and workers have told what they know. */
+  readonly isReconciled: boolean;
+  /** Whether a worker that shuts down still has jobs. The last replica is the only one that can take their results. */
+  readonly awaitsResults: boolean;
+}
 
 /** One period of leadership. */
 export interface Term {

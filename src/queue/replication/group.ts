@@ -1,10 +1,12 @@
 /** One process's view of a queue's members, and its calls to them. */
-import type { ExtensionHooks } from "../api/extension.js";
-import { json } from "../api/payload.js";
-import type { Peer } from "../api/peer.js";
-import type { Schedule } from "../api/schedule.js";
-import type { Presence } from "../api/shared-maps.js";
-import { Condition, repeatDelayMs } from "./condition.js";
+import type { ExtensionHooks } from "../../api/extension.js";
+import { json } from "../../api/payload.js";
+import type { Peer } from "../../api/peer.js";
+import type { Schedule } from "../../api/schedule.js";
+import type { Presence } from "../../api/shared-maps.js";
+import { Condition, repeatDelayMs } from "../condition.js";
+import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "../messages.js";
+import { pageMaxBytes } from "../pages.js";
 import {
   type Announcement,
   type Member,
@@ -14,8 +16,6 @@ import {
   replicasOf,
   reservedBytes,
 } from "./members.js";
-import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "./messages.js";
-import { pageMaxBytes } from "./pages.js";
 
 /** A call ends earlier if its receiver dies. */
 const callTimeoutMs = 30_000;

@@ -1,10 +1,10 @@
 /** Jobs as applications see them. */
-import { type MessageHeaders, noHeaders } from "../api/message-note.js";
-import { type Bytes, WithPayload } from "../api/payload.js";
-import { ReceivedMessage } from "../api/received-message.js";
-import type { BatchHead } from "../core/batch.js";
-import { idOf, type JobRecord, type StateRecord, settingsOf } from "./records.js";
-import type { FailedJob, Job } from "./types.js";
+import { type MessageHeaders, noHeaders } from "../../api/message-note.js";
+import { type Bytes, WithPayload } from "../../api/payload.js";
+import { ReceivedMessage } from "../../api/received-message.js";
+import type { BatchHead } from "../../core/batch.js";
+import { idOf, type JobRecord, type StateRecord, settingsOf } from "../records.js";
+import type { FailedJob, Job } from "../types.js";
 
 /** One attempt at a job. */
 export class RunningJob extends ReceivedMessage implements Job {

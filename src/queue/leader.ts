@@ -1,0 +1,152 @@
+/** The replica that orders a queue's changes. It joins replication with job semantics, and routes requests to them. */
+import { Condition } from "./condition.js";
+import { Operations } from "./jobs/operations.js";
+import { Scheduler } from "./jobs/scheduler.js";
+import { type Change, type LeaderRequest, type Reply, refusal, type WithRecords } from "./messages.js";
+import type { ReplicaSettings } from "./options.js";
+import type { QueueRecord } from "./records.js";
+import type { Group } from "./replication/group.js";
+import { Handover } from "./replication/handover.js";
+import type { LocalCopy } from "./replication/local-copy.js";
+import { Replication } from "./replication/replication.js";
+import { holdMs, type Term, type Totals } from "./replication/term.js";
+import type { QueueStatus, ReplicaStatus } from "./types.js";
+
+/** One term of a leader. */
+export class Leader implements Term {
+  readonly group: Group;
+  readonly copy: LocalCopy;
+  readonly settings: ReplicaSettings;
+  readonly totals: Totals;
+  readonly changes: Condition;
+  readonly changed: () => void;
+  readonly #replication: Replication;
+  readonly #scheduler: Scheduler;
+  readonly #operations: Operations;
+  readonly #handover: Handover;
+
+  /** @param isReleased - whether this replica has handed over, and may leave at any time */
+  constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals, isReleased: () => boolean) {
+    this.group = group;
+    this.copy = copy;
+    this.settings = settings;
+    this.totals = totals;
+    this.changes = new Condition(group.schedule);
+    this.#replication = new Replication(this);
+    this.#scheduler = new Scheduler(this, this.#replication);
+    this.#operations = new Operations(this, this.#scheduler);
+    this.#handover = new Handover(this, this.#replication, this.#scheduler, isReleased);
+    this.changed = group.schedule.once(() => {
+      if (this.changes.isEnded) return;
+      this.#replication.assignDuties();
+      this.#scheduler.run();
+      this.changes.notify();
+    });
+  }
+
+  write(record: QueueRecord): boolean {
+    return this.#replication.write(record);
+  }
+
+  isBusy(member: string): boolean {
+    return (this.#scheduler.links.get(member)?.attempts.size ?? 0) > 0;
+  }
+
+  merged(): void {
+    this.#replication.merged();
+    this.#scheduler.merged();
+    this.changed();
+  }
+
+  membersChanged(): void {
+    this.#replication.membersChanged();
+    this.#scheduler.membersChanged();
+    this.changed();
+  }
+
+  end(): void {
+    this.#replication.end();
+    this.#scheduler.end();
+    this.changes.end();
+  }
+
+  respond(request: LeaderRequest & WithRecords, from: string): Reply | Promise<Reply> {
+    switch (request.op) {
+      case "add":
+        // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
+        if (this.#handover.isLast && !this.#handover.isOnDisk && from !== this.group.leader!.id)
+          return { ok: false, reason: "all its replicas are shutting down" };
+        return this.#change(
+          () => this.#operations.add(request.records ?? [], new Set(request.resent)),
+          request.isFirstTry ? from : undefined,
+        );
+      case "retry":
+        return this.#change(() => this.#operations.retry(request.key, request.version));
+      case "remove":
+        return this.#change(() => this.#operations.remove(request.key));
+      case "pause":
+      case "resume":
+        return this.#change(() => this.#operations.setPaused(request.op === "pause"));
+      case "status":
+        return this.#read(() => ({ status: this.status() }));
+      case "failed":
+        return this.#read(() => this.#operations.failedPage(request.cursor));
+      case "release":
+        return this.#handover.release(request.member);
+      case "hello":
+        this.#replication.linkTo(request.member)?.greeted();
+        this.#scheduler.links.get(request.member)?.greeted();
+        this.changed();
+        return { ok: true };
+      case "report": {
+        const link = this.#scheduler.links.get(request.member);
+        if (!link?.isReconciled || link.session !== request.session) return refusal;
+        link.takeResults(request.records);
+        return { ok: true };
+      }
+      default:
+        return refusal;
+    }
+  }
+
+  status(): QueueStatus {
+    const { store, now, journal } = this.copy;
+    const { copies, maxJobs, maxBytes } = this.settings;
+    const replicas = this.group.replicas.map(
+      ({ name, id, address, replica: { hasFile, isDraining } }): ReplicaStatus => {
+        const link = this.#replication.linkTo(name);
+        const role = link === undefined ? "leader" : link.isSynced || link.duty === "hold" ? "follower" : "standby";
+        return { id, address, role, hasFile, isSynced: link?.isHealthy ?? journal?.error === undefined, isDraining };
+      },
+    );
+    return {
+      name: this.group.queue,
+      leader: replicas[0]!.id,
+      isPaused: store.pause.isPaused,
+      counts: store.index.counts,
+      oldestWaitingMs: Math.max(0, now - store.index.oldestDueAt),
+      totals: { ...this.totals },
+      bytes: store.bytes,
+      maxJobs,
+      maxBytes,
+      copies,
+      missingCopies: this.#replication.missingCopies,
+      replicas,
+      workers: this.#scheduler.workers.length,
+    };
+  }
+
+  async #read(read: () => Change): Promise<Reply> {
+    const isReady = await this.changes.until(() => this.#scheduler.isReconciled, holdMs);
+    return isReady && !this.changes.isEnded ? { ok: true, ...read() } : refusal;
+  }
+
+  #change(apply: () => Change, producer?: string): Promise<Reply> {
+    return this.#replication.change(() => {
+      const change = apply();
+      // So the start of a new job shares its write.
+      this.#scheduler.run();
+      return change;
+    }, producer);
+  }
+}
