@@ -173,8 +173,7 @@ export class Scheduler implements Work {
     if (job === undefined) return;
     if (!isExpected || workerOf(job) !== worker) {
       // Workers repeat results for each new leader, so this one may have been applied before.
-      if (versionOf(job) > result.version) return;
-      term.write(adopted(job, worker, result));
+      if (versionOf(job) > result.version || !term.write(adopted(job, worker, result))) return;
     }
     if (outcome === "error" || outcome === "fatal") this.#fail(job, { kind: outcome, error });
     else term.write(returned(job));

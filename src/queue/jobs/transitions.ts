@@ -1,4 +1,4 @@
-/** The records with which a leader moves a job from one state to the next. */
+/** The records with which a leader moves a job through the transitions of `life-cycle.ts`. */
 import { retryDelayMs } from "../../api/retry-backoff.js";
 import type { Random } from "../../core/random.js";
 import {
@@ -11,18 +11,19 @@ import {
   settingsOf,
 } from "../records.js";
 import { dueAtOf, type StoredJob } from "./job-index.js";
+import { stateAfter, type Transition } from "./life-cycle.js";
 
 /** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
 const retryVersions = 2 ** 24;
 
-function next(job: StoredJob, phase: StateRecord["phase"], change: Partial<StateRecord>): StateRecord {
+function next(job: StoredJob, transition: Transition, change: Partial<StateRecord>): StateRecord {
   const { record, state } = job;
   return {
     type: "state",
     producer: record.producer,
     seq: record.seq,
     version: change.version ?? versionOf(job) + 1,
-    phase,
+    phase: stateAfter(job, transition),
     attempts: change.attempts ?? state?.attempts ?? 0,
     crashes: change.crashes ?? state?.crashes ?? 0,
     at: change.at ?? dueAtOf(job),
@@ -42,7 +43,7 @@ export function workerOf({ state }: StoredJob): string | undefined {
 
 /** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
 export function started(job: StoredJob, worker: string): StateRecord {
-  return next(job, "running", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker });
+  return next(job, "start", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker });
 }
 
 /** A worker has reported an attempt that this leader did not know of, or had given up. */
@@ -52,7 +53,7 @@ export function adopted(
   attempt: Pick<StateRecord, "version" | "attempts">,
 ): StateRecord {
   const version = Math.max(versionOf(job) + 1, attempt.version);
-  return next(job, "running", {
+  return next(job, "adopt", {
     version,
     attempts: Math.max(job.state?.attempts ?? 0, attempt.attempts),
     detail: worker,
@@ -61,7 +62,7 @@ export function adopted(
 
 /** The attempt has never reached a handler, so it does not count. */
 export function returned(job: StoredJob): StateRecord {
-  return next(job, "waiting", { attempts: job.state!.attempts - 1 });
+  return next(job, "handBack", { attempts: job.state!.attempts - 1 });
 }
 
 /** How an attempt has failed. */
@@ -76,17 +77,17 @@ export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: num
   const made = job.state!.attempts;
   if (kind === "fatal" || made >= attempts) return failed(job, error, now);
   const pauseMs = Math.min(retryDelayMs(backoff, made, random), durationMaxMs);
-  return next(job, "waiting", { at: now + pauseMs, crashes: job.state!.crashes + Number(kind === "crash") });
+  return next(job, "backOff", { at: now + pauseMs, crashes: job.state!.crashes + Number(kind === "crash") });
 }
 
 /** The job is listed as failed. */
 export function failed(job: StoredJob, error: string, now: number): StateRecord {
-  return next(job, "failed", { at: now, detail: error });
+  return next(job, "fail", { at: now, detail: error });
 }
 
 /** A failed job gets all its attempts again. */
 export function retried(job: StoredJob, now: number): StateRecord {
-  return next(job, "waiting", { version: versionOf(job) + retryVersions, attempts: 0, crashes: 0, at: now });
+  return next(job, "retry", { version: versionOf(job) + retryVersions, attempts: 0, crashes: 0, at: now });
 }
 
 /** Whether the job has been retried since its state had this version. */

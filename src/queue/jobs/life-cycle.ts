@@ -1,0 +1,46 @@
+/**
+ * The states of a stored job, and the transitions between them. `transitions.ts` makes the record for each.
+ *
+ * Only a leader makes transitions. A merge is not one: it takes the state with the higher version, whatever that is.
+ * A job leaves any state when it is completed or removed, and is then no longer stored.
+ */
+import { broken } from "../../core/invariant.js";
+import { idOf } from "../records.js";
+import type { StoredJob } from "./job-index.js";
+
+/**
+ * - `waiting`: it starts when it is due and a worker is free. Until it is due, it is counted as delayed.
+ * - `running`: it is assigned to a worker, and the attempt is already counted.
+ * - `failed`: it stays until it is retried or removed.
+ */
+export type JobState = "waiting" | "running" | "failed";
+
+const transitions = {
+  /** A worker is given the job. */
+  start: { from: ["waiting"], to: "running" },
+  /** A worker reports an attempt that this leader did not know of, or had given up. */
+  adopt: { from: ["waiting", "running", "failed"], to: "running" },
+  /** The attempt has ended without a verdict on the job, so it does not count. */
+  handBack: { from: ["running"], to: "waiting" },
+  /** The attempt has failed, and another one follows. */
+  backOff: { from: ["running"], to: "waiting" },
+  /** The last attempt has failed, or the job must not start. */
+  fail: { from: ["waiting", "running"], to: "failed" },
+  /** An operator gives the job all its attempts again. */
+  retry: { from: ["failed"], to: "waiting" },
+} as const satisfies Record<string, { from: readonly JobState[]; to: JobState }>;
+
+/** The name of a transition. */
+export type Transition = keyof typeof transitions;
+
+/** The state that a job is in. */
+export function stateOf({ state }: StoredJob): JobState {
+  return state?.phase ?? "waiting";
+}
+
+/** The state to which a transition leads. @throws Error if the job's state does not allow it, which is a bug */
+export function stateAfter(job: StoredJob, transition: Transition): JobState {
+  const { from, to }: { from: readonly JobState[]; to: JobState } = transitions[transition];
+  const state = stateOf(job);
+  return from.includes(state) ? to : broken(`the ${state} job ${idOf(job.record)} allows the transition ${transition}`);
+}
