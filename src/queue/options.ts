@@ -53,10 +53,10 @@ function integer(name: string, value: number | undefined, least: number, most: n
   throw badOption(name, `an integer from ${least} to ${most}`, value);
 }
 
-function duration(name: string, value: number | undefined): number | undefined {
-  if (value === undefined) return undefined;
-  if (typeof value === "number" && value >= 0 && value <= durationMaxMs) return Math.ceil(value);
-  throw badOption(name, "a number of milliseconds from 0 to 100 years", value);
+/** A delay that is computed from a due date is negative once that date has passed, and the job is then due at once. */
+function delayOf({ delayMs = 0 }: AddOptions): number {
+  if (typeof delayMs === "number" && delayMs <= durationMaxMs) return Math.max(0, Math.ceil(delayMs));
+  throw badOption("delayMs", "a number of milliseconds up to 100 years", delayMs);
 }
 
 function timeout(name: string, value: number): number {
@@ -137,7 +137,7 @@ export function jobOf(producer: string, payload: unknown, options: AddOptions, m
     producer,
     seq: 0,
     addedAt: 0,
-    dueAt: duration("delayMs", options.delayMs) ?? 0,
+    dueAt: delayOf(options),
     priority: integer("priority", options.priority, -(2 ** 31), 2 ** 31 - 1) ?? 0,
     dedupeKey: dedupeKeyOf(options),
     settings: settingsTextOf(options),

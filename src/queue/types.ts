@@ -30,7 +30,7 @@ export interface QueueCallOptions {
 
 /** Options of {@link Queue.add}. */
 export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers"> {
-  /** The job starts no earlier than this many milliseconds after the leader has received it. Default: 0. */
+  /** The job starts no earlier than this many milliseconds after the leader has received it. Default, and if negative: 0. */
   readonly delayMs?: number | undefined;
   /** A 32-bit integer. Among due jobs, the lowest number starts first. Default: 0. */
   readonly priority?: number | undefined;

@@ -44,6 +44,15 @@ test("due jobs start by priority, then in the order of add", async () => {
   expect(runs.at(-1)).toBe("delayed");
 });
 
+test("a job whose due date has passed is due at once, and does not overtake earlier jobs", async () => {
+  const { network, add, work, runs } = await single();
+  await add(["first"]);
+  for (const delayMs of [-0.5, -86_400_000]) await add([String(delayMs)], { delayMs });
+  work(0, 1);
+  await network.advance(100);
+  expect(runs).toEqual(["first", "-0.5", "-86400000"]);
+});
+
 test("the default retries outlast ten minutes, and a failed job can be retried", async () => {
   const { network, add, queue, client, failed, local } = await single();
   const starts: number[] = [];
@@ -142,7 +151,7 @@ test("invalid arguments are refused by name", async () => {
   const { peer, queue, work } = await single();
   const invalid = {
     delay: 1,
-    delayMs: -1,
+    delayMs: Number.NaN,
     priority: 0.5,
     dedupeKey: "",
     attempts: 0,
