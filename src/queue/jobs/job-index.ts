@@ -1,7 +1,8 @@
 /** Orders the stored jobs by state. Followers keep it up to date too, so a new leader has nothing to sort. */
 import { Heap } from "../../core/collections/heap.js";
-import type { JobRecord, StateRecord } from "../records.js";
+import type { JobKey, JobRecord, StateRecord } from "../records.js";
 import type { QueueCounts } from "../types.js";
+import { SortedList } from "./sorted-list.js";
 
 /** A job at a replica. */
 export interface StoredJob {
@@ -11,7 +12,7 @@ export interface StoredJob {
   /** Order of arrival, which breaks ties. */
   readonly order: number;
   /** The collection that has it. Undefined once it is deleted. */
-  list: Heap<StoredJob> | Set<StoredJob> | undefined;
+  list: Heap<StoredJob> | Set<StoredJob> | SortedList<StoredJob> | undefined;
   place: number;
 }
 
@@ -34,10 +35,19 @@ function startsBefore(one: StoredJob, other: StoredJob): boolean {
   return (one.record.priority - other.record.priority || dueAtOf(one) - dueAtOf(other) || one.order - other.order) < 0;
 }
 
+/** The order of the failed list, which is the same at all replicas. */
+export function compareFailures(one: JobKey & { at: number }, other: JobKey & { at: number }): number {
+  return (
+    one.at - other.at ||
+    (one.producer === other.producer ? one.seq - other.seq : one.producer < other.producer ? -1 : 1)
+  );
+}
+
 /** The index of one replica. A job must be removed while its state changes. */
 export class JobIndex {
   readonly running = new Set<StoredJob>();
-  readonly failed = new Set<StoredJob>();
+  /** Oldest failure first. */
+  readonly failed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly #ready = new Heap<StoredJob>(startsBefore);
   readonly #suspects = new Heap<StoredJob>(startsBefore);
   readonly #delayed = new Heap<StoredJob>((one, other) => dueAtOf(one) < dueAtOf(other));

@@ -4,17 +4,9 @@ import { sourceOf, takePage } from "../pages.js";
 import { contentBytes, idOf, type JobKey, type QueueRecord } from "../records.js";
 import { recordsOf } from "../replication/store.js";
 import type { Term } from "../replication/term.js";
+import { compareFailures } from "./job-index.js";
 import type { Scheduler } from "./scheduler.js";
 import { done, isRetriedSince, retried } from "./transitions.js";
-
-type FailedAt = Omit<FailedCursor, "until">;
-
-function compareFailures(one: FailedAt, other: FailedAt): number {
-  return (
-    one.at - other.at ||
-    (one.producer === other.producer ? one.seq - other.seq : one.producer < other.producer ? -1 : 1)
-  );
-}
 
 /** The operations of one term. */
 export class Operations {
@@ -77,14 +69,16 @@ export class Operations {
 
   failedPage(cursor: FailedCursor | undefined): Change {
     const { store, now } = this.#term.copy;
-    const jobs = [...store.index.failed]
-      .filter(({ state }) => cursor === undefined || (state!.at <= cursor.until && compareFailures(state!, cursor) > 0))
-      .sort((one, other) => compareFailures(one.state!, other.state!));
+    const { failed } = store.index;
+    const until = cursor?.until ?? failed.last?.state!.at;
     function* all(): Iterable<QueueRecord> {
-      for (const job of jobs) yield* recordsOf(job);
+      for (const job of failed.from(({ state }) => cursor === undefined || compareFailures(state!, cursor) > 0)) {
+        if (job.state!.at > until!) return;
+        yield* recordsOf(job);
+      }
     }
     const source = sourceOf(all());
     const records = takePage(source, this.#term.group.pageBytes);
-    return { records, hasMore: source.first !== undefined, now, until: cursor?.until ?? jobs.at(-1)?.state?.at };
+    return { records, hasMore: source.first !== undefined, now, until };
   }
 }

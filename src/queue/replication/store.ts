@@ -118,7 +118,7 @@ export class Store {
     function* records(): Iterable<QueueRecord> {
       yield pause;
       for (const { name, done, doneAt } of producers) {
-        const bounds = done.bounds.slice();
+        const { bounds } = done;
         for (let i = 0; i < bounds.length; i += 2)
           yield { type: "done", producer: name, seq: bounds[i]!, last: bounds[i + 1]!, at: doneAt };
       }
@@ -178,7 +178,7 @@ export class Store {
   #forget(name: string): boolean {
     const producer = this.#producers.get(name);
     if (producer === undefined || !this.#idle.delete(producer)) return false;
-    this.#ranges -= producer.done.bounds.length / 2;
+    this.#ranges -= producer.done.size;
     return this.#producers.delete(name);
   }
 

@@ -1,0 +1,85 @@
+/**
+ * A sorted list that stays cheap to change at any place. Inserting into one array would move up to a million items, so
+ * they are kept in blocks.
+ */
+
+/** An insertion moves at most this many items. */
+export const blockMax = 512;
+
+/** The index of the first item that has reached a point. All later items must have reached it too. */
+function search<Item>(items: readonly Item[], hasReached: (item: Item) => boolean): number {
+  let low = 0;
+  for (let high = items.length; low < high; ) {
+    const middle = (low + high) >> 1;
+    if (hasReached(items[middle]!)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+/** No two items may compare as equal, and their order must not change while they are in the list. */
+export class SortedList<Item> {
+  /** Read-only outside. */
+  size = 0;
+  /** None is empty. */
+  readonly #blocks: Item[][] = [];
+  readonly #compare: (one: Item, other: Item) => number;
+
+  constructor(compare: (one: Item, other: Item) => number) {
+    this.#compare = compare;
+  }
+
+  get last(): Item | undefined {
+    return this.#blocks.at(-1)?.at(-1);
+  }
+
+  add(item: Item): void {
+    const blocks = this.#blocks;
+    const isLater = (other: Item): boolean => this.#compare(other, item) > 0;
+    const index = this.#blockOf(isLater);
+    const block = blocks[index];
+    this.size++;
+    if (block === undefined) blocks.push([item]);
+    else {
+      block.splice(search(block, isLater), 0, item);
+      if (block.length > blockMax) blocks.splice(index + 1, 0, block.splice(blockMax / 2));
+    }
+  }
+
+  /** Removes an item that is in the list. */
+  delete(item: Item): void {
+    const hasReached = (other: Item): boolean => this.#compare(other, item) >= 0;
+    const index = this.#blockOf(hasReached);
+    const block = this.#blocks[index]!;
+    this.size--;
+    if (block.length === 1) this.#blocks.splice(index, 1);
+    else block.splice(search(block, hasReached), 1);
+  }
+
+  /** The first item that has reached a point in the order. */
+  find(hasReached: (item: Item) => boolean): Item | undefined {
+    const block = this.#blocks[this.#blockOf(hasReached)];
+    return block?.[search(block, hasReached)];
+  }
+
+  /** The items from that one on. The list must not change during the iteration. */
+  *from(hasReached: (item: Item) => boolean): Generator<Item, void, void> {
+    const blocks = this.#blocks;
+    for (let index = this.#blockOf(hasReached); index < blocks.length; index++) {
+      const block = blocks[index]!;
+      for (let place = search(block, hasReached); place < block.length; place++) yield block[place]!;
+    }
+  }
+
+  [Symbol.iterator](): Iterator<Item, void, void> {
+    return this.from(() => true);
+  }
+
+  /** The block with the first item that has reached a point, or else the last one. */
+  #blockOf(hasReached: (item: Item) => boolean): number {
+    const blocks = this.#blocks;
+    if (blocks.length <= 1) return 0;
+    const index = search(blocks, (block) => hasReached(block.at(-1)!));
+    return Math.min(index, blocks.length - 1);
+  }
+}
