@@ -9,15 +9,42 @@ const words = /[\p{L}\p{N}]{3,}/gu;
 const parserExcerpt = /(?:Unexpected token |").{0,200}(?= is not valid JSON)|(?<=JSON Parse error: ).*/s;
 /** Field names belong to the schema, and an error is of little use without them. */
 const fieldNames = /"[a-z_]+"\s*:/gi;
-/** These reveal nothing, and without them an error may say the opposite. */
-const keptWords: ReadonlySet<string> = new Set(["not", "cannot", "the", "and", "for", "null", "undefined"]);
+/**
+ * The vocabulary of errors. A payload with prose, such as an email, has many of these words by chance. They reveal
+ * next to nothing, and without them an error is useless or says the opposite.
+ */
+const keptWords: ReadonlySet<string> = new Set(
+  `not cannot could the and for with from was has null undefined error failed invalid unknown unexpected missing found
+  connect connection refused reset closed timeout timed out socket hang read write fetch request response status code
+  server service host network unavailable unreachable denied too many certificate expired getaddrinfo
+  http https smtp imap mail api www`.split(/\s+/),
+);
+const networkCode = "E(?:CONN[A-Z]+|TIMEDOUT|NOTFOUND|AI_AGAIN|HOSTUNREACH|NETUNREACH|ADDR[A-Z]+|PIPE)";
+const label = "[a-z\\d][a-z\\d-]{0,62}";
+/**
+ * A host and its port: any name after the code of a network error, an IPv4 address, or a name in a common domain.
+ * Other names with dots may be file names or tokens.
+ */
+const endpoint = [
+  `(?<=\\b${networkCode} )${label}(?:\\.${label})*(?=:\\d|\\.?$)`,
+  `(?<=\\b${networkCode} )${label}(?:\\.${label})+`,
+  "\\d{1,3}(?:\\.\\d{1,3}){3}",
+  `(?:${label}\\.)+(?:com|org|net|io|dev|cloud|local|internal|test)`,
+].join("|");
+/** What says where and how a call has failed. Its words are judged together, since they recur in unrelated addresses. */
+const diagnosis = `(?<![\\w.-])(?:(${endpoint})(?::\\d{1,5})?|${networkCode}|(?:HTTP|status(?: code)?) [1-5]\\d\\d)(?![\\p{L}\\p{N}_@-])`;
+const diagnosesAndWords = new RegExp(`(${diagnosis})|${words.source}`, "gu");
+const urlPassword = /(?<=:\/\/[^\s/:@]*:)[^\s/]+(?=@)/g;
 const jsonEscapes = /\\(?:u([\da-f]{4})|[bfnrt])/gi;
 const decoder = new TextDecoder();
 
 /** The payloads of the calls that interceptors are given, for redacting the errors of these calls. */
 export const outgoingPayloads = new WeakMap<object, Uint8Array | string>();
 
-/** Replaces each word of an error message that also occurs in the payload. Encoded or derived values are not found. */
+/**
+ * Replaces each word of an error message that also occurs in the payload, and the passwords of URLs. Encoded or derived
+ * values are not found.
+ */
 export function redactPayload(message: string, payload: Uint8Array | string): string {
   if (payload.length > searchedMaxBytes) return "[withheld: the message may quote a large payload]";
   const raw = (typeof payload === "string" ? payload : decoder.decode(payload)).replace(fieldNames, " ");
@@ -31,9 +58,27 @@ export function redactPayload(message: string, payload: Uint8Array | string): st
   }
   // A long word may be a truncated value, such as the start of a token.
   const isQuoted = (word: string): boolean => quoted.has(word) || (word.length >= 8 && raw.includes(word));
+  const isKept = (word: string): boolean => keptWords.has(word.toLowerCase());
+  // smtp.example.org is no quote of ann@example.org, but acme.example.org is one of the value "acme".
+  const isValue = (word: string): boolean => !isKept(word) && (raw.trim() === word || raw.includes(`"${word}"`));
+  const redact = (match: string, diagnosis: string | undefined, host: string | undefined): string => {
+    if (diagnosis === undefined) return isQuoted(match) && !isKept(match) ? placeholder : match;
+    if (host === undefined) return match;
+    const isHostQuoted = [raw, unescaped].some((text) => patternOf(host).test(text));
+    const shown = isHostQuoted
+      ? placeholder
+      : host.replace(/[^.]{3,}/g, (word) => (isValue(word) ? placeholder : word));
+    return shown + match.slice(host.length);
+  };
   return message
+    .replace(urlPassword, "***")
     .split(parserExcerpt, 2)
-    .map((part) => part.replace(words, (word) => (isQuoted(word) && !keptWords.has(word) ? placeholder : word)))
+    .map((part) => part.replace(diagnosesAndWords, redact))
     .join(placeholder)
     .replace(/\[payload\](?:.{0,4}\[payload\])+/g, placeholder);
+}
+
+/** Finds a host in a text, but not as a part of a longer word. */
+function patternOf(host: string): RegExp {
+  return new RegExp(`(?<![a-z\\d])${host.replaceAll(".", "\\.")}(?![a-z\\d])`, "i");
 }

@@ -1,0 +1,121 @@
+# Three replicas of the queue `mail`, each with its own volume. They store jobs and run none.
+# Your application opens the queue without `store`, so it needs no volume. See docs/operate/queues.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: hearsay-queue
+  labels: { app: hearsay-queue }
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: hearsay-queue }
+  ports:
+    - { name: hearsay, port: 7946 }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: hearsay-queue
+  labels: { app: hearsay-queue }
+spec:
+  # One more than --copies, so that the queue stays available while a pod restarts.
+  replicas: 3
+  serviceName: hearsay-queue
+  # After an outage, any of the files may be the newest, so all pods start together. Updates still go one by one.
+  podManagementPolicy: Parallel
+  # A restarted replica catches up in this time, before the next one stops.
+  minReadySeconds: 15
+  selector:
+    matchLabels: { app: hearsay-queue }
+  template:
+    metadata:
+      labels: { app: hearsay-queue }
+    spec:
+      automountServiceAccountToken: false
+      # Longer than --drain-timeout, so that the handover is not cut short.
+      terminationGracePeriodSeconds: 70
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        fsGroup: 1000
+        # Otherwise each start makes the queue's files accessible to the group.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      # A volume may tie its pod to a node for good, so two replicas must not begin on the same one.
+      # On a cluster with fewer than three nodes, this rule puts several on one node.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: { app: hearsay-queue }
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: hearsay-queue }
+      containers:
+        - name: replica
+          image: hearsay:0.6.0
+          args:
+            - queue
+            - replica
+            - mail
+            - --copies=2
+            - --data-dir=/var/lib/hearsay
+            - --drain-timeout=60s
+            - --port=7946
+            - --secret-file=/run/secrets/hearsay/secret
+            - --http=0.0.0.0:8080
+            - --http-token-file=/run/secrets/hearsay/http-token
+          env:
+            # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: { fieldPath: metadata.namespace }
+            - name: HEARSAY_NETWORK
+              value: example-$(NAMESPACE)
+            - name: HEARSAY_SEEDS
+              value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
+          ports:
+            - { name: hearsay, containerPort: 7946 }
+            - { name: http, containerPort: 8080 }
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 5
+          resources:
+            requests: { cpu: 100m, memory: 256Mi }
+            # A replica keeps all jobs in memory. Raise this with --max-jobs, --max-bytes and the number of queues.
+            limits: { memory: 768Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/hearsay }
+            - { name: secret, mountPath: /run/secrets/hearsay, readOnly: true }
+      volumes:
+        - name: secret
+          secret: { secretName: hearsay, defaultMode: 0440 }
+  # Never use emptyDir instead: it is deleted with its pod, although the replica has left jobs in it.
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 1Gi }
+---
+# `kubectl drain` ignores the rollout strategy, and would otherwise evict all pods of a node at once.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: hearsay-queue
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: hearsay-queue }
