@@ -24,6 +24,12 @@ spec:
         runAsUser: 1000
         fsGroup: 1000
         seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: hearsay-app }
       containers:
         - name: app
           image: hearsay:0.6.0
@@ -35,7 +41,7 @@ spec:
             - --http=0.0.0.0:8080
             - --http-token-file=/run/secrets/hearsay/http-token
           env:
-            # One name for each deployment, the same in seeds.yaml and app.yaml. Namespaces share the cluster's IPs.
+            # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
@@ -65,3 +71,13 @@ spec:
       volumes:
         - name: secret
           secret: { secretName: hearsay, defaultMode: 0440 }
+---
+# `kubectl drain` ignores the rollout strategy, and would otherwise evict all pods of a node at once.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: hearsay-app
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: hearsay-app }

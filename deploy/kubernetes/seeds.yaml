@@ -54,7 +54,7 @@ spec:
             - --http=0.0.0.0:8080
             - --http-token-file=/run/secrets/hearsay/http-token
           env:
-            # One name for each deployment, the same in seeds.yaml and app.yaml. Namespaces share the cluster's IPs.
+            # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }

@@ -19,6 +19,12 @@ spec:
         runAsUser: 1000
         fsGroup: 1000
         seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: redis-app }
       initContainers:
         - name: hearsay
           image: hearsay:0.6.0
@@ -71,3 +77,13 @@ spec:
       volumes:
         - name: secret
           secret: { secretName: hearsay, defaultMode: 0440 }
+---
+# `kubectl drain` ignores the rollout strategy, and would otherwise evict all pods of a node at once.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: redis-app
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: redis-app }

@@ -50,21 +50,24 @@ describe("deploy/kubernetes", () => {
 
   test("has headless services that name pods before they are ready", () => {
     const specs = manifests.map((manifest) => (manifest as { spec?: { clusterIP?: string } }).spec);
-    expect(specs.filter((spec) => spec?.clusterIP === "None")).toMatchObject([{ publishNotReadyAddresses: true }]);
+    expect(specs.filter((spec) => spec?.clusterIP === "None")).toMatchObject([
+      { publishNotReadyAddresses: true },
+      { publishNotReadyAddresses: true },
+    ]);
   });
 
   test("gives seeds and peers one network name for each namespace", () => {
     const names = JSON.stringify(manifests).match(/(?<="HEARSAY_NETWORK","value":")[^"]+/g);
-    expect(names).toEqual(["example-$(NAMESPACE)", "example-$(NAMESPACE)"]);
+    expect(names).toEqual(Array(3).fill("example-$(NAMESPACE)"));
   });
 
   test("is what the API of Kubernetes takes", () => {
     symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
     expect(manifests.map(({ kind }) => kind).sort()).toEqual([
       "Deployment",
-      "PodDisruptionBudget",
-      "Service",
-      "StatefulSet",
+      ...Array(3).fill("PodDisruptionBudget"),
+      ...Array(2).fill("Service"),
+      ...Array(2).fill("StatefulSet"),
     ]);
     expect(faultsOf(manifests)).toBe("");
     const [first, ...others] = manifests;
