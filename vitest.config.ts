@@ -62,7 +62,14 @@ const slow = [
   // Dozens of processes each. The programs of the README run in `main`.
   ...under("cli/doctor.", "cli/http", "cli/life", "cli/native", "cli/output", "cli/peers", "cli/sim", "cli/spacetime"),
   ...under("cli/queue", "examples", "pages", "redis/command-line", "redis/sidecars"),
-  ...under("cli/up", "deploy/pages", "net/security/token-file", "redis/same-bytes", "runtime/duplicate-identity"),
+  ...under(
+    "cli/up",
+    "deploy/pages",
+    "deploy/workloads",
+    "net/security/token-file",
+    "redis/same-bytes",
+    "runtime/duplicate-identity",
+  ),
   // Real timeouts, or many megabytes.
   ...under("cli/network-faults", "net/bad-neighbor", "net/liveness", "net/security/links", "released/files"),
   ...under("api/awaited-loops", "redis/census", "redis/guards", "redis/network"),
