@@ -42,6 +42,8 @@ export interface StorageEvent {
   readonly message: string;
   /** Only from `close`: the keys whose last write is neither at another peer nor on disk. */
   readonly lost?: { readonly map: string; readonly keys: readonly string[] };
+  /** Only from a queue's worker that shuts down: the jobs whose results no replica has taken, so they may run again. */
+  readonly unsaved?: { readonly queue: string; readonly jobIds: readonly string[] };
 }
 
 /** A map that is kept on disk. */

@@ -45,7 +45,7 @@ export class Endpoint implements GroupListener {
     this.#cleanUps = [
       () => registry.byName.delete(queue),
       peer.onDrain(() => this.#drain()),
-      hooks.onClose(() => this.#end()),
+      hooks.onClose(() => this.#close()),
       hooks.schedule.whenEnded(() => void this.#end()),
     ];
   }
@@ -154,6 +154,12 @@ export class Endpoint implements GroupListener {
     return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
   }
 
+  /** The worker goes first, because it needs the group, and perhaps this very replica, to hand its jobs back. */
+  async #close(): Promise<void> {
+    if (this.worker.hasOpenWork) await this.worker.leave();
+    await this.#end();
+  }
+
   async #end(): Promise<void> {
     if (this.group.changes.isEnded) return;
     for (const cleanUp of this.#cleanUps) cleanUp();
@@ -161,6 +167,10 @@ export class Endpoint implements GroupListener {
     this.group.end();
     this.client.abort();
     this.worker.abort();
-    await ending;
+    try {
+      this.worker.reportUnsaved();
+    } finally {
+      await ending;
+    }
   }
 }

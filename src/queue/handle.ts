@@ -108,7 +108,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     this.#isClosed = true;
     endpoint.client.abort(this);
     // An active worker belongs to another handle by now.
-    if (isLate && works && !endpoint.worker.isActive) endpoint.worker.abort();
+    if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();
     try {
       if (this.#replica !== undefined) await endpoint.endReplica();
     } finally {

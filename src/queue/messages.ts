@@ -69,7 +69,7 @@ export interface Reply extends WithRecords {
   readonly awaits?: StreamPosition;
   /** Of `retry`: what the next request must name. */
   readonly version?: number;
-  /** Of `release`: whether running jobs could crash all the replicas that stay. */
+  /** Of `release`: whether running jobs could crash all the replicas that stay, or find none to take their results. */
   readonly isAtRisk?: boolean;
   /** Whether another page follows. */
   readonly hasMore?: boolean;

@@ -35,6 +35,7 @@ export const optionsOf = {
     priority: true,
     dedupeKey: true,
     attempts: true,
+    maxCrashes: true,
     backoff: true,
     timeoutMs: true,
     headers: true,
@@ -98,9 +99,11 @@ export function replicaSettingsOf(
   return undefined;
 }
 
-function settingsTextOf({ attempts, backoff, timeoutMs = Number.POSITIVE_INFINITY, headers }: AddOptions): string {
+function settingsTextOf(options: AddOptions): string {
+  const { attempts, maxCrashes, backoff, timeoutMs = Number.POSITIVE_INFINITY, headers } = options;
   const settings: JobSettings = {
     attempts: integer("attempts", attempts, 1, attemptsMax),
+    maxCrashes: integer("maxCrashes", maxCrashes, 1, attemptsMax),
     backoff: backoff === undefined ? undefined : checkedBackoff(backoff, defaultBackoff),
     timeoutMs: Number.isFinite(timeout("timeoutMs", timeoutMs)) ? timeoutMs : undefined,
     headers: noteOf({ headers }, () => 0)?.headers,

@@ -1,6 +1,7 @@
 /** The records of which messages and files consist. Times are on the queue's clock. See `docs/protocol/queues.md`. */
 import type { MessageHeaders } from "../api/message-note.js";
 import type { Backoff } from "../api/retry-backoff.js";
+import type { PeerId } from "../core/identity.js";
 
 /** Identifies a job: the name of its producer, and a number from 1. */
 export interface JobKey {
@@ -25,6 +26,7 @@ export interface JobRecord extends JobKey {
 /** The options of `add` that matter only once a job runs. */
 export interface JobSettings {
   readonly attempts?: number | undefined;
+  readonly maxCrashes?: number | undefined;
   readonly backoff?: Backoff | undefined;
   readonly timeoutMs?: number | undefined;
   readonly headers?: MessageHeaders | undefined;
@@ -32,6 +34,8 @@ export interface JobSettings {
 
 /** With {@link defaultBackoff}, the 19 pauses add up to more than ten minutes, whatever the jitter. */
 export const defaultAttempts = 20;
+/** The attempts are meant to outlast an outage. A job that kills its process must not do so that often. */
+export const defaultMaxCrashes = 5;
 /** For jobs whose settings have none. */
 export const defaultBackoff: Backoff = { initialMs: 1_000, maxMs: 60_000 };
 /** The longest delay: a hundred years, which keeps all times exact integers. */
@@ -45,7 +49,7 @@ export interface StateRecord extends JobKey {
   readonly type: "state";
   readonly version: number;
   readonly phase: (typeof phases)[number];
-  /** Attempts that have started, and those of them whose worker was lost. */
+  /** Attempts that have started, and those of them whose worker crashed. */
   readonly attempts: number;
   readonly crashes: number;
   /** When it is due, or when it failed. */
@@ -61,7 +65,7 @@ export interface DoneRecord extends JobKey {
   readonly at: number;
 }
 
-/** The index of an outcome is its code. `fatal`: no attempt may follow. `returned`: it has not started. */
+/** The index of an outcome is its code. `fatal`: no attempt may follow. `returned`: it does not count. */
 export const outcomes = ["running", "completed", "error", "fatal", "returned"] as const;
 
 /** What a worker says about the attempt that began with this version of a job's state. */
@@ -122,6 +126,12 @@ function utf8Bytes(text: string): number {
 /** Parses a job's settings. */
 export function settingsOf({ settings }: JobRecord): JobSettings {
   return settings === "" ? {} : JSON.parse(settings);
+}
+
+/** The process of a producer or member, whose name begins with the id and epoch of its peer. */
+export function processOf(name: string): { id: PeerId; epoch: number } {
+  const [id, epoch] = name.split("-") as [PeerId, string];
+  return { id, epoch: Number.parseInt(epoch, 36) };
 }
 
 /** The id that applications see. */

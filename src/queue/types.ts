@@ -36,8 +36,10 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly priority?: number | undefined;
   /** While a job with this key is waiting, delayed or running, `add` returns its id and adds nothing. */
   readonly dedupeKey?: string | undefined;
-  /** How often the job may start before it is listed as failed. Default: 20. */
+  /** The job is listed as failed after this many failed attempts. An interrupted one does not count. Default: 20. */
   readonly attempts?: number | undefined;
+  /** It is also listed as failed when this many of its workers have crashed or become unreachable. Default: 5. */
+  readonly maxCrashes?: number | undefined;
   /** Exponential backoff between attempts, with jitter. Default: from 1,000 up to 60,000 ms. */
   readonly backoff?: BackoffOptions | undefined;
   /** Timeout of each attempt, in milliseconds. Default: none. */
@@ -48,7 +50,7 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
 export interface Job<Value = unknown> extends ReceivedMessage<Value> {
   /** The id that `add` has returned. It is the same in every attempt. */
   readonly id: string;
-  /** 1 at first, and again after `retry`. */
+  /** 1 at first, and again after `retry`. An attempt that a shutdown has interrupted is repeated with its number. */
   readonly attempt: number;
   /** Fires when the attempt times out, the job is removed, or the peer closes. */
   readonly signal: AbortSignal;
@@ -189,7 +191,7 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   /**
    * Finishes this handle's calls and jobs, and hands its replica over, as `peer.drain()` does. The peer stays open.
    *
-   * @throws HearsayError as a rejection: `storage` if jobs could not be saved; `timeout` if work was unfinished
+   * @throws HearsayError as a rejection: `storage` if jobs or results could not be saved; `timeout` if work was unfinished
    */
   close(options?: Pick<QueueCallOptions, "waitMs">): Promise<void>;
 }

@@ -11,21 +11,27 @@ import type { StoredJob } from "./job-index.js";
 /**
  * - `waiting`: it starts when it is due and a worker is free. Until it is due, it is counted as delayed.
  * - `running`: it is assigned to a worker, and the attempt is already counted.
+ * - `detached`: it is running, but all replicas are shutting down, so none may see how the attempt ends.
  * - `failed`: it stays until it is retried or removed.
  */
-export type JobState = "waiting" | "running" | "failed";
+export type JobState = "waiting" | "running" | "detached" | "failed";
+
+/** Follows the worker's name in a detached job's record. Release 0.5 reads that as a job of an unknown worker. */
+export const detachedSuffix = " detached";
 
 const transitions = {
   /** A worker is given the job. */
   start: { from: ["waiting"], to: "running" },
   /** A worker reports an attempt that this leader did not know of, or had given up. */
-  adopt: { from: ["waiting", "running", "failed"], to: "running" },
+  adopt: { from: ["waiting", "running", "detached", "failed"], to: "running" },
+  /** The last replicas begin to shut down. */
+  detach: { from: ["running"], to: "detached" },
   /** The attempt has ended without a verdict on the job, so it does not count. */
-  handBack: { from: ["running"], to: "waiting" },
+  handBack: { from: ["running", "detached"], to: "waiting" },
   /** The attempt has failed, and another one follows. */
-  backOff: { from: ["running"], to: "waiting" },
+  backOff: { from: ["running", "detached"], to: "waiting" },
   /** The last attempt has failed, or the job must not start. */
-  fail: { from: ["waiting", "running"], to: "failed" },
+  fail: { from: ["waiting", "running", "detached"], to: "failed" },
   /** An operator gives the job all its attempts again. */
   retry: { from: ["failed"], to: "waiting" },
 } as const satisfies Record<string, { from: readonly JobState[]; to: JobState }>;
@@ -35,7 +41,8 @@ export type Transition = keyof typeof transitions;
 
 /** The state that a job is in. */
 export function stateOf({ state }: StoredJob): JobState {
-  return state?.phase ?? "waiting";
+  if (state === undefined) return "waiting";
+  return state.phase === "running" && state.detail.endsWith(detachedSuffix) ? "detached" : state.phase;
 }
 
 /** The state to which a transition leads. @throws Error if the job's state does not allow it, which is a bug */

@@ -1,17 +1,20 @@
 /** Gives due jobs to free workers, and decides what follows each attempt. */
 
 import { type Random, seededRandom } from "../../core/random.js";
-import { idOf, type ResultRecord } from "../records.js";
+import { idOf, processOf, type ResultRecord } from "../records.js";
 import { fits, whyTooLarge } from "../replication/members.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term, Work } from "../replication/term.js";
 import type { StoredJob } from "./job-index.js";
+import { stateOf } from "./life-cycle.js";
 import {
   adopted,
   attemptFailed,
+  detached,
   done,
   type Failure,
   failed,
+  isRetriedSince,
   returned,
   started,
   versionOf,
@@ -23,7 +26,15 @@ import { WorkerLink } from "./worker-link.js";
 const unknownWorkerMs = 3_000;
 /** Jobs that start in one turn of the event loop. The workers' replies start the next ones. */
 const startsMax = 2_048;
-const crash: Failure = { kind: "crash", error: "its worker crashed, was closed or became unreachable" };
+const crash: Failure = { kind: "crash", error: "its worker crashed or became unreachable" };
+
+/** A worker that has jobs, but is not a member. */
+interface Absence {
+  /** When its jobs are given up. */
+  readonly until: number;
+  /** Undefined if this leader has never seen it. */
+  readonly hasCrashed?: boolean;
+}
 
 /** The workers of a leader. */
 export class Scheduler implements Work {
@@ -32,13 +43,17 @@ export class Scheduler implements Work {
   readonly #term: Term;
   readonly #replication: Replication;
   readonly #random: Random;
-  /** When the jobs of each unknown worker are given up. */
-  #unknown = new Map<string, number>();
+  readonly #isWindingDown: () => boolean;
+  /** By member name. */
+  #absent = new Map<string, Absence>();
+  #areJobsDetached = false;
   #auditAt = Number.NEGATIVE_INFINITY;
   #timer: { readonly at: number; cancel(): void } | undefined;
   #turn = 0;
 
-  constructor(term: Term, replication: Replication) {
+  /** @param isWindingDown - whether all replicas are shutting down, and will leave the jobs in their files */
+  constructor(term: Term, replication: Replication, isWindingDown: () => boolean) {
+    this.#isWindingDown = isWindingDown;
     this.#term = term;
     this.#replication = replication;
     this.#random = seededRandom(Number.parseInt(term.group.self.slice(0, 8), 16) ^ term.copy.now);
@@ -52,6 +67,10 @@ export class Scheduler implements Work {
 
   get awaitsResults(): boolean {
     return [...this.links.values()].some((link) => link.member.worker === "stopped" && link.attempts.size > 0);
+  }
+
+  get hasRunningJobs(): boolean {
+    return [...this.links.values()].some((link) => link.attempts.size > 0);
   }
 
   /** The workers that can be given jobs. */
@@ -68,7 +87,7 @@ export class Scheduler implements Work {
       if (workers.has(name)) continue;
       link.close();
       this.links.delete(name);
-      this.#unknown.set(name, Number.NEGATIVE_INFINITY);
+      this.#absent.set(name, { until: Number.NEGATIVE_INFINITY, hasCrashed: this.#isDead(name) });
     }
     for (const [name, member] of workers) {
       if (!this.links.has(name))
@@ -81,6 +100,7 @@ export class Scheduler implements Work {
   /** The running jobs and the clock may have changed. */
   merged(): void {
     this.#auditAt = Number.NEGATIVE_INFINITY;
+    this.#areJobsDetached = false;
     this.#wakeAt(Number.POSITIVE_INFINITY, 0);
   }
 
@@ -92,7 +112,9 @@ export class Scheduler implements Work {
     const { isReplicated } = this.#replication;
     if (isReplicated && this.#auditAt <= now) this.#audit(now);
     store.index.promote(now);
-    if (isReplicated && store.index.waiting > 0 && store.index.nextDueAt > now && !store.pause.isPaused)
+    // A job that started now could finish when no replica is left to take its result.
+    if (this.#isWindingDown()) this.#detachJobs();
+    else if (isReplicated && store.index.waiting > 0 && store.index.nextDueAt > now && !store.pause.isPaused)
       this.#startJobs();
     this.#wakeAt(isReplicated ? Math.min(this.#auditAt, store.index.nextDueAt) : store.index.nextDueAt, now);
   }
@@ -138,6 +160,22 @@ export class Scheduler implements Work {
     return false;
   }
 
+  /** This process's own worker needs no such care, because it reports to this replica until the very end. */
+  #detachJobs(): void {
+    if (this.#areJobsDetached) return;
+    this.#areJobsDetached = true;
+    const { copy, group } = this.#term;
+    for (const job of [...copy.store.index.running])
+      if (stateOf(job) === "running" && workerOf(job) !== group.self) this.#term.write(detached(job));
+  }
+
+  /** Whether a member's process has neither left gracefully nor is still running. */
+  #isDead(member: string): boolean {
+    const { id, epoch } = processOf(member);
+    const peer = this.#term.group.hooks.peer(id);
+    return peer?.epoch !== epoch || peer.status === "dead";
+  }
+
   /** Makes the stored states agree with what the workers say they run. */
   #audit(now: number): void {
     const { store } = this.#term.copy;
@@ -148,18 +186,19 @@ export class Scheduler implements Work {
         if (job !== undefined && !this.links.get(workerOf(job) ?? "")?.attempts.has(id)) this.#adopt(job, id);
       }
     }
-    const unknown = new Map<string, number>();
+    const absent = new Map<string, Absence>();
     for (const job of [...store.index.running]) {
       const worker = workerOf(job)!;
       const link = this.links.get(worker);
       if (link === undefined) {
-        const lostAt = this.#unknown.get(worker) ?? now + unknownWorkerMs;
-        if (lostAt <= now) this.#fail(job, crash);
-        else unknown.set(worker, lostAt);
+        const absence = this.#absent.get(worker) ?? { until: now + unknownWorkerMs };
+        if (absence.until > now) absent.set(worker, absence);
+        else if (absence.hasCrashed ?? (stateOf(job) === "running" && this.#isDead(worker))) this.#fail(job, crash);
+        else this.#term.write(returned(job));
       } else if (link.isReconciled && !link.attempts.has(idOf(job.record))) this.#term.write(returned(job));
     }
-    this.#unknown = unknown;
-    this.#auditAt = Math.min(...unknown.values());
+    this.#absent = absent;
+    this.#auditAt = Math.min(...Array.from(absent.values(), ({ until }) => until));
   }
 
   readonly #applyResult = (result: ResultRecord, worker: string, isExpected: boolean): void => {
@@ -171,7 +210,10 @@ export class Scheduler implements Work {
       return;
     }
     if (job === undefined) return;
-    if (!isExpected || workerOf(job) !== worker) {
+    // Adopting or detaching a job raises its version, although the attempt stays the same.
+    const isSameAttempt =
+      isExpected || (job.state?.attempts === result.attempts && !isRetriedSince(job, result.version));
+    if (!isSameAttempt || workerOf(job) !== worker) {
       // Workers repeat results for each new leader, so this one may have been applied before.
       if (versionOf(job) > result.version || !term.write(adopted(job, worker, result))) return;
     }

@@ -5,25 +5,27 @@ import {
   type DoneRecord,
   defaultAttempts,
   defaultBackoff,
+  defaultMaxCrashes,
   durationMaxMs,
   type JobKey,
   type StateRecord,
   settingsOf,
 } from "../records.js";
 import { dueAtOf, type StoredJob } from "./job-index.js";
-import { stateAfter, type Transition } from "./life-cycle.js";
+import { detachedSuffix, stateAfter, stateOf, type Transition } from "./life-cycle.js";
 
 /** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
 const retryVersions = 2 ** 24;
 
 function next(job: StoredJob, transition: Transition, change: Partial<StateRecord>): StateRecord {
   const { record, state } = job;
+  const to = stateAfter(job, transition);
   return {
     type: "state",
     producer: record.producer,
     seq: record.seq,
     version: change.version ?? versionOf(job) + 1,
-    phase: stateAfter(job, transition),
+    phase: to === "detached" ? "running" : to,
     attempts: change.attempts ?? state?.attempts ?? 0,
     crashes: change.crashes ?? state?.crashes ?? 0,
     at: change.at ?? dueAtOf(job),
@@ -37,8 +39,9 @@ export function versionOf({ state }: StoredJob): number {
 }
 
 /** The name of the worker that runs the job, if it is running. */
-export function workerOf({ state }: StoredJob): string | undefined {
-  return state?.phase === "running" ? state.detail : undefined;
+export function workerOf(job: StoredJob): string | undefined {
+  if (job.state?.phase !== "running") return undefined;
+  return stateOf(job) === "detached" ? job.state.detail.slice(0, -detachedSuffix.length) : job.state.detail;
 }
 
 /** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
@@ -60,7 +63,12 @@ export function adopted(
   });
 }
 
-/** The attempt has never reached a handler, so it does not count. */
+/** A later leader that finds the worker gone must not take that for a crash. */
+export function detached(job: StoredJob): StateRecord {
+  return next(job, "detach", { detail: job.state!.detail + detachedSuffix });
+}
+
+/** The attempt has never reached a handler, or a shutdown has interrupted it. The job keeps its place in the queue. */
 export function returned(job: StoredJob): StateRecord {
   return next(job, "handBack", { attempts: job.state!.attempts - 1 });
 }
@@ -73,11 +81,17 @@ export interface Failure {
 
 /** The running attempt has failed. */
 export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: number, random: Random): StateRecord {
-  const { attempts = defaultAttempts, backoff = defaultBackoff } = settingsOf(job.record);
+  const {
+    attempts = defaultAttempts,
+    maxCrashes = defaultMaxCrashes,
+    backoff = defaultBackoff,
+  } = settingsOf(job.record);
   const made = job.state!.attempts;
-  if (kind === "fatal" || made >= attempts) return failed(job, error, now);
+  const crashes = job.state!.crashes + Number(kind === "crash");
+  if (kind === "fatal" || made >= attempts || (kind === "crash" && crashes >= maxCrashes))
+    return next(job, "fail", { at: now, crashes, detail: error });
   const pauseMs = Math.min(retryDelayMs(backoff, made, random), durationMaxMs);
-  return next(job, "backOff", { at: now + pauseMs, crashes: job.state!.crashes + Number(kind === "crash") });
+  return next(job, "backOff", { at: now + pauseMs, crashes });
 }
 
 /** The job is listed as failed. */

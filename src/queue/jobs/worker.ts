@@ -6,7 +6,15 @@ import { Queue } from "../../core/collections/queue.js";
 import type { PeerId } from "../../core/identity.js";
 import { type Reply, refusal, type WithRecords, type WorkerRequest } from "../messages.js";
 import { takePage } from "../pages.js";
-import { idOf, type JobRecord, type QueueRecord, type ResultRecord, type StateRecord, settingsOf } from "../records.js";
+import {
+  idOf,
+  type JobRecord,
+  processOf,
+  type QueueRecord,
+  type ResultRecord,
+  type StateRecord,
+  settingsOf,
+} from "../records.js";
 import type { Group } from "../replication/group.js";
 import type { JobHandler } from "../types.js";
 import { RunningJob } from "./jobs.js";
@@ -14,6 +22,10 @@ import { RunningJob } from "./jobs.js";
 const errorCharactersMax = 1_000;
 /** How long a draining worker with unreported results waits for a replica, if there is none. */
 const leaderlessMs = 5_000;
+/** How long a worker that closes waits for the leader to take its last results. */
+const lastReportMs = 1_000;
+/** A message names this many jobs. */
+const namedJobsMax = 5;
 
 interface Attempt {
   readonly job: RunningJob;
@@ -56,11 +68,12 @@ export class Worker {
   readonly #attempts = new Map<string, Attempt>();
   /** Results that the leader has not confirmed as replicated, by job id. */
   readonly #results = new Map<string, ResultRecord>();
+  /** Those of them that have reached no leader yet. */
+  readonly #unreported = new Set<ResultRecord>();
   #active: { readonly handler: JobHandler; readonly slots: number } | undefined;
   #session: Session | undefined;
   /** Whether a leader knows that this worker has stopped, and has all its results. */
   #isDismissed = true;
-  #hasUnreported = false;
   /** The last producer whose address was looked up. */
   #source: { name: string; origin: PeerId; epoch: number; address: Address } | undefined;
 
@@ -105,7 +118,7 @@ export class Worker {
     do await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined));
     while (
       !isOver() &&
-      this.#hasUnreported &&
+      this.#unreported.size > 0 &&
       (await group.changes.until(() => group.leader !== undefined, leaderlessMs))
     );
   }
@@ -114,13 +127,46 @@ export class Worker {
     this.#session = undefined;
   }
 
-  /** Aborts the running jobs. Their attempts count as failed, whatever the handlers return. */
+  /**
+   * Aborts the running jobs, and hands them back. A handler may return early when its signal fires, so what it does
+   * from now on is ignored.
+   */
   abort(): void {
     const error = closedError();
     for (const attempt of [...this.#attempts.values()]) {
-      this.#finish(attempt, "error", "its worker was closed");
+      this.#finish(attempt, "returned");
       attempt.job.abort(error);
     }
+  }
+
+  /** Whether it has jobs or results of which the leader must be told before it goes. */
+  get hasOpenWork(): boolean {
+    return this.running > 0 || this.#unreported.size > 0;
+  }
+
+  /** Stops, hands the running jobs back, and waits briefly until the leader has all results. */
+  async leave(): Promise<void> {
+    const group = this.#group;
+    this.stop();
+    this.abort();
+    const session = this.#session;
+    // The loop of reports needs time to pass, which a test network may not allow during a close.
+    if (session !== undefined && group.leader?.name === group.self)
+      while (session.unsent.size > 0 && (await this.#reportPage(session)));
+    const isOver = (): boolean => this.#unreported.size === 0 || group.leader === undefined || group.changes.isEnded;
+    await group.schedule.runner.settle(isOver, lastReportMs);
+  }
+
+  /** At the end of the queue. @throws HearsayError `storage` if finished attempts have reached no leader */
+  reportUnsaved(): void {
+    const { queue, hooks, schedule } = this.#group;
+    const jobIds = [...this.#unreported].filter(({ outcome }) => outcome !== "returned").map(idOf);
+    if (jobIds.length === 0 || schedule.isEnded) return;
+    const names = jobIds.slice(0, namedJobsMax).join(", ") + (jobIds.length > namedJobsMax ? " and others" : "");
+    const what = jobIds.length === 1 ? "the result of 1 job" : `the results of ${jobIds.length} jobs`;
+    const message = `${what} of the queue ${JSON.stringify(queue)} could not be saved, because no replica answered, so ${names} may run again. Stop workers before the last replica`;
+    hooks.emit({ type: "storage", path: "", message, unsaved: { queue, jobIds } });
+    throw new HearsayError("storage", message);
   }
 
   /** Answers the leader. */
@@ -141,7 +187,8 @@ export class Worker {
       if (this.running > 0) await schedule.runner.nextTurn();
       session.isReplying = false;
     }
-    const page = this.#nextPage(session);
+    const page = takePage(session.unsent, this.#group.pageBytes);
+    if (session === this.#session) for (const result of page) this.#unreported.delete(result);
     session.isAttaching &&= session.unsent.size > 0;
     void this.#report(session);
     return { ok: true, records: page, slots: this.#active?.slots ?? 0, hasMore: session.isAttaching };
@@ -169,7 +216,7 @@ export class Worker {
           ?.job.abort(new HearsayError("aborted", "the job was removed, or has been completed elsewhere"));
       else if (record.type === "settled") {
         const id = idOf(record);
-        if (this.#results.get(id)?.version === record.version) this.#results.delete(id);
+        if (this.#results.get(id)?.version === record.version) this.#forgetResult(id);
       }
     });
   }
@@ -189,16 +236,16 @@ export class Worker {
       state,
       cancelTimeout: undefined,
     };
-    this.#results.delete(attempt.job.id);
+    this.#forgetResult(attempt.job.id);
     this.#attempts.set(attempt.job.id, attempt);
     schedule.slices.run(() => schedule.runner.isolated(() => void this.#run(attempt, active.handler, timeoutMs)));
   }
 
   #sourceOf(name: string): { origin: PeerId; epoch: number; address: Address } {
     if (this.#source?.name !== name) {
-      const [origin, epoch] = name.split("-") as [PeerId, string];
+      const { id: origin, epoch } = processOf(name);
       const address = this.#group.hooks.peer(origin)?.address ?? ("" as Address);
-      this.#source = { name, origin, epoch: Number.parseInt(epoch, 36), address };
+      this.#source = { name, origin, epoch, address };
     }
     return this.#source;
   }
@@ -242,17 +289,19 @@ export class Worker {
   }
 
   #record(id: string, result: ResultRecord): void {
+    this.#forgetResult(id);
     this.#results.set(id, result);
-    this.#hasUnreported = true;
+    this.#unreported.add(result);
     if (this.#session === undefined) return;
     this.#session.unsent.push(result);
     if (!this.#session.isReplying) void this.#report(this.#session);
   }
 
-  #nextPage(session: Session): ResultRecord[] {
-    const page = takePage(session.unsent, this.#group.pageBytes);
-    if (session === this.#session) this.#hasUnreported = session.unsent.size > 0;
-    return page;
+  #forgetResult(id: string): void {
+    const result = this.#results.get(id);
+    if (result === undefined) return;
+    this.#results.delete(id);
+    this.#unreported.delete(result);
   }
 
   async #report(session: Session): Promise<void> {
@@ -262,13 +311,20 @@ export class Worker {
     await group.schedule.runner.nextTurn();
     for (let failures = 0; session === this.#session && session.unsent.size > 0 && !group.changes.isEnded; ) {
       const { leader } = group;
-      const records = this.#nextPage(session);
-      if ((await group.call(leader, { op: "report", member: group.self, session: session.name, records }))?.ok)
-        continue;
-      for (const result of records) session.unsent.push(result);
-      this.#hasUnreported = true;
-      await group.backOff(leader, failures++);
+      if (!(await this.#reportPage(session))) await group.backOff(leader, failures++);
     }
     session.isReporting = false;
+  }
+
+  /** @returns whether the leader has taken the page */
+  async #reportPage(session: Session): Promise<boolean> {
+    const group = this.#group;
+    const records = takePage(session.unsent, group.pageBytes);
+    const reply = await group.call(group.leader, { op: "report", member: group.self, session: session.name, records });
+    for (const result of records) {
+      if (reply?.ok) this.#unreported.delete(result);
+      else session.unsent.push(result);
+    }
+    return reply?.ok === true;
   }
 }

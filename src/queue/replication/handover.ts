@@ -55,6 +55,7 @@ export class Handover {
       (!this.isLast || this.#term.copy.store.size === 0 || (isKept() && !this.#work.awaitsResults));
     if (!(await this.#term.changes.until(isSafe, holdMs))) return refusal;
     const ok = (await this.#term.changes.until(replication.handover(), handoverHoldMs)) && isSafe();
-    return { ok, isAtRisk: member !== this.#term.group.self && !this.isOnDisk && replication.isAtRisk };
+    if (this.isOnDisk) return { ok, isAtRisk: this.isLast && this.#work.hasRunningJobs };
+    return { ok, isAtRisk: member !== this.#term.group.self && replication.isAtRisk };
   }
 }

@@ -18,6 +18,8 @@ export interface Work {
   readonly isReconciled: boolean;
   /** Whether a worker that shuts down still has jobs. The last replica is the only one that can take their results. */
   readonly awaitsResults: boolean;
+  /** Whether any worker has jobs. One that does not shut down yet may do so before another replica starts. */
+  readonly hasRunningJobs: boolean;
 }
 
 /** One period of leadership. */

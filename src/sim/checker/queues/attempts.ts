@@ -8,6 +8,8 @@ import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./job
 
 /** The least that jitter leaves of a backoff. */
 const jitterMin = 0.75;
+/** The documented default of the option. */
+const maxCrashes = 5;
 
 /** Consecutive runs of a job, where the leader that started the second must have known of the first. */
 function* informedPairs(history: History): Iterable<readonly [JobRecord, HandlerRun, HandlerRun]> {
@@ -117,7 +119,9 @@ export function* failedListIsTrue(history: History): Iterable<Violation> {
     const wrong = (text: string): Violation =>
       violation("attempts count", `${name} is listed as failed ${text}`, called, last?.began ?? called);
     if (audit.failed!.filter(({ job }) => job === id).length > 1) yield wrong("twice");
-    if (!plan.refuses && failed.attempts !== retriesOf(plan).attempts) yield wrong(`after ${failed.attempts} attempts`);
+    const hasUsedCrashes = failed.error.includes("crashed") && failed.attempts >= maxCrashes;
+    if (!plan.refuses && !hasUsedCrashes && failed.attempts !== retriesOf(plan).attempts)
+      yield wrong(`after ${failed.attempts} attempts`);
     if (wasDisturbed(history, called.at, audit.at - 1)) continue;
     if (last?.ended?.event !== "threw" || !isLastAttempt(last)) yield wrong("although its last attempt has not failed");
     else if (plan.timeoutMs === undefined && failed.error !== `error of run ${last.began.run}`)
