@@ -1,16 +1,25 @@
 /** What `openQueue` returns. */
 import { limit } from "../api/call-options.js";
 import { HearsayError } from "../api/errors.js";
-import { checkNames } from "../api/option-names.js";
+import { checkNames, choice } from "../api/option-names.js";
 import type { PayloadOf } from "../api/topic-types.js";
 import type { Endpoint } from "./endpoint.js";
 import { queueClosedError } from "./jobs/client.js";
 import { DeadLetter } from "./jobs/jobs.js";
 import type { FailedCursor, LeaderRequest, Reply } from "./messages.js";
 import { jobOf, optionsOf, waitMsOf } from "./options.js";
-import { type JobRecord, keyOf, type StateRecord } from "./records.js";
+import { isDoubtful, type JobRecord, keyOf, type StateRecord } from "./records.js";
 import type { Replica } from "./replication/replica.js";
-import type { AddOptions, FailedJob, JobHandler, Queue, QueueCallOptions, QueueCounts, QueueStatus } from "./types.js";
+import type {
+  AddOptions,
+  FailedJob,
+  FailedOptions,
+  JobHandler,
+  Queue,
+  QueueCallOptions,
+  QueueCounts,
+  QueueStatus,
+} from "./types.js";
 
 /** See {@link Queue}. */
 export class QueueHandle<Value> implements Queue<Value> {
@@ -48,12 +57,17 @@ export class QueueHandle<Value> implements Queue<Value> {
     return this.#stopWorker;
   }
 
-  async *failed(options: QueueCallOptions = {}): AsyncGenerator<FailedJob<Value>, void, void> {
+  async *failed(failedOptions: FailedOptions = {}): AsyncGenerator<FailedJob<Value>, void, void> {
+    checkNames(failedOptions, { ...optionsOf.call, doubtful: true });
+    const { doubtful = false, ...options } = failedOptions;
+    choice("doubtful", doubtful, [true, false]);
     for (let cursor: FailedCursor | undefined; ; ) {
-      const { records = [], hasMore, now, until } = await this.#call({ op: "failed", cursor }, options);
+      const { records = [], hasMore, now, until } = await this.#call({ op: "failed", cursor, doubtful }, options);
       const skewMs = now! - this.#endpoint.group.schedule.clockMs();
+      // A leader of release 0.5 lists both kinds together.
       for (let i = 0; i < records.length; i += 2)
-        yield new DeadLetter<Value>(records[i] as JobRecord, records[i + 1] as StateRecord, skewMs);
+        if (isDoubtful(records[i + 1] as StateRecord) === doubtful)
+          yield new DeadLetter<Value>(records[i] as JobRecord, records[i + 1] as StateRecord, skewMs);
       if (!hasMore) return;
       const { producer, seq, at } = records.at(-1) as StateRecord;
       cursor = { producer, seq, at, until: until! };

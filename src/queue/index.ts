@@ -9,6 +9,7 @@ export { listQueues } from "./open-queue.js";
 export type {
   AddOptions,
   FailedJob,
+  FailedOptions,
   Job,
   JobHandler,
   LocalQueue,

@@ -64,6 +64,13 @@ export class Leader implements Term {
     this.changed();
   }
 
+  /** Asks the other replicas whether that much time has really passed. */
+  clockStepped(): void {
+    for (const link of this.#replication.links) link.greeted();
+    this.#scheduler.merged();
+    this.changed();
+  }
+
   end(): void {
     this.#replication.end();
     this.#scheduler.end();
@@ -90,7 +97,7 @@ export class Leader implements Term {
       case "status":
         return this.#read(() => ({ status: this.status() }));
       case "failed":
-        return this.#read(() => this.#operations.failedPage(request.cursor));
+        return this.#read(() => this.#operations.failedPage(request.cursor, request.doubtful === true));
       case "release":
         return this.#handover.release(request.member);
       case "hello":
@@ -124,6 +131,7 @@ export class Leader implements Term {
       leader: replicas[0]!.id,
       isPaused: store.pause.isPaused,
       counts: store.index.counts,
+      doubtfulJobs: store.index.doubtful.size,
       oldestWaitingMs: Math.max(0, now - store.index.oldestDueAt),
       totals: { ...this.totals },
       bytes: store.bytes,

@@ -21,7 +21,7 @@ export type LeaderRequest =
   /** `version`: the failed state that is to be retried. Without it, the leader only replies with that version. */
   | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly version?: number }
   | { readonly op: "pause" | "resume" | "status" }
-  | { readonly op: "failed"; readonly cursor: FailedCursor | undefined }
+  | { readonly op: "failed"; readonly cursor: FailedCursor | undefined; readonly doubtful?: boolean }
   | { readonly op: "hello" | "release"; readonly member: string }
   | { readonly op: "report"; readonly member: string; readonly session: string };
 
@@ -75,6 +75,8 @@ export interface Reply extends WithRecords {
   readonly hasMore?: boolean;
   /** The queue's clock. A replica that knows of no job leaves it out. */
   readonly now?: number | undefined;
+  /** Of a replica whose machine's clock has jumped forward: the time if that jump was real. */
+  readonly claimedNow?: number | undefined;
   /** Of `failed`: see {@link FailedCursor}. */
   readonly until?: number | undefined;
   /** Of a worker: its concurrency, or 0 if it has stopped. */

@@ -44,6 +44,17 @@ export const durationMaxMs = 3_155_760_000_000;
 /** The index of a phase is its code. */
 export const phases = ["waiting", "running", "failed"] as const;
 
+/**
+ * The error that marks a failed job as doubtful. Release 0.5 writes the same string, and knows no further phase, so it
+ * must never change.
+ */
+export const doubtfulError = "restored from an outdated replica, and may already have run: retry or remove it";
+
+/** Whether this is the state of a doubtful job. */
+export function isDoubtful(state: StateRecord | undefined): boolean {
+  return state?.phase === "failed" && state.detail === doubtfulError;
+}
+
 /** The part of a job that changes. The highest version wins. */
 export interface StateRecord extends JobKey {
   readonly type: "state";

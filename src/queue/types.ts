@@ -28,6 +28,12 @@ export interface QueueCallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options of {@link Queue.failed}. */
+export interface FailedOptions extends QueueCallOptions {
+  /** Lists the doubtful jobs instead, which come from an outdated file and may already have run. Default: false. */
+  readonly doubtful?: boolean | undefined;
+}
+
 /** Options of {@link Queue.add}. */
 export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers"> {
   /** The job starts no earlier than this many milliseconds after the leader has received it. Default, and if negative: 0. */
@@ -114,6 +120,8 @@ export interface QueueStatus {
   readonly leader: string;
   readonly isPaused: boolean;
   readonly counts: QueueCounts;
+  /** Jobs from an outdated file that may already have run. `counts` omits them. Undefined if the leader runs 0.5. */
+  readonly doubtfulJobs?: number | undefined;
   /** How long the oldest waiting job has been due, in milliseconds. 0 if none is waiting. */
   readonly oldestWaitingMs: number;
   /** What the leader's process has counted while it led. Another leader has other totals. */
@@ -177,8 +185,8 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
    */
   work(handler: JobHandler<Value>, options?: { readonly concurrency?: number | undefined }): () => void;
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
-  failed(options?: QueueCallOptions): AsyncGenerator<FailedJob<Value>, void, void>;
-  /** Gives a failed job all its attempts again. @returns false if there is no such failed job */
+  failed(options?: FailedOptions): AsyncGenerator<FailedJob<Value>, void, void>;
+  /** Gives a failed or doubtful job all its attempts again. @returns false if there is no such failed job */
   retry(id: string, options?: QueueCallOptions): Promise<boolean>;
   /** Deletes a job in any state. If it is running, its signal fires. @returns false if there is no such job */
   remove(id: string, options?: QueueCallOptions): Promise<boolean>;

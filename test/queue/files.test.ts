@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { AnswerError } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/replication/file/format.js";
 import { empty, numbers, queueWorld, sleep, TestDisk } from "./world.js";
@@ -107,7 +108,7 @@ test.each([
   [25, "leads"],
   [25, "follows"],
 ])("a replica whose file is %i hours old repeats no job if it %s", async (hours, role) => {
-  const { network, replica, add, runs, failed, counts } = await queueWorld();
+  const { network, replica, add, runs, failed, doubtful, counts } = await queueWorld();
   const file = new TestDisk();
   const first = await replica({ copies: 1, file });
   await add(["finished"]);
@@ -123,8 +124,52 @@ test.each([
   for (const disk of role === "leads" ? [stale, file] : [file, stale]) (await replica({ file: disk }, laterMs)).work();
   await network.advance(5_000);
   expect(runs).toEqual(["finished", "new"]);
-  expect((await failed()).map((job) => job.text())).toEqual(hours > 24 ? ["finished"] : []);
-  expect(await counts()).toMatchObject({ delayed: 1 });
+  expect(await doubtful()).toEqual(hours > 24 ? ["finished"] : []);
+  expect([await failed(), await counts()]).toEqual([[], { ...empty, delayed: 1 }]);
+});
+
+test.each([
+  [0, 1, 2],
+  [2, 1, 0],
+  [1, 2, 0],
+])("old files %i, %i and %i leave a finished job doubtful until it is retried", async (...order) => {
+  const { network, client, replica, add, runs, doubtful, counts } = await queueWorld();
+  const file = new TestDisk();
+  const first = await replica({ copies: 1, file });
+  const [id] = await add(["finished"], { attempts: 1 });
+  const stale = [diskWith(file.content)];
+  const stop = first.queue.work(() => Promise.reject(new AnswerError("no")));
+  await network.advance(500);
+  stale.push(diskWith(file.content));
+  stop();
+  await network.until(client.retry(id!));
+  stale.push(diskWith(file.content));
+  first.work();
+  await network.advance(500);
+  await network.until(first.peer.drain());
+  const current = await replica({ copies: 1, file }, 25 * 3_600_000);
+  current.work();
+  await network.until(current.queue.add("new"));
+  for (const index of order) {
+    await replica({ copies: 1, file: stale[index] });
+    await network.advance(2_000);
+    expect([runs, await doubtful(), await counts()]).toEqual([["finished", "new"], ["finished"], empty]);
+  }
+  expect(await network.until(client.status())).toMatchObject({ doubtfulJobs: 1 });
+  await network.until(client.retry(id!));
+  await network.advance(500);
+  expect([runs, await doubtful()]).toEqual([["finished", "new", "finished"], []]);
+});
+
+test("the full disk of the only follower does not stop the jobs of a leader without a file", async () => {
+  const { network, replica, add, runs } = await queueWorld();
+  const file = new TestDisk();
+  (await replica()).work();
+  await replica({ file });
+  await add(numbers(50), { delayMs: 1_000 });
+  file.isFull = true;
+  await network.advance(5_000);
+  expect(runs).toEqual(numbers(50));
 });
 
 test("compaction shrinks the file, and keeps the jobs that are added meanwhile", async () => {

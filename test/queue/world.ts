@@ -4,6 +4,7 @@ import { type ExtensionHooks, extensionKey } from "../../src/api/extension.js";
 import { createTestNetwork, type Peer, type StorageEvent, type TestNetworkOptions } from "../../src/index.js";
 import {
   type AddOptions,
+  type FailedOptions,
   localQueues,
   openQueue,
   type Queue,
@@ -18,9 +19,9 @@ export const sleep = (peer: Peer, forMs: number) =>
 export const numbers = (count: number) => Array.from({ length: count }, (_, index) => String(index));
 export const empty = { waiting: 0, delayed: 0, running: 0, failed: 0 };
 
-export async function failedOf(queue: Queue) {
+export async function failedOf(queue: Queue, options?: FailedOptions) {
   const jobs = [];
-  for await (const job of queue.failed()) jobs.push(job);
+  for await (const job of queue.failed(options)) jobs.push(job);
   return jobs;
 }
 
@@ -103,5 +104,6 @@ export async function queueWorld(options: TestNetworkOptions = {}) {
       network.until(Promise.all(payloads.map((one) => client.add(one, how)))),
     counts: () => network.until(client.counts()),
     failed: () => network.until(failedOf(client)),
+    doubtful: async () => (await network.until(failedOf(client, { doubtful: true }))).map((job) => job.text()),
   };
 }

@@ -27,6 +27,7 @@ export function queueCommand(): Command {
     addCommand(),
     namedCommand("failed", "list the failed jobs with their last errors, oldest first")
       .option("--limit <count>", "print at most this many jobs (default: all)", positive)
+      .option("--doubtful", "list the jobs from outdated files instead, which may already have run")
       .action(lazyAction(async () => (await inspect()).runFailed)),
     jobsCommand("retry", "give failed jobs all their attempts again"),
     jobsCommand("remove", "delete jobs in any state"),
@@ -74,6 +75,7 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
   return namedCommand(name, summary)
     .argument("[ids...]", "ids of the jobs")
     .option("--all-failed", `${name} all failed jobs`)
+    .option("--all-doubtful", `${name} all jobs from outdated files, which may already have run`)
     .action(lazyAction(async () => (await change()).runJobs.bind(undefined, name)));
 }
 

@@ -2,6 +2,7 @@
 import { Heap } from "../../core/collections/heap.js";
 import type { JobKey, JobRecord, StateRecord } from "../records.js";
 import type { QueueCounts } from "../types.js";
+import { stateOf } from "./life-cycle.js";
 import { SortedList } from "./sorted-list.js";
 
 /** A job at a replica. */
@@ -48,6 +49,7 @@ export class JobIndex {
   readonly running = new Set<StoredJob>();
   /** Oldest failure first. */
   readonly failed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
+  readonly doubtful = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly #ready = new Heap<StoredJob>(startsBefore);
   readonly #suspects = new Heap<StoredJob>(startsBefore);
   readonly #delayed = new Heap<StoredJob>((one, other) => dueAtOf(one) < dueAtOf(other));
@@ -79,12 +81,12 @@ export class JobIndex {
 
   add(job: StoredJob): void {
     const { dedupeKey, addedAt } = job.record;
-    const phase = job.state?.phase ?? "waiting";
-    if (phase !== "waiting") job.list = this[phase];
+    const state = stateOf(job);
+    if (state !== "waiting") job.list = this[state === "detached" ? "running" : state];
     // No clock is read, so clock skew can't hold back a job without a delay.
     else job.list = dueAtOf(job) > addedAt ? this.#delayed : this.#dueListOf(job);
     job.list.add(job);
-    if (dedupeKey === "" || phase === "failed") return;
+    if (dedupeKey === "" || state === "failed" || state === "doubtful") return;
     const same = this.#byDedupeKey.get(dedupeKey);
     if (same === undefined) this.#byDedupeKey.set(dedupeKey, [job]);
     else same.push(job);
@@ -95,7 +97,7 @@ export class JobIndex {
     if (list instanceof Heap) list.remove(job);
     else list!.delete(job);
     job.list = undefined;
-    if (record.dedupeKey === "" || list === this.failed) return;
+    if (record.dedupeKey === "" || list === this.failed || list === this.doubtful) return;
     const same = this.#byDedupeKey.get(record.dedupeKey)!;
     if (same.length === 1) this.#byDedupeKey.delete(record.dedupeKey);
     else same.splice(same.indexOf(job), 1);

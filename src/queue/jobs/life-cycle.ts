@@ -5,7 +5,7 @@
  * A job leaves any state when it is completed or removed, and is then no longer stored.
  */
 import { broken } from "../../core/invariant.js";
-import { idOf } from "../records.js";
+import { idOf, isDoubtful } from "../records.js";
 import type { StoredJob } from "./job-index.js";
 
 /**
@@ -13,8 +13,10 @@ import type { StoredJob } from "./job-index.js";
  * - `running`: it is assigned to a worker, and the attempt is already counted.
  * - `detached`: it is running, but all replicas are shutting down, so none may see how the attempt ends.
  * - `failed`: it stays until it is retried or removed.
+ * - `doubtful`: it comes from an outdated replica, and may have finished long ago. It stays like a failed job, but is
+ *   listed apart, so that retrying all failed jobs does not repeat it.
  */
-export type JobState = "waiting" | "running" | "detached" | "failed";
+export type JobState = "waiting" | "running" | "detached" | "failed" | "doubtful";
 
 /** Follows the worker's name in a detached job's record. Release 0.5 reads that as a job of an unknown worker. */
 export const detachedSuffix = " detached";
@@ -33,7 +35,9 @@ const transitions = {
   /** The last attempt has failed, or the job must not start. */
   fail: { from: ["waiting", "running", "detached"], to: "failed" },
   /** An operator gives the job all its attempts again. */
-  retry: { from: ["failed"], to: "waiting" },
+  retry: { from: ["failed", "doubtful"], to: "waiting" },
+  /** A merge has shown that the job's completion record may have expired. */
+  doubt: { from: ["waiting", "running", "detached", "failed", "doubtful"], to: "doubtful" },
 } as const satisfies Record<string, { from: readonly JobState[]; to: JobState }>;
 
 /** The name of a transition. */
@@ -42,6 +46,7 @@ export type Transition = keyof typeof transitions;
 /** The state that a job is in. */
 export function stateOf({ state }: StoredJob): JobState {
   if (state === undefined) return "waiting";
+  if (isDoubtful(state)) return "doubtful";
   return state.phase === "running" && state.detail.endsWith(detachedSuffix) ? "detached" : state.phase;
 }
 

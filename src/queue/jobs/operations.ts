@@ -67,9 +67,9 @@ export class Operations {
     return {};
   }
 
-  failedPage(cursor: FailedCursor | undefined): Change {
+  failedPage(cursor: FailedCursor | undefined, listsDoubtful: boolean): Change {
     const { store, now } = this.#term.copy;
-    const { failed } = store.index;
+    const failed = listsDoubtful ? store.index.doubtful : store.index.failed;
     const until = cursor?.until ?? failed.last?.state!.at;
     function* all(): Iterable<QueueRecord> {
       for (const job of failed.from(({ state }) => cursor === undefined || compareFailures(state!, cursor) > 0)) {

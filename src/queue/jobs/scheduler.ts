@@ -1,7 +1,7 @@
 /** Gives due jobs to free workers, and decides what follows each attempt. */
 
 import { type Random, seededRandom } from "../../core/random.js";
-import { idOf, processOf, type ResultRecord } from "../records.js";
+import { idOf, isDoubtful, processOf, type ResultRecord } from "../records.js";
 import { fits, whyTooLarge } from "../replication/members.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term, Work } from "../replication/term.js";
@@ -183,7 +183,9 @@ export class Scheduler implements Work {
       for (const [id, attempt] of link.attempts) {
         const job = store.get(attempt);
         if (job === undefined && store.knows(attempt)) link.cancel(attempt);
-        if (job !== undefined && !this.links.get(workerOf(job) ?? "")?.attempts.has(id)) this.#adopt(job, id);
+        // Only an operator may make a doubtful job runnable again, which a failure of this attempt would do.
+        if (job === undefined || isDoubtful(job.state)) continue;
+        if (!this.links.get(workerOf(job) ?? "")?.attempts.has(id)) this.#adopt(job, id);
       }
     }
     const absent = new Map<string, Absence>();
@@ -209,7 +211,7 @@ export class Scheduler implements Work {
       if (term.write(done(result, term.copy.now)) && job !== undefined) term.totals.completed++;
       return;
     }
-    if (job === undefined) return;
+    if (job === undefined || isDoubtful(job.state)) return;
     // Adopting or detaching a job raises its version, although the attempt stays the same.
     const isSameAttempt =
       isExpected || (job.state?.attempts === result.attempts && !isRetriedSince(job, result.version));

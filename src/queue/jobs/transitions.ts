@@ -6,6 +6,7 @@ import {
   defaultAttempts,
   defaultBackoff,
   defaultMaxCrashes,
+  doubtfulError,
   durationMaxMs,
   type JobKey,
   type StateRecord,
@@ -25,7 +26,7 @@ function next(job: StoredJob, transition: Transition, change: Partial<StateRecor
     producer: record.producer,
     seq: record.seq,
     version: change.version ?? versionOf(job) + 1,
-    phase: to === "detached" ? "running" : to,
+    phase: to === "detached" ? "running" : to === "doubtful" ? "failed" : to,
     attempts: change.attempts ?? state?.attempts ?? 0,
     crashes: change.crashes ?? state?.crashes ?? 0,
     at: change.at ?? dueAtOf(job),
@@ -97,6 +98,15 @@ export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: num
 /** The job is listed as failed. */
 export function failed(job: StoredJob, error: string, now: number): StateRecord {
   return next(job, "fail", { at: now, detail: error });
+}
+
+/**
+ * The job may have finished long ago. Further outdated files may return with any of its earlier states, so the version
+ * follows the clock: it outranks one manual retry for each minute that has passed.
+ */
+export function doubted(job: StoredJob, now: number): StateRecord {
+  const version = Math.max(versionOf(job) + retryVersions, Math.floor(now / 60_000) * retryVersions);
+  return next(job, "doubt", { version, at: now, detail: doubtfulError });
 }
 
 /** A failed job gets all its attempts again. */

@@ -4,6 +4,7 @@ import type { QueueRecord } from "../records.js";
 import type { QueueStorage } from "../types.js";
 import { Journal } from "./file/journal.js";
 import type { Group } from "./group.js";
+import { QueueClock } from "./queue-clock.js";
 import { Store } from "./store.js";
 
 /** A smaller lead of the clock over its record in the file is not worth a write. */
@@ -12,23 +13,34 @@ const skewStepMs = 100;
 /** The copy of one replica. */
 export class LocalCopy {
   readonly store = new Store();
+  readonly clock: QueueClock;
   readonly journal: Journal | undefined;
   readonly #group: Group;
-  /** The queue's clock minus the peer's. */
-  #offsetMs = 0;
+  #isOpen = false;
 
-  /** @param progressed - is called when the journal has written something, or has failed */
-  constructor(group: Group, storage: QueueStorage | undefined, progressed: () => void) {
+  /**
+   * @param progressed - is called when the journal has written something, or has failed
+   * @param stepped - is called soon after the machine's clock was found to have jumped forward
+   */
+  constructor(group: Group, storage: QueueStorage | undefined, progressed: () => void, stepped: () => void) {
     const { queue: name, schedule, hooks, ownJobMaxBytes: jobMaxBytes } = group;
     const report = (message: string): void => hooks.emit({ type: "storage", path: storage!.path, message });
     this.#group = group;
+    this.clock = new QueueClock(
+      schedule,
+      schedule.once(() => {
+        this.#saveSkew(Number.POSITIVE_INFINITY);
+        this.flush();
+        stepped();
+      }),
+    );
     this.journal =
       storage && new Journal(storage, { name, jobMaxBytes, store: this.store, schedule, progressed, report });
   }
 
   /** The queue's clock. Followers set it by their leader's, so delays keep their length when the leader changes. */
   get now(): number {
-    return Math.floor(this.#group.schedule.now + this.#offsetMs);
+    return this.clock.now;
   }
 
   /** Whether it has a file that can be written. */
@@ -40,20 +52,25 @@ export class LocalCopy {
   async open(): Promise<void> {
     await this.journal?.open();
     const byMachine = this.#group.schedule.clockMs() + (this.journal?.skewMs ?? 0);
-    // The machine's clock may have been set back.
-    this.setClock(
+    // The machine's clock may be behind. That lead is not saved, since the clock may be right at the next start.
+    this.clock.set(
       this.store
         .jobs()
         .reduce((now, { record }) => Math.max(now, record.addedAt), Math.max(byMachine, this.store.horizon + 1)),
     );
+    this.#isOpen = true;
   }
 
+  /** Sets the clock by that of another replica. */
   setClock(now: number): void {
-    const { schedule } = this.#group;
-    this.#offsetMs = now - schedule.now;
-    const skewMs = Math.floor(now - schedule.clockMs());
-    const leadMs = skewMs - (this.journal?.skewMs ?? skewMs);
-    if (leadMs < 0 || leadMs >= skewStepMs) this.journal?.append({ type: "clock", skewMs });
+    this.clock.set(now);
+    this.#saveSkew(skewStepMs);
+  }
+
+  /** Writes what is left, and closes the file. */
+  async close(): Promise<void> {
+    this.#saveSkew(Number.POSITIVE_INFINITY);
+    await this.journal?.close();
   }
 
   /** @returns false if the record is outdated */
@@ -70,5 +87,14 @@ export class LocalCopy {
     const { appended } = journal;
     journal.flush();
     return () => journal.position >= appended;
+  }
+
+  /** A skew in the file that is too high would start jobs early after a restart, so a lower one is always saved. */
+  #saveSkew(riseMinMs: number): void {
+    const { journal } = this;
+    if (journal === undefined || !this.#isOpen) return;
+    const skewMs = Math.floor(this.now - this.#group.schedule.clockMs());
+    const riseMs = skewMs - journal.skewMs;
+    if (riseMs < 0 || riseMs >= riseMinMs) journal.append({ type: "clock", skewMs });
   }
 }

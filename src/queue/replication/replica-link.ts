@@ -1,7 +1,9 @@
 /** Merges another replica's state into the leader's, sends it what it lacks, and then streams changes to it. */
 import { Queue } from "../../core/collections/queue.js";
 import type { StoredJob } from "../jobs/job-index.js";
-import { failed, versionOf } from "../jobs/transitions.js";
+import { stateOf } from "../jobs/life-cycle.js";
+import { doubted, versionOf } from "../jobs/transitions.js";
+import type { Reply } from "../messages.js";
 import { sourceOf, takePage } from "../pages.js";
 import { type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
 import { Link, SessionEnded } from "./link.js";
@@ -11,7 +13,6 @@ import type { Term } from "./term.js";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
 const backlogSlackBytes = 524_288 * recordOverheadBytes;
-const staleError = "restored from an outdated replica, and may already have run: retry or remove it";
 
 /** What the leader learns while it merges. */
 interface Merge {
@@ -54,6 +55,11 @@ export class ReplicaLink extends Link<ReplicaMember> {
     return this.isSynced && this.fileError === undefined;
   }
 
+  /** Whether its copy outlives its process. */
+  get isOnDisk(): boolean {
+    return this.isHealthy && this.member.replica.hasFile;
+  }
+
   /** Queues a change until the next {@link flush}. */
   push(record: QueueRecord): void {
     if (this.#backlog === undefined) return;
@@ -77,7 +83,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     for (let hasCopy = await this.#pull(held); ; hasCopy = false) {
       while (!hasCopy && this.duty !== "hold") {
         await this.until(() => this.duty === "hold" || this.isGreeted);
-        if (this.isGreeted) await this.call("list");
+        if (this.isGreeted) await this.call("list", {}, this.#compareClocks);
       }
       await this.#stream(held);
       this.reset();
@@ -107,7 +113,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       if (job.record.addedAt <= merge.horizon && !held.has(job)) this.#quarantine(job, merge);
     this.term.write({ type: "horizon", at: merge.horizon });
     if (merge.staleJobs > 0) {
-      const message = `${merge.staleJobs} jobs of the queue ${JSON.stringify(group.queue)} came from an outdated replica and may already have run, so they are listed as failed`;
+      const message = `${merge.staleJobs} jobs of the queue ${JSON.stringify(group.queue)} came from an outdated replica and may already have run, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
       group.hooks.emit({ type: "storage", path: "", message });
     }
     this.markReconciled();
@@ -122,14 +128,12 @@ export class ReplicaLink extends Link<ReplicaMember> {
   ): Promise<boolean> {
     const { copy } = this.term;
     for (let isFirst = true; ; isFirst = false) {
-      const reply = await this.call(
-        isFirst ? op : "list",
-        { records: isFirst ? keys : [] },
-        ({ now, records = [] }) => {
-          if (now !== undefined && copy.store.isBlank) copy.setClock(now);
-          take(records);
-        },
-      );
+      const reply = await this.call(isFirst ? op : "list", { records: isFirst ? keys : [] }, (reply) => {
+        const { now, records = [] } = reply;
+        this.#compareClocks(reply);
+        if (now !== undefined && copy.store.isBlank) copy.setClock(now);
+        take(records);
+      });
       if (!reply.hasMore) return reply.now !== undefined;
     }
   }
@@ -162,9 +166,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   /** Its completion record may have expired. Running it and dropping it would both be guesses. */
   #quarantine(job: StoredJob, merge: Merge): void {
-    if (job.state?.phase === "failed") return;
-    this.term.write(failed(job, staleError, this.term.copy.now));
-    merge.staleJobs++;
+    if (stateOf(job) !== "doubtful") merge.staleJobs++;
+    this.term.write(doubted(job, this.term.copy.now));
   }
 
   /** Keeps the replica up to date until its copy is no longer needed. */
@@ -205,6 +208,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   async #append(records: readonly QueueRecord[], position?: number): Promise<void> {
     for (const record of records) if (record.type === "job" && !fits(record, this.member)) await this.#waitOut(record);
-    this.fileError = (await this.call("append", { records, position })).reason;
+    this.fileError = (await this.call("append", { records, position }, this.#compareClocks)).reason;
   }
+
+  readonly #compareClocks = ({ now, claimedNow = now }: Reply): void => {
+    if (claimedNow !== undefined && this.term.copy.clock.confirm(claimedNow)) this.term.merged();
+  };
 }

@@ -55,7 +55,12 @@ export class Replica {
     this.#group = group;
     this.#settings = settings;
     this.#totals = totals;
-    this.copy = new LocalCopy(group, settings.storage, () => this.#fileProgressed());
+    this.copy = new LocalCopy(
+      group,
+      settings.storage,
+      () => this.#fileProgressed(),
+      () => this.leader?.clockStepped(),
+    );
   }
 
   get role(): ReplicaRole {
@@ -73,6 +78,7 @@ export class Replica {
 
   membersChanged(hasNewLeader: boolean): void {
     const group = this.#group;
+    this.copy.clock.setAlone(group.replicas.every(({ name }) => name === group.self));
     if (hasNewLeader) this.#session = undefined;
     if (group.leader?.name !== group.self || this.#isEnded) this.#resign();
     else {
@@ -108,6 +114,7 @@ export class Replica {
       records: page,
       hasMore: session.listing.first !== undefined,
       now: store.isBlank ? undefined : this.copy.now,
+      claimedNow: this.copy.clock.claimed,
     };
   }
 
@@ -160,7 +167,7 @@ export class Replica {
     this.#resign();
     // The caller of `open` gets its error.
     if (this.#traits === undefined) await this.#opening?.catch(() => {});
-    await journal?.close();
+    await this.copy.close();
     if (store.size === 0 || this.copy.isOnDisk || isHeldElsewhere || schedule.isEnded) return;
     const why = journal?.error?.message ?? "this replica has no file";
     const message = `${store.size} ${store.size === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)} could not be saved: no other replica has taken over, and ${why}`;
@@ -188,7 +195,7 @@ export class Replica {
       const reason = copy.journal?.error?.message;
       session.position = ok && reason === undefined ? position : -1;
       changes.notify();
-      return { ok, reason };
+      return { ok, reason, claimedNow: copy.clock.claimed };
     };
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
   }

@@ -50,11 +50,13 @@ export class Replication {
     if (!this.#needsGuard) return undefined;
     const isLeaderBusy = term.isBusy(term.group.self);
     if (!isLeaderBusy && term.group.leader?.worker !== "active") return undefined;
+    // A follower whose disk is full still has the jobs in memory, and the workers must go on to free that disk.
     const safe = this.links.filter(
-      (link) => link.isHealthy && isStaying(link) && (link.member.replica.hasFile || !term.isBusy(link.member.name)),
+      (link) => link.isSynced && isStaying(link) && (link.isOnDisk || !term.isBusy(link.member.name)),
     );
     return (
-      safe.find(({ member }) => member.replica.hasFile || member.worker !== "active") ??
+      safe.find((link) => link.isOnDisk) ??
+      safe.find(({ member }) => member.worker !== "active") ??
       (isLeaderBusy ? safe[0] : undefined)
     );
   }
@@ -62,9 +64,9 @@ export class Replication {
   /** The name of the replica that gets no jobs, so that those which crash their workers can't destroy every copy. */
   get reserved(): string | undefined {
     if (!this.#needsGuard) return undefined;
-    const guard = this.guard?.member;
+    const guard = this.guard;
     if (guard === undefined) return this.#term.group.self;
-    return guard.replica.hasFile ? undefined : guard.name;
+    return guard.isOnDisk ? undefined : guard.member.name;
   }
 
   /** Whether the reserved replica still has jobs from before. */

@@ -38,16 +38,18 @@ export async function runJobs(
   action: "retry" | "remove",
   name: string,
   given: readonly string[],
-  options: VisitOptions & { readonly allFailed?: boolean },
+  options: VisitOptions & { readonly allFailed?: boolean; readonly allDoubtful?: boolean },
 ): Promise<number> {
-  const { allFailed = false, timeout: waitMs } = options;
-  if (allFailed ? given.length > 0 : given.length === 0) {
+  const { allFailed = false, allDoubtful = false, timeout: waitMs } = options;
+  const isAll = allFailed || allDoubtful;
+  if (isAll ? given.length > 0 : given.length === 0) {
     throw usageFailure(`give either job ids or --all-failed; see hearsay queue ${action} --help`);
   }
   return visitQueue(name, options, async (queue, output) => {
     const unique = new Set(given);
     // Listed first: a retried job that fails again would otherwise come up again, without end.
     if (allFailed) for await (const { id } of queue.failed({ waitMs })) unique.add(id);
+    if (allDoubtful) for await (const { id } of queue.failed({ waitMs, doubtful: true })) unique.add(id);
     const ids = [...unique];
     let changed = 0;
     const apply = async (id: string): Promise<void> => {
@@ -63,7 +65,7 @@ export async function runJobs(
       await output.room();
     }
     output.note(`${action === "retry" ? "Retried" : "Removed"} ${counted(changed, "job")}`);
-    return allFailed || changed === ids.length ? exitFine : exitFailed;
+    return isAll || changed === ids.length ? exitFine : exitFailed;
   });
 }
 

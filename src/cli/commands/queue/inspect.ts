@@ -51,6 +51,7 @@ export function runStatus(name: string, options: VisitOptions): Promise<number> 
     const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
     for (const [label, read] of Object.entries(columns)) field(label, read(status));
     for (const replica of status.replicas) field("", replicaText(replica));
+    if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
     field("usage", `${Math.floor(100 * usageOf(status))}% of the limit, ${counted(status.bytes, "byte")}`);
     output.jsonLine(status);
@@ -59,10 +60,13 @@ export function runStatus(name: string, options: VisitOptions): Promise<number> 
 }
 
 /** Prints the failed jobs as they are fetched. Resolves with the exit code. */
-export function runFailed(name: string, options: VisitOptions & { readonly limit?: number }): Promise<number> {
+export function runFailed(
+  name: string,
+  options: VisitOptions & { readonly limit?: number; readonly doubtful?: boolean },
+): Promise<number> {
   return visitQueue(name, options, async (queue, output) => {
     let printed = 0;
-    for await (const job of queue.failed({ waitMs: options.timeout })) {
+    for await (const job of queue.failed({ waitMs: options.timeout, doubtful: options.doubtful })) {
       const { id, attempts, error, addedAt, failedAt, headers } = job;
       output.jsonLine({ id, attempts, error, addedAt, failedAt, headers, ...payloadFields(job) });
       output.line(`${printable(id)}  ${new Date(failedAt).toISOString()}  ${counted(attempts, "attempt")}`);
@@ -71,7 +75,7 @@ export function runFailed(name: string, options: VisitOptions & { readonly limit
       if (++printed === options.limit) break;
       await output.room();
     }
-    if (printed === 0) output.note("No failed jobs");
+    if (printed === 0) output.note(`No ${options.doubtful ? "doubtful" : "failed"} jobs`);
     return exitFine;
   });
 }

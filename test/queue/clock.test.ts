@@ -1,0 +1,102 @@
+import { expect, test } from "vitest";
+import type { Schedule } from "../../src/api/schedule.js";
+import { openQueue, type QueueOptions } from "../../src/queue/index.js";
+import { QueueClock } from "../../src/queue/replication/queue-clock.js";
+import { queueWorld, scheduleOf, TestDisk } from "./world.js";
+
+const hourMs = 3_600_000;
+
+/** The clocks of a machine, which behave as those of `src/net/clock.ts`. */
+function machine(trueNow: () => number, errorMs = 0) {
+  let stepsMs = 0;
+  return {
+    get now() {
+      return trueNow() + stepsMs;
+    },
+    clockMs: () => trueNow() + errorMs,
+    runner: { monotonicMs: trueNow } as Schedule["runner"],
+    step(byMs: number) {
+      errorMs += byMs;
+      stepsMs += Math.max(0, byMs);
+    },
+  };
+}
+
+test.each([
+  ["a machine that was behind is corrected", -2, [2], 0],
+  ["a machine is set back and then corrected", 0, [-2, 2], 0],
+  ["a machine is corrected in two steps", -2, [1, 1], 0],
+  ["a machine sleeps", 0, [3], 3],
+  ["a machine that was behind sleeps and is corrected", -2, [5], 3],
+])("a lone replica's clock advances only by the time that has passed if %s", (_, errorH, stepsH, passedH) => {
+  const clocks = machine(() => 100 * hourMs, errorH * hourMs);
+  const clock = new QueueClock(clocks, () => {});
+  clock.set(100 * hourMs);
+  for (const stepH of stepsH) clocks.step(stepH * hourMs);
+  expect(clock.now).toBe((100 + passedH) * hourMs);
+});
+
+async function worldWithClocks() {
+  const world = await queueWorld();
+  const { network, runs } = world;
+  async function replica(options: QueueOptions, errorMs = 0) {
+    const peer = network.addPeer();
+    const clocks = machine(() => network.now, errorMs);
+    const schedule = scheduleOf(peer);
+    Object.defineProperty(schedule, "now", { get: () => clocks.now });
+    Object.assign(schedule, { clockMs: clocks.clockMs });
+    Object.assign(schedule.runner, clocks.runner);
+    const queue = await network.until(openQueue(peer, "mail", { store: true, copies: 1, ...options }));
+    queue.work((job) => runs.push(job.text()));
+    await network.advance(300);
+    return { peer, step: clocks.step };
+  }
+  return { ...world, replica };
+}
+
+test.each([
+  ["the leader", 0],
+  ["a follower that then takes over", 1],
+])("a forward step of the clock of %s starts no job early", async (_, index) => {
+  const { network, replica, add, counts, runs } = await worldWithClocks();
+  const all = [await replica({}), await replica({})];
+  await add(["a"], { delayMs: 60_000 });
+  await network.advance(1_000);
+  all[index]!.step(2 * hourMs);
+  if (index === 1) network.crash(all[0]!.peer);
+  await counts();
+  await network.advance(40_000);
+  expect(runs).toEqual([]);
+  await network.advance(20_000);
+  expect(runs).toEqual(["a"]);
+});
+
+test("time that all replicas have slept through counts", async () => {
+  const { network, replica, add, counts, runs } = await worldWithClocks();
+  const all = [await replica({}), await replica({})];
+  await add(["due"], { delayMs: hourMs });
+  await add(["later"], { delayMs: 3 * hourMs });
+  for (const { step } of all) step(2 * hourMs);
+  await counts();
+  await network.advance(1_000);
+  expect(runs).toEqual(["due"]);
+});
+
+test.each(["while it runs", "between two starts"])(
+  "a replica that starts with a clock that is behind starts no job early if that is corrected %s",
+  async (when) => {
+    const { network, replica, add, counts, runs } = await worldWithClocks();
+    const file = new TestDisk();
+    const first = await replica({ file });
+    await add(["a"], { delayMs: 60_000 });
+    await network.until(first.peer.drain());
+    const second = await replica({ file }, -2 * hourMs);
+    if (when === "while it runs") second.step(2 * hourMs);
+    else await network.until(second.peer.drain()).then(() => replica({ file }));
+    await counts();
+    await network.advance(40_000);
+    expect(runs).toEqual([]);
+    await network.advance(25_000);
+    expect(runs).toEqual(["a"]);
+  },
+);
