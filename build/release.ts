@@ -1,6 +1,6 @@
 /** Builds the library of a release from Git's history, for tests and benchmarks that run it beside this one. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
@@ -32,7 +32,7 @@ export function hasRelease({ commit }: Release): boolean {
 /**
  * Unpacks and bundles a release in a folder. Takes about a second.
  *
- * @returns the path of the module that `import "hearsay"` loads in that release
+ * @returns the path of the module that `import "hearsay"` loads in that release. If it has queues, `queue.js` is next to it
  * @throws Error if the history lacks the commit
  */
 export async function buildRelease(release: Release, folder: string): Promise<string> {
@@ -44,6 +44,8 @@ export async function buildRelease(release: Release, folder: string): Promise<st
   const paths = ["src", "package.json", "tsconfig.json"];
   const archive = execFileSync("git", ["archive", commit, ...paths], { cwd, maxBuffer: 2 ** 30 });
   execFileSync("tar", ["-x", "-C", folder], { input: archive });
-  await build({ cwd: folder, input: "src/index.ts", platform: "node", output: { dir: "lib" } });
+  const queue = "src/queue/index.ts";
+  const input = { index: "src/index.ts", ...(existsSync(join(folder, queue)) && { queue }) };
+  await build({ cwd: folder, input, platform: "node", output: { dir: "lib" } });
   return join(folder, "lib/index.js");
 }

@@ -151,6 +151,22 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "merge.wanted.push(record);",
     'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
   ),
+  "impatient-last-replica": queueBug(
+    "drain reports losses",
+    "replication/handover",
+    "const isKept = (): boolean => ",
+    "const isKept = (): boolean => true || ",
+  ),
+  "forgetful-survivor": queueBug(
+    "no job lost",
+    "replication/replica",
+    "membersChanged(hasNewLeader: boolean): void {",
+    `membersChanged(hasNewLeader: boolean): void {
+      const { length } = this.#group.replicas;
+      this.most = Math.max(this.most ?? 0, length);
+      if (this.#group.replicas.some(({ replica }) => replica.isDraining)) this.most = 0;
+      if (length === 1 && this.most > this.#settings.copies) this.most = +!this.copy.apply({ type: "clear" });`,
+  ),
   "no-poison-guard": queueBug("no job lost", "jobs/scheduler", "link.member.name !== reserved", "true"),
   "unreported-attempts": queueBug("no job repeated", "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
   "silent-drain": queueBug("drain reports losses", "replication/replica", "|| isHeldElsewhere", "|| true"),

@@ -20,7 +20,7 @@ import {
   writeHistory,
 } from "../report.js";
 import { type Workload, workloadOption, workloads } from "../workloads.js";
-import { type Programs, runInProcesses } from "./real-cluster.js";
+import { hasQueues, type Programs, runInProcesses } from "./real-cluster.js";
 
 interface Options {
   readonly workload: Workload;
@@ -50,7 +50,7 @@ const options = new Command("npm run soak --")
   .addOption(
     new Option(
       "--release <version...>",
-      "every second process, or each bystander of a queue, runs one of these releases",
+      "every second process runs one of these releases, but one without queues is only their bystander",
     ).choices(versions),
   )
   .option("--plan <file>", "repeat this plan instead of random ones")
@@ -87,7 +87,8 @@ async function work(): Promise<void> {
         ? workloads[options.workload](nextSeed++)
         : JSON.parse(readFileSync(options.plan, "utf8"));
     if (options.plan === undefined && plan.slots.length > slotsMax) continue;
-    const lacksOlderPeer = options.release && plan.queue && !plan.slots.some(({ isBystander }) => isBystander);
+    const hasBystander = plan.slots.some(({ isBystander }) => isBystander);
+    const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(hasQueues) === false;
     if (options.plan === undefined && lacksOlderPeer) continue;
     const { randomSeed } = plan;
     const { violations, history, lastedMs, jobs, excusedCalls = 0 } = await runInProcesses(plan, programs);

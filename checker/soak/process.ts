@@ -1,4 +1,6 @@
 /** One real process of the soak: the checker's application, or a seed. */
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { CreateSeedOptions, PeerOptions } from "../../src/index.js";
 import { App } from "../../src/sim/checker/app.js";
@@ -19,6 +21,7 @@ export type ProcessSettings = { readonly library: string } & (
       readonly slot: number;
       readonly plan: Pick<Plan, "slots" | "queue">;
       readonly queueFile: string;
+      readonly clockAheadMs: number;
       readonly hasFirewall: boolean;
       readonly history: string;
       readonly startedAt: number;
@@ -26,7 +29,9 @@ export type ProcessSettings = { readonly library: string } & (
 );
 
 /** What the checker sends to this program. */
-export type Instruction = Command | { readonly do: "outages"; readonly outages: readonly Outage[] };
+export type Instruction =
+  | Command
+  | { readonly do: "outages"; readonly outages: readonly Outage[]; readonly clockAheadMs: number };
 
 const settings: ProcessSettings = JSON.parse(process.argv[2]!);
 const early: Command[] = [];
@@ -34,18 +39,24 @@ const firewall =
   "peer" in settings && settings.hasFirewall ? new Firewall(settings.slot, settings.plan.slots) : undefined;
 let app: Application | undefined;
 let outages: readonly Outage[] = [];
+let aheadMs = "peer" in settings ? settings.clockAheadMs : 0;
 process.on("message", (told: Instruction) => {
   if (told.do === "outages") {
     outages = told.outages;
+    aheadMs = told.clockAheadMs;
     firewall?.setOutages(outages);
   } else if (app === undefined) early.push(told);
   else app.execute(told);
 });
 process.on("disconnect", () => process.exit(1));
 // The library reads the clock when it is loaded.
-const aheadMs = "peer" in settings && settings.plan.slots[settings.slot]!.clockAheadMs;
 const trueNow = Date.now;
-if (aheadMs) Date.now = () => trueNow() + aheadMs;
+Date.now = () => trueNow() + aheadMs;
+// A process that mounts the volume of another slot is in another container.
+if ("peer" in settings && settings.plan.slots[settings.slot]!.volume !== undefined) {
+  os.hostname = () => `container-${settings.number}`;
+  syncBuiltinESMExports();
+}
 const { createPeer, createSeed, AnswerError }: typeof import("../../src/index.js") = await import(settings.library);
 
 if ("seed" in settings) {
@@ -70,7 +81,8 @@ if ("seed" in settings) {
     exit: () => process.channel!.unref(),
   };
   // A variable, so that the bundler leaves it to the installed package.
-  const queueLibrary = plan.queue && "hearsay/queue";
+  const isOlder = settings.release !== undefined && !slot.isBystander;
+  const queueLibrary = plan.queue && (isOlder ? new URL("queue.js", settings.library).href : "hearsay/queue");
   const queues: typeof import("../../src/queue/index.js") | undefined = queueLibrary && (await import(queueLibrary));
   let isOpen = false;
   const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);

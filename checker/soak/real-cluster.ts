@@ -9,6 +9,7 @@ import type { Cluster } from "../../src/sim/checker/cluster.js";
 import { History } from "../../src/sim/checker/history.js";
 import type { Entry } from "../../src/sim/checker/lines.js";
 import { keepsAddress, type Outage, type Plan, type Step } from "../../src/sim/checker/plan.js";
+import { clockAheadMsOf } from "../../src/sim/checker/queues/clocks.js";
 import { type CheckReport, runPlan } from "../../src/sim/checker/run.js";
 import { freePorts } from "../../test/support/ports.js";
 import { publicIpOf } from "./firewall.js";
@@ -25,15 +26,20 @@ const firewallFaults: readonly Step["do"][] = ["partition", "cut", "reset"];
 export interface Programs {
   /** The bundle of `process.ts`, in a project that has the package installed. */
   readonly script: string;
-  /** Every second process, or each bystander of a queue, runs one of these. */
+  /** Every second process runs one of these, if it can. */
   readonly releases: readonly { readonly version: string; readonly library: string }[];
+}
+
+/** Whether an earlier release can open a queue. */
+export function hasQueues(version: string): boolean {
+  return version.localeCompare("0.5", "en", { numeric: true }) >= 0;
 }
 
 /** Runs a plan in real processes, with a secret. Without a queue, a machine that is cut off is frozen instead. */
 export async function runInProcesses(plan: Plan, programs: Programs): Promise<CheckReport> {
   const onLoopback = (step: Step): Step[] => {
     if (!("forMs" in step)) return [step];
-    if (plan.queue !== undefined && [...firewallFaults, "full-disk"].includes(step.do)) return [step];
+    if (plan.queue !== undefined && [...firewallFaults, "full-disk", "clock", "skip"].includes(step.do)) return [step];
     return ["freeze", "suspend", "partition"].includes(step.do) ? [{ ...step, do: "freeze" }] : [];
   };
   const slots = plan.slots.map((slot) => ({ ...slot, isBehindNat: false }));
@@ -70,6 +76,7 @@ class RealCluster implements Cluster {
   readonly #shared = { network: `soak-${randomBytes(6).toString("hex")}`, secret: randomBytes(24).toString("hex") };
   readonly #peers: ChildProcess[] = [];
   #seeds: ChildProcess[] = [];
+  #outages: readonly Outage[] = [];
 
   constructor(plan: Plan, programs: Programs, ports: readonly number[]) {
     this.history = new History(plan);
@@ -101,24 +108,24 @@ class RealCluster implements Cluster {
     this.#read();
   }
 
-  spawn(slot: number): void {
+  spawn(slot: number, volume: number): void {
     const { plan } = this.history;
-    const { isBystander, keepsIdentity, maxPauseMs } = plan.slots[slot]!;
-    const { releases } = this.#programs;
+    const { isForeign, keepsIdentity, maxPauseMs } = plan.slots[slot]!;
     const number = this.#peers.length + 1;
-    const isOlder = plan.queue === undefined ? number % 2 === 0 && !isLoneSurvivor(plan, slot) : isBystander;
-    const release = isOlder ? releases[(Math.floor(number / 2) + plan.randomSeed) % releases.length] : undefined;
+    const releases = this.#releasesFor(number, slot, volume);
+    const release = releases[(Math.floor(number / 2) + plan.randomSeed) % releases.length];
     const peer = {
       ...this.#shared,
       listen: keepsAddress(plan, slot) ? listenOn(this.#addresses[slot]!) : { host },
       peers: this.#addresses.slice(0, plan.contacts),
       seeds: this.#addresses.slice(plan.slots.length),
+      ...(isForeign && { network: `${this.#shared.network}-staging`, peers: [], seeds: [] }),
       tags: { slot: `${slot}` },
       ...(maxPauseMs !== undefined && { maxPauseMs }),
       ...(keepsIdentity && { identity: join(this.#folder, `identity-${slot}.pem`) }),
     };
     const [library, history] = [release?.library ?? "hearsay", join(this.#folder, "history")];
-    this.record(number, { event: "spawned", slot, release: release?.version });
+    this.record(number, { event: "spawned", slot, release: release?.version, volume });
     this.#peers.push(
       this.#fork(number, {
         library,
@@ -127,7 +134,8 @@ class RealCluster implements Cluster {
         release: release?.version,
         slot,
         plan: { slots: plan.slots, ...(plan.queue && { queue: plan.queue }) },
-        queueFile: this.diskOf(slot).path,
+        queueFile: this.diskOf(volume).path,
+        clockAheadMs: clockAheadMsOf(this.history, slot, this.#outages),
         hasFirewall: this.#hasFirewalls,
         history,
         startedAt: this.#startedAt,
@@ -144,14 +152,15 @@ class RealCluster implements Cluster {
     this.#peers[process - 1]!.kill("SIGKILL");
   }
 
-  diskOf(slot: number): RealDisk {
-    return new RealDisk(join(this.#folder, `queue-${slot}`));
+  diskOf(volume: number): RealDisk {
+    return new RealDisk(join(this.#folder, `queue-${volume}`));
   }
 
   setOutages(outages: readonly Outage[]): void {
+    this.#outages = outages;
     for (const { number, spawned } of this.history.processes) {
       const isFrozen = outages.some((one) => one.do === "freeze" && one.slot === spawned.slot);
-      this.tell(number, { do: "outages", outages });
+      this.tell(number, { do: "outages", outages, clockAheadMs: clockAheadMsOf(this.history, spawned.slot, outages) });
       this.#peers[number - 1]!.kill(isFrozen ? "SIGSTOP" : "SIGCONT");
     }
   }
@@ -165,6 +174,23 @@ class RealCluster implements Cluster {
     for (const child of [...this.#peers, ...this.#seeds]) child.removeAllListeners("close").kill("SIGKILL");
     this.#file.close();
   };
+
+  /** The earlier releases that a process chooses from. Without any, it runs today's code. */
+  #releasesFor(number: number, slot: number, volume: number): Programs["releases"] {
+    const { plan, processes } = this.history;
+    const { releases } = this.#programs;
+    if (plan.queue === undefined) return number % 2 === 0 && !isLoneSurvivor(plan, slot) ? releases : [];
+    const { isBystander, store } = plan.slots[slot]!;
+    // Release 0.5 neither recovers from a takeover of its file, nor knows the file of another network.
+    if (plan.slots.some((one) => one.volume === volume)) return [];
+    if (isBystander) return releases;
+    // A rollback of a file needs the steps on the upgrade page.
+    const isUpgraded =
+      store === "file" && processes.some(({ spawned }) => spawned.volume === volume && !spawned.release);
+    return (number + plan.randomSeed) % 2 === 0 && !isUpgraded
+      ? releases.filter(({ version }) => hasQueues(version))
+      : [];
+  }
 
   #read(): void {
     for (const line of this.#file.read()) this.history.add(line);

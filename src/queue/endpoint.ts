@@ -7,6 +7,7 @@ import { Worker } from "./jobs/worker.js";
 import { registryOf } from "./local-queues.js";
 import { type Reply, type Request, refusal } from "./messages.js";
 import type { ReplicaSettings } from "./options.js";
+import { idOf } from "./records.js";
 import { Group, type GroupListener } from "./replication/group.js";
 import { Replica } from "./replication/replica.js";
 import type { Totals } from "./replication/term.js";
@@ -114,6 +115,11 @@ export class Endpoint implements GroupListener {
   membersChanged(hasNewLeader: boolean): void {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
+  }
+
+  /** The IDs of the jobs in this process's memory. The checker reads them to learn who holds a copy. */
+  storedIds(): string[] {
+    return this.#replica?.copy.store.jobs().map(({ record }) => idOf(record)) ?? [];
   }
 
   snapshot(): LocalQueue {

@@ -13,12 +13,12 @@ export interface Cluster {
   /** Appends to the history in the name of a process, or with 0 of the checker. */
   record(process: number, entry: Entry): void;
   /** Starts a process, and records `spawned`. */
-  spawn(slot: number): void;
+  spawn(slot: number, volume: number): void;
   /** The command waits while the process starts, computes or is frozen. */
   tell(process: number, command: Command): void;
   kill(process: number): void;
-  /** The queue's file on this slot's machine. */
-  diskOf(slot: number): Disk;
+  /** The queue's file on a volume. Each slot has one with its number. */
+  diskOf(volume: number): Disk;
   /** Replaces the outages that are in effect. */
   setOutages(outages: readonly Outage[]): void;
   /** Lets time pass, and brings the history up to date. */

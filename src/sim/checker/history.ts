@@ -19,11 +19,13 @@ export interface ProcessRecord {
   readonly gaps: LineOf<"gap">[];
   readonly drops: LineOf<"dropped">[];
   readonly storageEvents: LineOf<"storage">[];
+  readonly holdings: LineOf<"holds">[];
   /** For each message of the subscriber, in order, the first line that shows it in the process. */
   readonly arrivals: LineOf<"buffered" | "began">[];
   /** The number of messages that the subscriber has read. */
   readCount: number;
   overflowed?: LineOf<"overflowed">;
+  adopted?: LineOf<"adopted">;
   started?: LineOf<"started">;
   ready?: LineOf<"ready">;
   /** The latest one. */
@@ -98,6 +100,7 @@ export class History {
           gaps: [],
           drops: [],
           storageEvents: [],
+          holdings: [],
           arrivals: [],
           readCount: 0,
         });
@@ -136,6 +139,7 @@ export class History {
       case "ready":
       case "state":
       case "overflowed":
+      case "adopted":
       case "closed":
       case "exited":
         Object.assign(process, { [line.event]: line });
@@ -151,6 +155,9 @@ export class History {
         break;
       case "storage":
         process.storageEvents.push(line);
+        break;
+      case "holds":
+        process.holdings.push(line);
         break;
       case "outage":
         this.outages.push(line);

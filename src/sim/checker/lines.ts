@@ -27,6 +27,8 @@ export interface FailedEntry {
   readonly call: string;
   readonly attempts: number;
   readonly error: string;
+  /** Whether the queue says that the job may have finished already. */
+  readonly isDoubtful?: boolean;
 }
 
 /** What a call has resolved with. */
@@ -47,8 +49,8 @@ export interface Result {
 
 /** What a line says. `call` and `run` are ids that are unique in a history. */
 export type Entry =
-  /** `release` is set if the process runs an earlier one. */
-  | { readonly event: "spawned"; readonly slot: number; readonly release: string | undefined }
+  /** `release` is set if the process runs an earlier one, and `volume` may differ from the slot's own. */
+  | { readonly event: "spawned"; readonly slot: number; readonly release: string | undefined; readonly volume?: number }
   | { readonly event: "started"; readonly name: ProcessName; readonly address: string }
   /** Its subscriptions are `ready()`. */
   | { readonly event: "ready" }
@@ -85,7 +87,7 @@ export type Entry =
     }
   /** The loop has ended with the error `overflow`. */
   | { readonly event: "overflowed" }
-  | { readonly event: "returned" | "threw"; readonly run: string }
+  | { readonly event: "returned" | "threw"; readonly run: string; readonly isAborted?: boolean }
   | { readonly event: "join" | "alive" | "dead" | "leave"; readonly subject: ProcessName }
   | {
       readonly event: "gap";
@@ -98,6 +100,15 @@ export type Entry =
   | { readonly event: "ending"; readonly how: Ending | "poison"; readonly disk?: DiskFault }
   /** The peer's `storage` event, with the ids of the jobs that it could not save. */
   | { readonly event: "storage"; readonly text: string; readonly unsaved: readonly string[] }
+  /** The jobs that a replica has stored and deleted since its last such line, and all bytes that the queue has sent it. */
+  | {
+      readonly event: "holds";
+      readonly stored: readonly string[];
+      readonly deleted: readonly string[];
+      readonly receivedBytes: number;
+    }
+  /** A bystander has opened the queue with the file of another network. */
+  | { readonly event: "adopted" }
   /** `drain` or `close` has settled. */
   | { readonly event: "closed"; readonly code: string; readonly text?: string }
   | { readonly event: "exited" }

@@ -79,7 +79,8 @@ export type DiskFault = "power-loss" | "stale" | "bit-flip" | "truncated";
 
 /**
  * A temporary fault of a slot's machine. `freeze` stops the process, and `suspend` its kernel too. `partition` separates
- * it from the `others`, and `cut` only drops what they send to it. `reset` breaks its connections.
+ * it from the `others`, and `cut` only drops what they send to it. `reset` breaks its connections. `clock` sets its
+ * clock wrong until the fault ends. `skip` moves the clocks of all machines for good, as if they had slept that long.
  */
 export type Outage = {
   readonly slot: number;
@@ -91,6 +92,7 @@ export type Outage = {
   | { readonly do: "partition" | "cut"; readonly others: readonly number[] }
   | { readonly do: "bandwidth"; readonly bytesPerS: number }
   | { readonly do: "loss"; readonly rate: number }
+  | { readonly do: "clock" | "skip"; readonly byMs: number }
 );
 
 /** Each step includes its own recovery, so any subset of the steps is a valid plan. */
@@ -98,6 +100,10 @@ export type Step = { readonly atMs: number; readonly slot: number } & (
   | { readonly do: "calls"; readonly stages: Stages }
   /** The successor starts after `downMs`. If it keeps the address, the identity or a file, it also waits for the exit. */
   | { readonly do: Ending; readonly downMs: number; readonly disk?: DiskFault }
+  /** Drains the slot's process, and starts no other. Unless another slot mounts its volume, that is deleted. */
+  | { readonly do: "retire" }
+  /** Drains the processes of two slots. Each successor mounts the other's volume. */
+  | { readonly do: "swap"; readonly other: number }
   /** Copies the file of the queue. */
   | { readonly do: "backup" }
   | Outage
@@ -133,8 +139,16 @@ export interface Slot {
   readonly store?: "memory" | "file";
   /** How long a sync of its disk takes. */
   readonly syncMs?: number;
+  /** The slot whose volume it mounts, even while that is in use. Default: its own. */
+  readonly volume?: number;
+  /** Whether it is alone in another network, where it fills its volume. It must also be a bystander. */
+  readonly isForeign?: boolean;
+  /** Its own options for the queue, where they differ from the plan's. */
+  readonly queue?: Plan["queue"];
+  /** The timeout of its drain. Default: the peer's. */
+  readonly drainMs?: number;
   readonly clockAheadMs?: number;
-  /** Whether it subscribes to no message, and never opens the queue. */
+  /** Whether it subscribes to no message, and takes no part in the queue. */
   readonly isBystander?: boolean;
 }
 

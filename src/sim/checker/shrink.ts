@@ -2,7 +2,17 @@
 import type { Call, Plan, Stages, Step } from "./plan.js";
 
 /** Without these, a call would be invalid or endless. */
-const requiredFields: readonly string[] = ["kind", "to", "key", "reads", "pieces", "concurrency", "store"];
+const requiredFields: readonly string[] = [
+  "kind",
+  "to",
+  "key",
+  "reads",
+  "pieces",
+  "concurrency",
+  "store",
+  "volume",
+  "isForeign",
+];
 
 /** Returns the smallest plan that it finds for which `fails` is true, in at most `runsMax` runs. */
 export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<boolean>, runsMax = 600): Promise<Plan> {

@@ -23,12 +23,15 @@ export class Supervisor {
   /** Outages that wait for their relapse, and when they ended. */
   readonly #remissions = new Map<Outage, number>();
   readonly #backups = new Map<number, Uint8Array>();
+  /** The volume that each slot's next process mounts. */
+  readonly #volumes: number[];
 
   constructor(cluster: Cluster) {
     const { steps, slots } = cluster.history.plan;
     this.#cluster = cluster;
     this.#steps = steps.toSorted((one, other) => one.atMs - other.atMs);
     this.#starts = new Map(slots.map(({ startMs = 0 }, slot) => [slot, startMs]));
+    this.#volumes = slots.map(({ volume }, slot) => volume ?? slot);
   }
 
   /** Whether no slot waits for a process. */
@@ -75,13 +78,18 @@ export class Supervisor {
         before &&
         !before.exited &&
         (keepsAddress(history.plan, slot) || before.slot.keepsIdentity || before.slot.store === "file");
-      if (atMs > now || isBlocked) continue;
+      const volume = this.#volumes[slot]!;
+      const awaitsVolume =
+        before &&
+        before.spawned.volume !== volume &&
+        history.processes.some((one) => one.spawned.volume === volume && !one.exited);
+      if (atMs > now || isBlocked || awaitsVolume) continue;
       this.#starts.delete(slot);
       if (before?.ending?.disk !== undefined) {
-        const [disk, dice] = [this.#cluster.diskOf(slot), new Dice(history.plan.randomSeed + before.number)];
+        const [disk, dice] = [this.#cluster.diskOf(volume), new Dice(history.plan.randomSeed + before.number)];
         disk.overwrite(contentAfter(before.ending.disk, disk, this.#backups.get(slot), dice));
       }
-      this.#cluster.spawn(slot);
+      this.#cluster.spawn(slot, volume);
       this.#current.set(slot, history.processes.at(-1)!);
       this.#applyOutages();
     }
@@ -115,13 +123,26 @@ export class Supervisor {
       return;
     }
     const process = this.#current.get(step.slot);
+    if (step.do === "retire") {
+      if (process !== undefined && process.ending === undefined) this.#end(process, "drain");
+      this.#current.delete(step.slot);
+      this.#starts.delete(step.slot);
+      return;
+    }
     if (process === undefined || process.ending !== undefined) return;
     if (step.do === "calls") cluster.tell(process.number, step);
-    else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(step.slot).content);
+    else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(this.#volumes[step.slot]!).content);
+    else if (step.do === "swap") this.#swap(step.slot, step.other);
     else {
       this.#end(process, step.do, step.disk);
       this.#starts.set(step.slot, cluster.now + step.downMs);
     }
+  }
+
+  #swap(one: number, other: number): void {
+    const volumes = this.#volumes;
+    [volumes[one], volumes[other]] = [volumes[other]!, volumes[one]!];
+    for (const slot of [one, other]) this.#do({ atMs: this.#cluster.now, slot, do: "drain", downMs: 0 });
   }
 
   #end({ number }: ProcessRecord, how: Ending, disk?: DiskFault): void {

@@ -22,6 +22,7 @@ import type { Command } from "./host.js";
 import type { Entry } from "./lines.js";
 import { keepsAddress, type Outage, type Plan } from "./plan.js";
 import { QueueApp } from "./queues/app.js";
+import { clockAheadMsOf } from "./queues/clocks.js";
 import { VirtualDisk } from "./queues/virtual-disk.js";
 import { type CheckReport, runPlan } from "./run.js";
 import { VirtualHost } from "./virtual-host.js";
@@ -57,7 +58,10 @@ class VirtualCluster implements Cluster {
   readonly #identities: readonly PeerId[];
   readonly #seeds: readonly Address[];
   readonly #disks: readonly VirtualDisk[];
+  /** The last epoch of each slot that keeps its identity, as in its epoch file. */
+  readonly #epochs = new Map<number, number>();
   #running: VirtualHost[] = [];
+  #outages: readonly Outage[] = [];
   /** Whether application code may have microtasks pending. */
   #isActive = false;
 
@@ -88,15 +92,18 @@ class VirtualCluster implements Cluster {
     this.history.add({ at: this.now, peer, ...entry });
   }
 
-  spawn(slot: number): void {
+  spawn(slot: number, volume: number): void {
     const { plan } = this.history;
-    const { keepsIdentity, isBehindNat, maxPauseMs, clockAheadMs = 0 } = plan.slots[slot]!;
+    const { keepsIdentity, isBehindNat, maxPauseMs, isForeign } = plan.slots[slot]!;
+    const clockAheadMs = clockAheadMsOf(this.history, slot, this.#outages);
+    const epoch = Math.max(this.network.now + clockAheadMs, (this.#epochs.get(slot) ?? 0) + 1);
+    if (keepsIdentity) this.#epochs.set(slot, epoch);
     const number = this.hosts.length + 1;
     const address = addressOf(slot, keepsAddress(plan, slot) ? port : port + number);
     const contact = { id: keepsIdentity ? this.#identities[slot]! : peerIdOf(this.#ids), address };
     const contacts = Array.from({ length: plan.contacts }, (_none, index) => addressOf(index, port));
     if (isBehindNat) this.network.setUndialable(address, "drop");
-    this.record(number, { event: "spawned", slot, release: undefined });
+    this.record(number, { event: "spawned", slot, release: undefined, volume });
     const host = new VirtualHost(this.network, {
       number,
       slot,
@@ -104,20 +111,22 @@ class VirtualCluster implements Cluster {
       startApp: (peer, own) => {
         if (plan.queue === undefined) return new App(peer, own, plan.slots[slot]!);
         this.#isActive = true;
-        const file = this.diskOf(slot).storageFor(own);
+        const file = this.diskOf(volume).storageFor(own);
         return new QueueApp(peer, own, plan.slots[slot]!, { ...plan.queue, file }, { openQueue, localQueues });
       },
       self: {
         contact,
-        epoch: this.network.now + clockAheadMs,
-        network: networkName,
+        epoch,
+        network: isForeign ? "staging" : networkName,
         tags: ownTags({ slot: `${slot}` }, false, maxPauseMs),
         signatures: trustingSignatures,
         testsAddress: true,
       },
       config: peerConfig({}),
       makeClassic: virtualClassicSide,
-      beginning: { seeds: this.#seeds, peers: contacts.filter((other) => other !== address) },
+      beginning: isForeign
+        ? { seeds: [], peers: [] }
+        : { seeds: this.#seeds, peers: contacts.filter((other) => other !== address) },
       onActivity: () => {
         this.#isActive = true;
       },
@@ -137,12 +146,13 @@ class VirtualCluster implements Cluster {
     this.hosts[process - 1]!.kill();
   }
 
-  diskOf(slot: number): VirtualDisk {
-    return this.#disks[slot]!;
+  diskOf(volume: number): VirtualDisk {
+    return this.#disks[volume]!;
   }
 
   setOutages(outages: readonly Outage[]): void {
     const { network } = this;
+    this.#outages = outages;
     const slots = [...this.history.plan.slots.keys()];
     const addressesOf = (...wanted: readonly number[]): Address[] => [
       ...new Set(this.hosts.flatMap(({ slot, virtual }) => (wanted.includes(slot) ? virtual.process.address : []))),
@@ -160,6 +170,7 @@ class VirtualCluster implements Cluster {
     }
     for (const host of this.#running) {
       host.isStopped = outages.some((one) => one.slot === host.slot && (one.do === "freeze" || one.do === "suspend"));
+      host.clockAheadMs = clockAheadMsOf(this.history, host.slot, outages);
     }
     for (const outage of outages) {
       const others = "others" in outage ? addressesOf(...outage.others) : outage.do === "suspend" ? all : [];

@@ -33,6 +33,8 @@ export class VirtualHost implements Host {
   /** Set during an outage that stops the process. */
   isStopped = false;
   hasExited = false;
+  /** The error of its machine's clock. A change takes effect when the process runs. */
+  clockAheadMs: number;
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #options: VirtualHostOptions;
   /** Ordered by time. */
@@ -40,6 +42,7 @@ export class VirtualHost implements Host {
   readonly #commands: Command[] = [];
   readonly #joinBy: number;
   #app: Application | undefined;
+  #seenAheadMs: number;
   #busyUntil = 0;
   #mustExit = false;
   /** Whether it has read its sockets since {@link endTurn}. */
@@ -51,8 +54,10 @@ export class VirtualHost implements Host {
     this.#network = network;
     this.#options = options;
     this.#joinBy = network.now + joinTimeoutMs;
+    this.clockAheadMs = this.#seenAheadMs = options.clockAheadMs ?? 0;
     this.virtual = new VirtualPeer(network, {
       ...options,
+      clockMs: () => network.now + this.#seenAheadMs,
       eventLoop: {
         monotonicMs: () => this.#clockMs,
         nextTurn: () => this.#sleepUntil(Math.max(network.now + 1, this.#busyUntil)),
@@ -133,6 +138,7 @@ export class VirtualHost implements Host {
     if (this.virtual.process.frozen || this.#mustExit || this.isStopped) return;
     const { now } = this.#network;
     const { peer, process, events } = this.virtual;
+    if (this.clockAheadMs !== this.#seenAheadMs) this.#stepClock();
     if (this.#app === undefined && (process.core.isDirectoryKnown || now >= this.#joinBy)) {
       this.#app = this.#options.startApp(peer, this);
       events.release();
@@ -145,6 +151,15 @@ export class VirtualHost implements Host {
       this.#options.onActivity();
       this.#app.execute(this.#commands.shift()!);
     }
+  }
+
+  /** As in `src/net/clock.ts`, the core's clock follows only the steps forward. */
+  #stepClock(): void {
+    const { process } = this.virtual;
+    process.clockAheadMs += Math.max(0, this.clockAheadMs - this.#seenAheadMs);
+    this.#seenAheadMs = this.clockAheadMs;
+    // Any call moves the core's next wake-up to the new time.
+    process.call(() => {});
   }
 
   get #isBlocked(): boolean {

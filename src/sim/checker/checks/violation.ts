@@ -28,6 +28,8 @@ export const guarantees = [
   "attempts count",
   "commands take effect",
   "drain reports losses",
+  "each job is sent once",
+  "a file has one owner",
   "queue finishes",
   "calls settle",
   "maps converge",

@@ -5,6 +5,9 @@ import { type Application, type Command, type Host, labelOf, nameOf, rejectionOf
 import type { Snapshot } from "../lines.js";
 import type { Slot } from "../plan.js";
 import { QueueClient } from "./client.js";
+import { watchHoldings } from "./watch-holdings.js";
+
+const reopenMs = 500;
 
 /** What the application needs of `hearsay/queue`. */
 export interface QueueLibrary<File> {
@@ -19,7 +22,9 @@ export class QueueApp<File> implements Application {
   readonly #local: () => LocalQueue | undefined;
   /** Undefined for a bystander. */
   readonly #client: Promise<QueueClient | undefined>;
+  readonly #drainMs: number | undefined;
   #runs = 0;
+  #isStopped = false;
   /** In the simulator, the current microtasks still run after a kill. */
   #isKilled = false;
 
@@ -33,19 +38,25 @@ export class QueueApp<File> implements Application {
   ) {
     this.#peer = peer;
     this.#host = host;
+    this.#drainMs = slot.drainMs;
     this.#local = () => (slot.isBystander ? undefined : library.localQueues(peer)[0]);
     host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
     for (const event of ["join", "alive", "dead", "leave"] as const)
       peer.on(event, (told) => host.record({ event, subject: nameOf(told.peer) }));
     const open = async (): Promise<QueueClient | undefined> => {
-      if (slot.isBystander) return undefined;
+      if (slot.isBystander) return this.#strayFrom(slot, () => library.openQueue(peer, "jobs", { copies: 1, file }));
       peer.on("storage", ({ message, lost }) =>
         host.record({ event: "storage", text: message, unsaved: lost?.keys ?? [] }),
       );
       // The script's errors are expected, and are in the history already.
       peer.on("handler-error", () => {});
-      const options = slot.store ? { ...limits, store: true, ...(slot.store === "file" && { file }) } : {};
-      const queue = await library.openQueue(peer, "jobs", options);
+      const options = slot.store
+        ? { ...limits, ...slot.queue, store: true, ...(slot.store === "file" && { file }) }
+        : {};
+      const observe = slot.store && watchHoldings(peer, host, "jobs");
+      const queue = await this.#open(() => library.openQueue(peer, "jobs", options), slot.volume !== undefined);
+      if (queue === undefined) return undefined;
+      observe?.();
       let stop: (() => void) | undefined;
       const replaceWorker = (): void => {
         stop?.();
@@ -64,9 +75,38 @@ export class QueueApp<File> implements Application {
     else void this.#shutDown(command.do);
   }
 
+  /** A volume that is still in use may be refused. The application then tries again until it is told to stop. */
+  async #open(open: () => Promise<Queue>, mayBeInUse: boolean): Promise<Queue | undefined> {
+    do {
+      try {
+        return await open();
+      } catch (error) {
+        if (!mayBeInUse || rejectionOf(error).code !== "storage") throw error;
+      }
+      await this.#host.sleep(reopenMs);
+    } while (!this.#isStopped);
+    return undefined;
+  }
+
+  /** One bystander may leave a paused queue with a job on its volume in another network, and another may mount that. */
+  async #strayFrom({ isForeign, volume }: Slot, open: () => Promise<Queue>): Promise<undefined> {
+    if (isForeign) {
+      const queue = await open();
+      await queue.add("from another network");
+      await queue.pause();
+    } else if (volume !== undefined) {
+      const outcome = await open().then(() => undefined, rejectionOf);
+      if (outcome === undefined) this.#host.record({ event: "adopted" });
+      else if (outcome.code !== "storage") this.#host.record({ event: "failure", text: outcome.text });
+    }
+    return undefined;
+  }
+
   async #shutDown(how: "drain" | "close"): Promise<void> {
+    this.#isStopped = true;
     (await this.#client)?.stop();
-    const outcome = await this.#peer[how]().then(() => ({ code: "resolved" }), rejectionOf);
+    const closing = how === "drain" ? this.#peer.drain({ timeoutMs: this.#drainMs }) : this.#peer.close();
+    const outcome = await closing.then(() => ({ code: "resolved" }), rejectionOf);
     this.#host.record({ event: "closed", ...outcome });
     this.#host.exit();
   }
@@ -87,7 +127,8 @@ export class QueueApp<File> implements Application {
       host.kill();
     }
     if (this.#isKilled) return new Promise(() => {});
-    host.record({ event: signal.aborted || attempt <= throws || refuses ? "threw" : "returned", run });
+    if (signal.aborted) host.record({ event: "threw", run, isAborted: true });
+    else host.record({ event: attempt <= throws || refuses ? "threw" : "returned", run });
     signal.throwIfAborted();
     if (attempt <= throws) throw new Error(`error of run ${run}`);
     if (refuses) throw new host.AnswerError(`error of run ${run}`);

@@ -3,7 +3,8 @@ import { detectionMs, endedAbruptly, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
 import { retriesOf } from "./client.js";
-import { mayHaveDiverged, mayHaveForgotten, skewMs, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
+import { earlinessMs } from "./clocks.js";
+import { mayHaveDiverged, mayHaveForgotten, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
 import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.js";
 
 /** The least that jitter leaves of a backoff. */
@@ -55,16 +56,15 @@ export function* noJobRepeated(history: History): Iterable<Violation> {
 
 /** No job starts before its delay or its backoff is over. */
 export function* noEarlyStart(history: History): Iterable<Violation> {
-  const toleranceMs = skewMs(history);
   for (const { call, began } of history.runs.values()) {
-    if (began.at + toleranceMs < call.called.at + (call.plan.delayMs ?? 0))
+    if (began.at + earlinessMs(history, call.called.at, began.at) < call.called.at + (call.plan.delayMs ?? 0))
       yield violation("no early start", `job ${began.job} started during its delay`, call.called, began);
   }
   for (const [job, run, next] of informedPairs(history)) {
     if (run.ended?.event !== "threw" || mayBeRetried(job, run, next)) continue;
     const { initialMs, maxMs } = retriesOf(run.call.plan).backoff;
     if (
-      next.began.at + toleranceMs <
+      next.began.at + earlinessMs(history, run.ended.at, next.began.at) <
       run.ended.at + jitterMin * Math.min(maxMs, initialMs * 2 ** (run.began.attempt! - 1))
     )
       yield violation("no early start", `${job.name} started during its backoff`, run.ended, next.began);

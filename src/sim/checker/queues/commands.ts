@@ -1,9 +1,10 @@
 /** Checks of `retry`, `remove`, `pause` and deduplication, and of the errors of all calls. */
-import { computedMs, detectionMs, hadOutage } from "../checks/conditions.js";
+import { computedMs, detectionMs } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
-import { mayHaveForgotten, replicasOf, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
+import { copiesOf, mayHaveForgotten, replicasOf, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
 import { auditOf, callsOf, isSuccess, jobsOf, mayActBetween } from "./jobs.js";
+import { hadOutage } from "./outages.js";
 
 const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
   violation("commands take effect", text, one, other);
@@ -101,7 +102,8 @@ export function* errorsHaveCauses(history: History): Iterable<Violation> {
 }
 
 function hasCause(history: History, { caller, called }: CallRecord, settled: LineOf<"settled">): boolean {
-  const { copies, maxJobs = Number.POSITIVE_INFINITY } = history.plan.queue!;
+  const limits = replicasOf(history).map(({ slot }) => ({ ...history.plan.queue, ...slot.queue }));
+  const maxJobs = Math.min(...limits.map((one) => one.maxJobs ?? Number.POSITIVE_INFINITY));
   if (settled.code === "busy")
     return callsOf(history, "add").filter((add) => isBefore(add.called, settled)).length > maxJobs;
   if (settled.code === "closed") return isBefore(caller.ending, settled);
@@ -109,7 +111,7 @@ function hasCause(history: History, { caller, called }: CallRecord, settled: Lin
   const sinceMs = settled.at - detectionMs;
   return (
     hadOutage(history, called.at, settled.at) ||
-    steadyReplicas(history, sinceMs, settled.at).length < copies ||
+    steadyReplicas(history, sinceMs, settled.at).length < copiesOf(history).max ||
     replicasOf(history).some(({ killed }) => isBefore(killed, settled) && killed!.at >= sinceMs)
   );
 }

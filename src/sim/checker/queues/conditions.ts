@@ -1,11 +1,24 @@
-/** When a queue's guarantees apply. All of it follows from the faults, and none from what the queue says about its copies. */
-import { detectionMs, endedAbruptly, gossipMs, hadEnding, hadOutage, listedSince } from "../checks/conditions.js";
+/** When a queue's guarantees apply. All of it follows from the faults, and none from what the queue says about itself. */
+import { detectionMs, endedAbruptly, gossipMs, hadEnding, listedSince } from "../checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { hadOutage, withoutOutages } from "./outages.js";
+import { isDamaged, isDeletedWith, volumeOf, volumesAt } from "./volumes.js";
 
 /** Lost copies must have been replaced after this long without a fault. */
 export const repairMs: number = detectionMs;
 
 const never = Number.POSITIVE_INFINITY;
+
+/** The lowest and the highest `copies` of the replicas. They differ while a rollout changes the option. */
+export function copiesOf({ plan }: History): { readonly min: number; readonly max: number } {
+  const all = plan.slots.flatMap(({ store, queue }) => (store ? (queue ?? plan.queue!).copies : []));
+  return { min: Math.min(...all), max: Math.max(...all) };
+}
+
+/** The timeout of a process's drain. */
+export function drainMsOf({ slot }: ProcessRecord): number {
+  return slot.drainMs ?? 25_000;
+}
 
 /** The processes that store jobs. */
 export function replicasOf({ processes }: History): ProcessRecord[] {
@@ -35,12 +48,12 @@ export function transitMs({ plan }: History): number {
 }
 
 /**
- * Whether faults between two lines may have destroyed every copy of a job. That takes `copies` losses on different
- * machines, without time for a repair between them. A drain with too few heirs, or a poison job, can be among them, but
+ * Whether faults between two lines could defeat a queue that keeps all its copies. That takes `copies` losses on
+ * different machines, without time for a repair between them. A drain with too few heirs, or a poison job, can be among them, but
  * these alone must never take the last copy.
  */
 export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf): boolean {
-  const { copies } = history.plan.queue!;
+  const copies = copiesOf(history).min;
   const losses = history.processes
     .filter((one) => isBefore(one.ending, to) && losesCopy(history, one))
     .filter(({ exited }) => isBefore(from, exited))
@@ -60,25 +73,28 @@ export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf)
     );
     holders.add(overlaps ? process : slot);
     hadDestruction ||= ending!.how === "crash" || ending!.how === "close" || (killed !== undefined && copies === 1);
+    hadDestruction ||=
+      slot.store === "file" && heirsOf(history, process).length === 0 && isDeletedWith(history, process);
     if (hadDestruction && holders.size >= copies) return true;
   }
   return false;
 }
 
 function losesCopy(history: History, process: ProcessRecord): boolean {
-  const { slot, ending } = process;
-  if (slot.store === "file") return ending!.disk !== undefined && ending!.disk !== "power-loss";
+  const { slot } = process;
+  if (slot.store === "file" && isDamaged(process)) return true;
+  if (slot.store === "file" && !isDeletedWith(history, process)) return false;
   if (slot.store === undefined || process.started === undefined) return false;
-  return endedAbruptly(process) || heirsOf(history, process).length < history.plan.queue!.copies;
+  return endedAbruptly(process) || heirsOf(history, process).length < copiesOf(history).max;
 }
 
 /** A replica that is down may have the only copy in its file, so a repair also needs all files. */
 function hadRepair(history: History, fromMs: number, toMs: number): boolean {
-  const { queue, slots } = history.plan;
+  const copies = copiesOf(history).max;
   for (let atMs = fromMs; atMs + repairMs < toMs; atMs += 250) {
-    const steady = steadyReplicas(history, atMs, atMs + repairMs).map(({ slot }) => slot);
-    const hasAllFiles = slots.every((slot) => slot.store !== "file" || steady.includes(slot));
-    if (steady.length >= queue!.copies && hasAllFiles && !hadOutage(history, atMs, atMs + repairMs)) return true;
+    const steady = steadyReplicas(history, atMs, atMs + repairMs).map(volumeOf);
+    const hasAllFiles = volumesAt(history, atMs).every((volume) => steady.includes(volume));
+    if (steady.length >= copies && hasAllFiles && !hadOutage(history, atMs, atMs + repairMs)) return true;
   }
   return false;
 }
@@ -115,12 +131,13 @@ export function mayHaveForgotten(history: History, from: LineOf, toMs: number): 
     ({ ending, exited }) => (ending?.at ?? never) <= toMs && isBefore(from, exited),
   );
   const isTolerated =
-    !absent.some(endedAbruptly) || new Set(absent.map(({ slot }) => slot)).size < history.plan.queue!.copies;
-  return !isTolerated || mayHaveDiverged(history, from.at, toMs);
-}
-
-/** The largest difference between the clocks of two possible leaders, plus rounding. */
-export function skewMs({ plan }: History): number {
-  const clocks = plan.slots.flatMap(({ store, clockAheadMs = 0 }) => (store ? clockAheadMs : []));
-  return Math.max(...clocks) - Math.min(...clocks) + 2;
+    !absent.some(endedAbruptly) || new Set(absent.map(({ slot }) => slot)).size < copiesOf(history).min;
+  // A skip loses no message, so it matters only to what was under way.
+  const withoutSkips = withoutOutages(history, ({ outage }) => outage.do === "skip");
+  return (
+    !isTolerated ||
+    mayHaveDiverged(withoutSkips, from.at, toMs) ||
+    hadOutage(history, from.at, from.at + transitMs(history)) ||
+    hadOutage(history, toMs, toMs)
+  );
 }

@@ -1,17 +1,24 @@
 /** Generates a plan with a durable queue from a random seed. */
 import { Dice } from "../dice.js";
-import type { Call, Plan, Slot, Stages, Step } from "../plan.js";
+import type { Plan, Slot } from "../plan.js";
+import { drawCalls } from "./draw-calls.js";
 import { drawQueueFaults } from "./draw-faults.js";
+import { drawOperation } from "./draw-operations.js";
 
 /** Like `drawPlan`, it leaves features out at random. */
 export function drawQueuePlan(randomSeed: number): Plan {
-  const dice = new Dice(randomSeed * 541 + 29);
+  const choice = new Dice(randomSeed * 547 + 31);
+  const plan = choice.between(1, 5) <= 2 ? drawOperation(choice) : drawDeployment(new Dice(randomSeed * 541 + 29));
+  return { randomSeed, ...plan, steps: plan.steps.toSorted((one, other) => one.atMs - other.atMs) };
+}
+
+/** A fixed set of slots, with random faults. */
+function drawDeployment(dice: Dice): Omit<Plan, "randomSeed"> {
   const count = dice.oneIn(50) ? 7 : dice.pick([1, 2, 2, 2, 3, 3, 3, 3, 4, 4, 5]);
   const copies = Math.min(count, dice.pick([1, 2, 2, 2, 2, 2, 2, 3]));
   const slots = drawSlots(dice, count, copies);
   const seeds = dice.pick([0, 1]);
   const deployment = {
-    randomSeed,
     latencyMaxMs: dice.pick([1, 1, 2, 5, 10, 40, 150]),
     seeds,
     contacts: seeds > 0 ? 0 : Math.min(slots.length, dice.pick([1, 3, 3])),
@@ -21,8 +28,7 @@ export function drawQueuePlan(randomSeed: number): Plan {
   const faults = drawQueueFaults(dice, slots, copies);
   // One copy in memory is not protected from poison jobs.
   const mayPoison = copies > 1 || slots.every(({ store }) => store !== "memory");
-  const steps = [...drawCalls(dice, slots, faults, mayPoison), ...faults];
-  return { ...deployment, steps: steps.sort((one, other) => one.atMs - other.atMs) };
+  return { ...deployment, steps: [...drawCalls(dice, slots, faults, mayPoison), ...faults] };
 }
 
 function drawSlots(dice: Dice, count: number, copies: number): Slot[] {
@@ -46,56 +52,3 @@ function drawSlots(dice: Dice, count: number, copies: number): Slot[] {
   if (count < 5 && dice.oneIn(4)) insert({ concurrency: 0, isBystander: true });
   return slots;
 }
-
-function drawCalls(dice: Dice, slots: readonly Slot[], faults: readonly Step[], mayPoison: boolean): Step[] {
-  const callers = [...slots.keys()].filter((slot) => !slots[slot]!.isBystander);
-  const endMs = Math.max(8_000, ...faults.map(({ atMs }) => atMs + 3_000));
-  // Most calls are under way when a fault strikes.
-  const drawTime = (): number =>
-    faults.length === 0 || dice.oneIn(3)
-      ? dice.between(500, endMs)
-      : dice.pick(faults).atMs - dice.between(0, dice.pick([10, 100, 1_500]));
-  const step = (stages: Stages, atMs = drawTime()): Step => ({ atMs, slot: dice.pick(callers), do: "calls", stages });
-  const features = jobFeatures.filter(() => dice.oneIn(2));
-  const drawAdd = (): Call =>
-    Object.assign(
-      { kind: "add", times: dice.pick([1, 1, 2, 5]), bytes: dice.pick([0, 200]) },
-      ...features.filter(() => dice.oneIn(3)).map((feature) => feature(dice)),
-    );
-  const steps = dice.repeat(4, 12, () => step(dice.repeat(1, 3, () => [drawAdd()])));
-  // These wait in the queue through all faults.
-  steps.push(step([[{ kind: "add", times: 3, delayMs: endMs }]], 2_000));
-  if (dice.oneIn(25)) steps.push(step([[{ kind: "add", times: 600, delayMs: 3_000 }]]));
-  if (dice.oneIn(15)) steps.push(step([[{ kind: "add", times: 8, bytes: 300_000, delayMs: 3_000 }]]));
-  if (mayPoison && dice.oneIn(5))
-    steps.push(
-      step([
-        [
-          {
-            kind: "add",
-            crashes: true,
-            times: dice.pick([1, 2, 4]),
-            waitMs: dice.pick([0, 50, 1_500]),
-            attempts: dice.between(2, 8),
-            backoffMs: dice.pick([1, 200]),
-          },
-        ],
-      ]),
-    );
-  for (const kind of ["retry", "remove", "reload"] as const)
-    if (dice.oneIn(3)) steps.push(...dice.repeat(1, 4, () => step([[{ kind }]])));
-  for (const atMs of dice.oneIn(4) ? dice.repeat(1, 2, drawTime) : [])
-    steps.push(step([[{ kind: "pause" }]], atMs), step([[{ kind: "resume" }]], atMs + dice.between(10, 15_000)));
-  return steps;
-}
-
-const jobFeatures: readonly ((dice: Dice) => Partial<Call>)[] = [
-  (dice) => ({ waitMs: dice.pick([5, 100, 700]) }),
-  (dice) => ({ waitMs: dice.pick([2_000, 6_000]), times: 1 }),
-  (dice) => ({ computeMs: dice.pick([5, 50, 300]) }),
-  (dice) => ({ delayMs: dice.pick([100, 2_000, 15_000]) }),
-  (dice) => ({ priority: dice.between(-2, 2) }),
-  (dice) => ({ dedupeKey: dice.pick(["a", "b"]) }),
-  (dice) => ({ throws: dice.between(1, 3), attempts: dice.between(1, 4), backoffMs: dice.pick([10, 200, 1_500]) }),
-  (dice) => (dice.oneIn(2) ? { refuses: true } : { timeoutMs: 300, waitMs: 5_000, attempts: 2, times: 1 }),
-];

@@ -1,9 +1,11 @@
 /** Checks that accepted jobs are not lost. */
-import { hadEnding, hadOutage } from "../checks/conditions.js";
+import { hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
-import { type History, isBefore, type LineOf } from "../history.js";
-import { heirsOf, mayHaveLostAllCopies, replicasOf } from "./conditions.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { drainMsOf, heirsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.js";
+import { unexplainedCopy } from "./copies.js";
 import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
+import { hadOutage } from "./outages.js";
 
 /** What became of the accepted jobs of some runs. */
 export interface JobTally {
@@ -38,17 +40,24 @@ function isAtRisk(history: History, { adds, runs }: JobRecord, audit: LineOf): b
   return mayHaveLostAllCopies(history, adds[0]!.called, runs.find(isSuccess)?.ended ?? audit);
 }
 
-/** While a copy survives, an accepted job succeeds, is removed, or ends in the failed list. */
+/**
+ * An accepted job succeeds, is removed, or ends in the failed list, unless every process and file that held it is gone.
+ * That alone would excuse a queue that makes too few copies, so the faults must also have been enough for `copies`.
+ */
 export function* noJobLost(history: History): Iterable<Violation> {
   const audit = auditOf(history)!;
   for (const job of acceptedJobs(history).filter(isLost)) {
-    if (isReported(history, job, audit) || isAtRisk(history, job, audit)) continue;
-    yield violation(
-      "no job lost",
-      `${job.name} is gone after ${job.runs.length} runs`,
-      job.adds[0]!.called,
-      job.adds[0]!.settled!,
-    );
+    const { called, settled } = job.adds[0]!;
+    const copy = unexplainedCopy(history, job.id, audit);
+    if (copy !== undefined)
+      yield violation(
+        "no job lost",
+        `${job.name} is gone, although peer ${copy.holder.number} held it`,
+        copy.from,
+        copy.until ?? audit,
+      );
+    else if (!isReported(history, job, audit) && !isAtRisk(history, job, audit))
+      yield violation("no job lost", `${job.name} is gone after ${job.runs.length} runs`, called, settled!);
   }
 }
 
@@ -82,6 +91,8 @@ export function* drainReportsLosses(history: History): Iterable<Violation> {
       );
     else if (hasFile || heirsOf(history, process).length > 0)
       yield violation("drain reports losses", `peer ${number} gave up jobs that it could have saved`, ending, report);
+    else if (hasLeftEarly(history, process))
+      yield violation("drain reports losses", `peer ${number} did not wait for its replacement`, ending, report);
   }
   const { shutdown } = history.phases;
   if (shutdown === undefined || replicas.some(({ slot, exited }) => slot.store === "file" || !exited)) return;
@@ -92,9 +103,22 @@ export function* drainReportsLosses(history: History): Iterable<Violation> {
   }
 }
 
+/** Whether a drain has ended before its timeout, although it knew other peers and a replica was still to come in time. */
+function hasLeftEarly(history: History, process: ProcessRecord): boolean {
+  const { ending, closed, memberEvents } = process;
+  const deadlineMs = ending!.at + drainMsOf(process) - transitMs(history);
+  return (
+    closed!.at < deadlineMs &&
+    !hadOutage(history, ending!.at, closed!.at) &&
+    memberEvents.some((line) => line.event === "join" && isBefore(line, ending)) &&
+    replicasOf(history).some(({ ready }) => ready !== undefined && isBefore(closed, ready) && ready.at < deadlineMs)
+  );
+}
+
 /** A drain that resolves has finished its handlers and calls. One that times out had a reason. */
 export function* drainFinishes(history: History): Iterable<Violation> {
-  for (const { number, ending, closed, runs, calls, slot } of history.processes) {
+  for (const process of history.processes) {
+    const { number, ending, closed, runs, calls, slot } = process;
     if (ending?.how !== "drain" || closed === undefined || slot.isBystander) continue;
     const cutOff = calls.find(({ plan, settled }) => plan.kind === "add" && (settled?.code ?? "closed") === "closed");
     const unfinished = runs.find(({ ended }) => isBefore(closed, ended))?.call ?? cutOff;
@@ -109,7 +133,10 @@ export function* drainFinishes(history: History): Iterable<Violation> {
     // Its calls and results may have found too few replicas, except at the end, when it has none.
     const hadShortage = hadEnding(history, ending.at, closed.at, (one) => one.slot.store !== undefined);
     const hadCalls = calls.some(({ settled }) => settled?.code !== "resolved" && isBefore(ending, settled));
-    if (hadShortage && hadCalls) continue;
+    const hadLongJob = runs.some(
+      ({ ended }) => (ended ?? closed).at + transitMs(history) >= ending.at + drainMsOf(process),
+    );
+    if ((hadShortage && hadCalls) || hadLongJob) continue;
     yield violation("graceful shutdown", `the drain of peer ${number} failed without a cause`, ending, closed);
   }
 }

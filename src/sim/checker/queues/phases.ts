@@ -10,6 +10,10 @@ import type { Call } from "../plan.js";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
 import { drainFinishes, drainReportsLosses, noJobLost } from "./durability.js";
+import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
+import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.js";
+import { reportNamesOnlyLosses } from "./handover.js";
+import { dueJobsStart } from "./stalls.js";
 
 /** These must hold for every history with a queue. */
 export const queueSafety: readonly Check[] = [
@@ -25,6 +29,12 @@ export const queueSafety: readonly Check[] = [
   boundedConcurrency,
   drainReportsLosses,
   drainFinishes,
+  interruptionIsFree,
+  gracefulStopRepeatsNothing,
+  reportNamesOnlyLosses,
+  finishedStaysFinished,
+  fileHasOneOwner,
+  dueJobsStart,
 ];
 
 /** Far more than the attempts and retries of any plan. A job that runs forever would otherwise count as progress. */

@@ -9,6 +9,8 @@ export class VirtualDisk implements Disk {
   isFull = false;
   readonly #syncMs: number;
   #chunks: Uint8Array[] = [];
+  /** As between containers, the last process that has opened the file has its lock. */
+  #owner: Host | undefined;
 
   constructor(syncMs: number) {
     this.#syncMs = syncMs;
@@ -31,17 +33,27 @@ export class VirtualDisk implements Disk {
 
   /** The access of one process. Each step waits on its timers, so none happens while it is frozen or after its death. */
   storageFor(host: Host): QueueStorage {
+    // A process that has lost the lock still appends to the file that it had open.
+    let opened: Uint8Array[] = [];
+    const checkLock = (): void => {
+      if (this.#owner !== host) throw new Error("another process has taken it over");
+    };
     return {
       path: "jobs.queue",
-      open: () => host.sleep(1).then(() => this.content),
+      open: async () => {
+        await host.sleep(1);
+        this.#owner = host;
+        return this.content;
+      },
       append: async (bytes) => {
-        const chunks = this.#chunks;
+        const chunks = opened;
         await host.sleep(1);
         chunks.push(Uint8Array.from(this.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes));
         this.#checkSpace();
         const writtenBytes = this.#bytes;
         await host.sleep(this.#syncMs);
         if (chunks === this.#chunks) this.syncedBytes = writtenBytes;
+        checkLock();
       },
       replace: async (source) => {
         const chunks: Uint8Array[] = [];
@@ -51,13 +63,18 @@ export class VirtualDisk implements Disk {
           chunks.push(Uint8Array.from(chunk));
         }
         await host.sleep(this.#syncMs);
+        checkLock();
         this.overwrite(...chunks);
+        opened = this.#chunks;
       },
       setAside: async () => {
         this.#checkSpace();
         return "jobs.queue.damaged";
       },
-      close: () => host.sleep(1),
+      close: async () => {
+        await host.sleep(1);
+        if (this.#owner === host) this.#owner = undefined;
+      },
     };
   }
 

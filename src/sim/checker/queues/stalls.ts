@@ -1,0 +1,80 @@
+/** Checks that one member in trouble does not keep jobs from the other workers. */
+import { areCurrent, computedMs, detectionMs } from "../checks/conditions.js";
+import { isDeclaredPause } from "../checks/outages.js";
+import { type Violation, violation } from "../checks/violation.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { skewMs } from "./clocks.js";
+import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.js";
+import { copiesOfJob } from "./copies.js";
+import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
+import { withoutOutages } from "./outages.js";
+
+/** Half of the time for which a new leader waits for a member. */
+const stallMaxMs = detectionMs / 2;
+const never = Number.POSITIVE_INFINITY;
+
+/**
+ * A due job does not wait next to an idle worker. A full disk, a wrong clock and a worker in a declared pause excuse
+ * nothing, except for the jobs in that worker's own slots. Neither does the drain of the last replica.
+ */
+export function* dueJobsStart(history: History): Iterable<Violation> {
+  if (!areCurrent(...history.processes)) return;
+  const { slots } = history.plan;
+  const pauses = history.outages.filter((line) => isDeclaredPause(history, line) && !slots[line.outage.slot]!.store);
+  const strict = withoutOutages(
+    history,
+    (line) => ["full-disk", "clock"].includes(line.outage.do) || pauses.includes(line),
+  );
+  const stalls = jobsOf(history).flatMap((job) => stallOf(strict, job, pauses) ?? []);
+  yield* stalls.slice(pauses.reduce((sum, { outage }) => sum + slots[outage.slot]!.concurrency, 0));
+}
+
+function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outage">[]): Violation | undefined {
+  const { name, id, adds, runs, removes } = job;
+  if (adds.length === 0 || adds[0]!.plan.dedupeKey !== undefined || removes.length > 0) return undefined;
+  const { settled, plan } = adds[0]!;
+  const end = runs[0]?.began ?? history.phases.shutdown ?? history.last;
+  // A clock that is behind at a restart hides how long the queue was down.
+  if (plan.delayMs && history.plan.steps.some((step) => step.do === "clock")) return undefined;
+  if (callsOf(history, "pause").some(({ called }) => isBefore(called, end))) return undefined;
+  const dueMs = settled!.at + (plan.delayMs ? plan.delayMs + skewMs(history) : 0);
+  const boundMs = stallMaxMs + transitMs(history);
+  for (let fromMs = dueMs; fromMs + boundMs < end.at; fromMs += 1_000) {
+    const toMs = fromMs + boundMs + computedMs(history.processes, fromMs, fromMs + boundMs);
+    const isUp = ({ ready, closed, exited }: ProcessRecord): boolean =>
+      (ready?.at ?? never) <= fromMs && ((closed ?? exited)?.at ?? never) > toMs;
+    const replicas = replicasOf(history).filter(isUp);
+    const isPaused = ({ spawned }: ProcessRecord): boolean =>
+      pauses.some(({ at, outage }) => outage.slot === spawned.slot && at <= toMs && at + outage.forMs >= fromMs);
+    const worker = history.processes.find(
+      (one) => isUp(one) && !isPaused(one) && takesJobs(history, one, toMs) && isIdle(one, fromMs, toMs),
+    );
+    if (toMs >= end.at || worker === undefined || replicas.length < copiesOf(history).max) continue;
+    const isHeld = copiesOfJob(history, id).some(
+      ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
+    );
+    if (isHeld && !wasDisturbed(history, fromMs, toMs))
+      return violation(
+        "no idle worker",
+        `${name} waits from ${fromMs} ms while peer ${worker.number} is idle`,
+        settled!,
+        end,
+      );
+  }
+  return undefined;
+}
+
+/** A replica in memory may be reserved. One that drains keeps working only if it is the last. */
+function takesJobs(history: History, process: ProcessRecord, untilMs: number): boolean {
+  const { slot, ending } = process;
+  if (slot.concurrency === 0 || (slot.store === "memory" && copiesOf(history).max > 1)) return false;
+  if (ending === undefined || ending.at > untilMs) return true;
+  const isLast = replicasOf(history).every(
+    (one) => one === process || isBefore(one.exited, ending) || one.spawned.at > untilMs,
+  );
+  return slot.store === "memory" && isLast;
+}
+
+function isIdle({ runs }: ProcessRecord, fromMs: number, toMs: number): boolean {
+  return runs.every(({ began, ended }) => began.at > toMs || (ended?.at ?? never) < fromMs);
+}
