@@ -3,6 +3,7 @@ import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import { Client } from "./jobs/client.js";
+import { JobStarter, type LocalReplica } from "./jobs/job-starter.js";
 import { Worker } from "./jobs/worker.js";
 import { registryOf } from "./local-queues.js";
 import { type Reply, type Request, refusal } from "./messages.js";
@@ -12,6 +13,9 @@ import { Group, type GroupListener } from "./replication/group.js";
 import { Replica } from "./replication/replica.js";
 import type { Totals } from "./replication/term.js";
 import type { JobHandler, LocalQueue } from "./types.js";
+
+/** The queues of a peer share its event loop, and so one starter. */
+const starters = new WeakMap<Peer, JobStarter>();
 
 /** It ends with its last handle, or with the peer. */
 export class Endpoint implements GroupListener {
@@ -34,6 +38,14 @@ export class Endpoint implements GroupListener {
     return endpoint;
   }
 
+  static #starterOf(peer: Peer, { schedule }: ExtensionHooks): JobStarter {
+    const { byName } = registryOf<Endpoint>(peer);
+    const replicas = (): LocalReplica[] =>
+      [...byName.values()].flatMap((one) => (one.#replica ? (one.#replica.copy.journal ?? { isWriting: false }) : []));
+    if (!starters.has(peer)) starters.set(peer, new JobStarter(schedule, replicas));
+    return starters.get(peer)!;
+  }
+
   private constructor(peer: Peer, hooks: ExtensionHooks, queue: string) {
     const registry = registryOf(peer);
     const { epoch, isObserver } = hooks.peer(peer.id)!;
@@ -42,7 +54,7 @@ export class Endpoint implements GroupListener {
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self }, this);
     this.client = new Client(this.group, (at) => this.#replica?.reaches(at) ?? false);
-    this.worker = new Worker(this.group);
+    this.worker = new Worker(this.group, Endpoint.#starterOf(peer, hooks));
     this.#cleanUps = [
       () => registry.byName.delete(queue),
       peer.onDrain(() => this.#drain()),

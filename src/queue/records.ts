@@ -134,6 +134,15 @@ function utf8Bytes(text: string): number {
   return text === "" ? 0 : Buffer.byteLength(text);
 }
 
+/** The result of the attempt that began with this state. */
+export function resultOf(
+  { producer, seq, version, attempts }: StateRecord,
+  outcome: ResultRecord["outcome"],
+  error = "",
+): ResultRecord {
+  return { type: "result", producer, seq, version, attempts, outcome, error };
+}
+
 /** Parses a job's settings. */
 export function settingsOf({ settings }: JobRecord): JobSettings {
   return settings === "" ? {} : JSON.parse(settings);

@@ -46,6 +46,7 @@ export class Scheduler implements Work {
   readonly #isWindingDown: () => boolean;
   /** By member name. */
   #absent = new Map<string, Absence>();
+  #hasTakenOver = false;
   #areJobsDetached = false;
   #auditAt = Number.NEGATIVE_INFINITY;
   #timer: { readonly at: number; cancel(): void } | undefined;
@@ -59,10 +60,14 @@ export class Scheduler implements Work {
     this.#random = seededRandom(Number.parseInt(term.group.self.slice(0, 8), 16) ^ term.copy.now);
   }
 
-  /** Whether all replicas and workers have told what they know. */
+  /**
+   * Whether all replicas and workers have told what they know. Only a new leader waits for workers. One that joins
+   * later may begin to compute at once, and its jobs from an earlier leader are kept for it anyway.
+   */
   get isReconciled(): boolean {
-    for (const link of this.links.values()) if (link.isAwaited) return false;
-    return this.#replication.isReconciled;
+    if (!this.#replication.isReconciled) return false;
+    this.#hasTakenOver ||= ![...this.links.values()].some((link) => link.isAwaited);
+    return this.#hasTakenOver;
   }
 
   get awaitsResults(): boolean {
@@ -70,7 +75,10 @@ export class Scheduler implements Work {
   }
 
   get hasRunningJobs(): boolean {
-    return [...this.links.values()].some((link) => link.attempts.size > 0);
+    if ([...this.links.values()].some((link) => link.attempts.size > 0)) return true;
+    return [...this.#term.copy.store.index.running].some(
+      (job) => this.links.get(workerOf(job)!)?.isReconciled === false,
+    );
   }
 
   /** The workers that can be given jobs. */
@@ -131,7 +139,7 @@ export class Scheduler implements Work {
     for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && index.waiting > 0; ) {
       this.#turn = (this.#turn + 1) % workers.length;
       const link = workers[this.#turn]!;
-      const job = link.attempts.size < link.slots ? index.next(!link.hasSuspect) : undefined;
+      const job = link.hasFreeSlot ? index.next(!link.hasSuspect) : undefined;
       skipped++;
       if (job === undefined) continue;
       const isTooLarge = !fits(job.record, link.member);

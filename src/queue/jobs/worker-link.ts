@@ -2,12 +2,15 @@
 import { Queue } from "../../core/collections/queue.js";
 import type { Reply } from "../messages.js";
 import { takePage } from "../pages.js";
-import { idOf, type JobKey, type QueueRecord, type ResultRecord, type StateRecord } from "../records.js";
+import { idOf, type JobKey, type QueueRecord, type ResultRecord, resultOf, type StateRecord } from "../records.js";
 import { Link } from "../replication/link.js";
 import type { Member } from "../replication/members.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import { isSuspect, type StoredJob } from "./job-index.js";
+
+/** A worker that has not replied after one or two such times is probably computing. */
+const stallMs = 1_000;
 
 /** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
 export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;
@@ -24,6 +27,10 @@ export class WorkerLink extends Link {
   readonly #unsettled = new Queue<{ readonly isReplicated: () => boolean; readonly results: ResultRecord[] }>();
   #suspect: string | undefined;
   #isDismissed = false;
+  /** The page that the worker has yet to confirm. */
+  #sent: readonly QueueRecord[] | undefined;
+  #isWatching = false;
+  #isStalled = false;
 
   constructor(term: Term, member: Member, replication: Replication, onResult: ResultListener) {
     super(term, member);
@@ -33,6 +40,10 @@ export class WorkerLink extends Link {
 
   get isLocal(): boolean {
     return this.member.name === this.term.group.self;
+  }
+
+  get hasFreeSlot(): boolean {
+    return this.attempts.size < this.slots && !this.#isStalled;
   }
 
   /** Whether it runs a job that may crash it. */
@@ -75,10 +86,16 @@ export class WorkerLink extends Link {
     if (this.isLocal) this.term.group.schedule.soon(() => this.#replication.flush());
   }
 
+  override close(): void {
+    super.close();
+    this.#sent = undefined;
+  }
+
   protected reset(): void {
     this.attempts.clear();
     this.#outbox.takeAll();
     this.#unsettled.takeAll();
+    this.#sent = undefined;
     this.#isDismissed = false;
   }
 
@@ -103,6 +120,8 @@ export class WorkerLink extends Link {
 
   readonly #take = ({ slots = 0, records }: Reply): void => {
     this.slots = slots;
+    this.#sent = undefined;
+    this.#isStalled = false;
     this.takeResults(records);
   };
 
@@ -119,7 +138,31 @@ export class WorkerLink extends Link {
       this.#replication.flush();
       await this.until(() => isReplicated() || this.member.worker !== "active");
     }
+    this.#sent = page;
+    if (!this.#isWatching) this.#watch(page);
     await this.call("run", { records: this.#withoutDeleted(page) }, this.#take);
+  }
+
+  /** A timer for each page would cost too much, so one timer checks whether the same page is still unconfirmed. */
+  #watch(page: readonly QueueRecord[]): void {
+    this.#isWatching = true;
+    this.term.group.schedule.after(stallMs, () => {
+      this.#isWatching = false;
+      if (this.#sent === page) this.#stall();
+      else if (this.#sent !== undefined) this.#watch(this.#sent);
+    });
+  }
+
+  /** Other workers get the jobs that have not been sent yet. Those that have may already be running. */
+  #stall(): void {
+    this.#isStalled = true;
+    for (const record of this.#outbox.takeAll()) {
+      if (record.type === "state") {
+        this.attempts.delete(idOf(record));
+        this.#onResult(resultOf(record, "returned"), this.member.name, true);
+      } else if (record.type !== "job") this.#outbox.push(record);
+    }
+    this.term.changed();
   }
 
   /** Jobs may have been removed, or completed elsewhere, since they were assigned. */

@@ -12,11 +12,13 @@ import {
   processOf,
   type QueueRecord,
   type ResultRecord,
+  resultOf,
   type StateRecord,
   settingsOf,
 } from "../records.js";
 import type { Group } from "../replication/group.js";
 import type { JobHandler } from "../types.js";
+import type { JobStarter } from "./job-starter.js";
 import { RunningJob } from "./jobs.js";
 
 const errorCharactersMax = 1_000;
@@ -43,14 +45,6 @@ interface Session {
   isReporting: boolean;
 }
 
-function resultOf(
-  { producer, seq, version, attempts }: StateRecord,
-  outcome: ResultRecord["outcome"],
-  error = "",
-): ResultRecord {
-  return { type: "result", producer, seq, version, attempts, outcome, error };
-}
-
 function messageOf(error: unknown): string {
   try {
     const { message, errors } = Object(error) as Partial<AggregateError>;
@@ -65,6 +59,7 @@ function messageOf(error: unknown): string {
 /** The worker of one queue in one process. */
 export class Worker {
   readonly #group: Group;
+  readonly #starter: JobStarter;
   readonly #attempts = new Map<string, Attempt>();
   /** Results that the leader has not confirmed as replicated, by job id. */
   readonly #results = new Map<string, ResultRecord>();
@@ -77,7 +72,8 @@ export class Worker {
   /** The last producer whose address was looked up. */
   #source: { name: string; origin: PeerId; epoch: number; address: Address } | undefined;
 
-  constructor(group: Group) {
+  constructor(group: Group, starter: JobStarter) {
+    this.#starter = starter;
     this.#group = group;
   }
 
@@ -183,7 +179,7 @@ export class Worker {
       session.isReplying = true;
       this.#take(records, now - schedule.clockMs());
       // Quick jobs need no message of their own for their results.
-      await new Promise<void>((resolve) => schedule.slices.run(resolve));
+      await this.#starter.started();
       if (this.running > 0) await schedule.runner.nextTurn();
       session.isReplying = false;
     }
@@ -222,7 +218,7 @@ export class Worker {
   }
 
   #accept(record: JobRecord, state: StateRecord, skewMs: number): void {
-    const { schedule, queue } = this.#group;
+    const { queue } = this.#group;
     const active = this.#active;
     if (active === undefined || this.running >= active.slots) {
       this.#record(idOf(record), resultOf(state, "returned"));
@@ -238,7 +234,7 @@ export class Worker {
     };
     this.#forgetResult(attempt.job.id);
     this.#attempts.set(attempt.job.id, attempt);
-    schedule.slices.run(() => schedule.runner.isolated(() => void this.#run(attempt, active.handler, timeoutMs)));
+    this.#starter.push(() => void this.#run(attempt, active.handler, timeoutMs));
   }
 
   #sourceOf(name: string): { origin: PeerId; epoch: number; address: Address } {

@@ -16,7 +16,10 @@ export abstract class Link<Remote extends Member = Member> {
   session = "";
   /** Whether the leader knows all that the member knows. */
   isReconciled = false;
-  /** Whether the queue waits for that, because the member may know that a job has run. */
+  /**
+   * Whether the queue waits for that, because the member may know that a job has run. It waits only once: a later
+   * session usually follows a timeout, and a member that computes must not stall the others.
+   */
   isAwaited = true;
   protected readonly term: Term;
   /** Whether the member has asked to be called. */
@@ -59,7 +62,6 @@ export abstract class Link<Remote extends Member = Member> {
     if (!reply?.ok || this.#isClosed) throw new SessionEnded();
     this.#cancelTimeout?.();
     this.#cancelTimeout = undefined;
-    this.isAwaited = !this.isReconciled;
     take?.(reply);
     this.term.changed();
     return reply;
@@ -88,7 +90,6 @@ export abstract class Link<Remote extends Member = Member> {
         if (!(error instanceof SessionEnded)) throw error;
       });
       if (this.isReconciled) failures = 0;
-      this.isAwaited ||= this.isReconciled;
       this.isReconciled = false;
       this.reset();
       this.term.changed();

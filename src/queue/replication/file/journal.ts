@@ -75,6 +75,10 @@ export class Journal {
     }
   }
 
+  get isWriting(): boolean {
+    return this.#writing !== undefined;
+  }
+
   /** Queues a record that the store has applied. */
   append(record: QueueRecord): void {
     this.appended++;
