@@ -1,5 +1,7 @@
 /** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
+import { getHeapStatistics } from "node:v8";
 import type { Peer } from "../api/peer.js";
+import { heapBudget } from "./jobs/heap-budget.js";
 import { openQueue as open } from "./open-queue.js";
 import { DiskFile } from "./replication/file/disk-file.js";
 import type { Queue, QueueOptions } from "./types.js";
@@ -43,5 +45,6 @@ export function openQueue<Value = unknown>(
   name: string,
   options: QueueOptions = {},
 ): Promise<Queue<Value>> {
+  heapBudget.setHeapLimit(getHeapStatistics().heap_size_limit);
   return open(peer, name, options, (path) => new DiskFile(path));
 }

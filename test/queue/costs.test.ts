@@ -1,6 +1,8 @@
-/** The work per job must not grow with the size of the queue. These tests count it. */
+/** The work per job must not grow with the size of the queue, and memory must be bounded. These tests count both. */
 import { expect, onTestFinished, test } from "vitest";
 import { sample, seededRandom } from "../../src/core/random.js";
+import { openQueue } from "../../src/queue/index.js";
+import { heapBudget } from "../../src/queue/jobs/heap-budget.js";
 import { Operations } from "../../src/queue/jobs/operations.js";
 import { RangeSet } from "../../src/queue/jobs/range-set.js";
 import { blockMax, SortedList } from "../../src/queue/jobs/sorted-list.js";
@@ -8,6 +10,7 @@ import { jobOf } from "../../src/queue/options.js";
 import type { StateRecord } from "../../src/queue/records.js";
 import { Store } from "../../src/queue/replication/store.js";
 import { seededRuns } from "../seeded.js";
+import { numbers, queueWorld } from "./world.js";
 
 seededRuns("a sorted list of several blocks keeps its order through any changes", 3, (randomSeed) => {
   const random = seededRandom(randomSeed);
@@ -61,4 +64,22 @@ test("a page of failed jobs reads hardly more jobs than it returns", () => {
   expect(reads).toBeLessThan(200);
   const seqs = (records as StateRecord[]).filter(({ type }) => type === "state").map(({ seq }) => seq);
   expect([seqs, hasMore]).toEqual([Array.from({ length: 100 }, (_, index) => 10_000 - index), true]);
+});
+
+test.each([0, 2_600, 100_000])("pending adds of %i bytes to several queues stay within the heap", async (bytes) => {
+  const { network, client } = await queueWorld();
+  const queues = [client, await openQueue(network.peers[0]!, "other")];
+  const heapBytes = 2_000_000;
+  heapBudget.setHeapLimit(heapBytes);
+  onTestFinished(() => heapBudget.setHeapLimit(Number.POSITIVE_INFINITY));
+  const payload = Buffer.alloc(bytes);
+  async function acceptedCalls(): Promise<number> {
+    const calls = numbers(500).flatMap(() => queues.map((queue) => queue.add(payload).catch(({ code }) => code)));
+    const codes = await network.until(Promise.all(calls));
+    expect(new Set(codes)).toEqual(new Set(["timeout", "busy"]));
+    return codes.filter((code) => code === "timeout").length;
+  }
+  const accepted = await acceptedCalls();
+  expect(accepted * (2_400 + bytes)).toBeLessThan(heapBytes / 2);
+  expect(await acceptedCalls()).toBe(accepted);
 });

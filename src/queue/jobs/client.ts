@@ -6,8 +6,9 @@ import { waitMsOf } from "../options.js";
 import { idOf, type JobRecord, recordBytes } from "../records.js";
 import type { Group } from "../replication/group.js";
 import type { QueueCallOptions } from "../types.js";
+import { heapBudget } from "./heap-budget.js";
 
-/** Limits for the jobs of one process that wait for the leader. */
+/** Limits for the jobs of one queue and process that wait for the leader. See also {@link heapBudget}. */
 const pendingMax = 100_000;
 const pendingMaxBytes = 268_435_456;
 
@@ -65,14 +66,18 @@ export class Client {
     if (this.#pending.size >= pendingMax || this.#pendingBytes + bytes > pendingMaxBytes) {
       throw new HearsayError("busy", `${this.#pending.size} jobs are already waiting to be added: await some first`);
     }
+    if (!heapBudget.fits(bytes))
+      throw new HearsayError("busy", "the jobs that are waiting to be added fill half of the heap: await some first");
     return this.#begin(owner, "add", options, (wait) => {
       const pending = { job, bytes, wait, isInDoubt: false };
       this.#pending.add(pending);
       this.#pendingBytes += bytes;
+      heapBudget.take(bytes);
       if (!this.#isSending) void this.#sendAll();
       return () => {
         this.#pending.delete(pending);
         this.#pendingBytes -= bytes;
+        heapBudget.release(bytes);
       };
     });
   }
