@@ -60,7 +60,17 @@ const slow = [
   ...under("sim/calls/messages", "sim/maps/presence", "sim/requests.", "sim/scenario.", "sim/session-model"),
   ...under("queue/replication", "sim/slow-links", "sim/busy-receivers", "sim/narrow-bystanders", "web/chronicle"),
   // Dozens of processes each. The programs of the README run in `main`.
-  ...under("cli/doctor.", "cli/http", "cli/life", "cli/native", "cli/output", "cli/peers", "cli/sim", "cli/spacetime"),
+  ...under(
+    "cli/doctor.",
+    "cli/doctor-queues",
+    "cli/http",
+    "cli/life",
+    "cli/native",
+    "cli/output",
+    "cli/peers",
+    "cli/sim",
+    "cli/spacetime",
+  ),
   ...under("cli/queue", "examples", "pages", "redis/command-line", "redis/sidecars"),
   ...under(
     "cli/up",

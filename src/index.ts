@@ -38,6 +38,7 @@ export type { AskOptions, CloseOptions, Peer, PublishOptions, ReadyOptions } fro
 export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/peer-choice.js";
 export type { PeerCounters, PeerCounterValues } from "./api/peer-counters.js";
 export type { Published } from "./api/publications.js";
+export type { QueueTroubleCause, QueueTroubleEvent } from "./api/queue-trouble-event.js";
 export { printMessageId, type ReceivedMessage } from "./api/received-message.js";
 export type { Answer, Answers, MissingAnswer } from "./api/requests.js";
 export type { BackoffOptions } from "./api/retry-backoff.js";

@@ -6,6 +6,7 @@ import type { QuestionHandler } from "./calls/question.js";
 import type { PeerInbox, StorageEvent } from "./inbox.js";
 import type { Interceptors } from "./interceptors.js";
 import type { Bytes } from "./payload.js";
+import type { QueueTroubleEvent } from "./queue-trouble-event.js";
 import type { Schedule } from "./schedule.js";
 
 /** The property of a peer that has its hooks. In the global registry, because a module may be in another bundle. */
@@ -36,6 +37,11 @@ export class ExtensionHooks {
     return this.schedule.runner.call((core) => core.peer(id as PeerId));
   }
 
+  /** Whether any peer has called `Peer.work` for this topic. */
+  hasTopicWorker(topic: string): boolean {
+    return this.#inbox.slips.isOffered("works", topic);
+  }
+
   /** Like `Peer.answer`, but hidden from interceptors and from the topic table. */
   answer(topic: string, responder: QuestionHandler): () => void {
     return this.#inbox.server.answer(topic, responder, "internal");
@@ -51,7 +57,7 @@ export class ExtensionHooks {
   }
 
   /** Emits an event of the peer. Without a listener, `storage` becomes a warning. */
-  emit(event: StorageEvent | HandlerErrorEvent): void {
+  emit(event: StorageEvent | QueueTroubleEvent | HandlerErrorEvent): void {
     if (event.type === "storage") this.#inbox.tellLoss(event);
     else this.#inbox.events.emit(event.type, event, undefined);
   }

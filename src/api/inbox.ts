@@ -20,6 +20,8 @@ import { Interceptors } from "./interceptors.js";
 import { Listeners } from "./listeners.js";
 import { isPart, PartJoiner } from "./parts.js";
 import { Publications } from "./publications.js";
+import { QueueSlips } from "./queue-slips.js";
+import type { QueueTroubleEvent } from "./queue-trouble-event.js";
 import { type RequestEvent, Requests } from "./requests.js";
 import { onlookers, Routes } from "./routes.js";
 import type { PeerRunner } from "./runner.js";
@@ -48,6 +50,7 @@ type ToldEvent =
   | HandlerErrorEvent
   | NoWorkerEvent
   | OverflowEvent
+  | QueueTroubleEvent
   | UnsentEvent
   | StorageEvent;
 
@@ -59,6 +62,7 @@ const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   "handler-error": true,
   "no-worker": true,
   overflow: true,
+  "queue-trouble": true,
   storage: true,
   unsent: true,
 };
@@ -95,6 +99,7 @@ export class PeerInbox {
   readonly listeners: Listeners = new Listeners(this, this.#inOrder);
   readonly maps = new SharedMaps(this.schedule, (event) => this.tellLoss(event, event.lost !== undefined));
   readonly parts = new PartJoiner((gap) => this.#tell({ type: "gap", ...gap }));
+  readonly slips: QueueSlips = new QueueSlips(this);
   /** These exist from {@link start} on. The last two are the sides of requests and jobs. */
   sender!: Sender;
   server!: Server;
@@ -114,7 +119,8 @@ export class PeerInbox {
   /** Connects all parts with the core. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
     const { schedule, requests, interceptors, counts } = this;
-    const report = (event: HandlerErrorEvent | NoWorkerEvent): void => this.#tell(event);
+    const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
+      this.#tell(event.type === "no-worker" ? this.slips.explain(event) : event);
     schedule.runner = runner;
     this.events.isolated = runner.isolated;
     this.sender = new Sender(this, maxPayloadBytes);

@@ -184,7 +184,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#sending("enqueue", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.enqueue);
       this.#mayPublish(checked);
-      return this.#inbox.sender.enqueue(topic, payload, checked);
+      const queued = this.#inbox.sender.enqueue(topic, payload, checked);
+      this.#inbox.slips.enqueued(topic);
+      return queued;
     });
   }
 

@@ -1,10 +1,18 @@
 /** The status of all queues of the network. Their leaders are asked only while somebody reads this. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "../net/clock.js";
-import { knownQueues, surveyQueue, usageOf } from "../observe/queue-survey.js";
+import {
+  confirmationMs,
+  knownQueues,
+  type SurveyedTrouble,
+  surveyedTroubles,
+  surveyQueue,
+  usageOf,
+} from "../observe/queue-survey.js";
+import { LastingTroubles } from "../queue/health/lasting-troubles.js";
 import type { QueueStatus, QueueTotals } from "../queue/index.js";
 import { RequestFailure } from "./request-failure.js";
-import { Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
+import { freshMs, Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
 import type { QueueAnswer, QueueStatusAnswer, QueuesAnswer } from "./schemas.js";
 import type { PeerPages } from "./subject.js";
 
@@ -20,6 +28,8 @@ export interface QueueSample {
 export class Queues {
   #rounds: Rounds<QueuesAnswer> | undefined;
   #samples: ReadonlyMap<string, QueueSample> = new Map();
+  #troubles: ReadonlyMap<string, LastingTroubles<SurveyedTrouble["cause"]>> = new Map();
+  #askedAt = 0;
 
   /** The latest statuses, a few seconds old at most. */
   read(observer: PeerPages): Promise<QueuesAnswer> {
@@ -35,16 +45,27 @@ export class Queues {
   async #ask({ who, peer }: PeerPages): Promise<QueuesAnswer> {
     const listings = await knownQueues(peer, roundMaxMs);
     const samples = new Map<string, QueueSample>();
+    // After a pause without readers, nothing says that a trouble has lasted.
+    const earlier = now() - this.#askedAt > freshMs ? undefined : this.#troubles;
+    const histories = new Map<string, LastingTroubles<SurveyedTrouble["cause"]>>();
     const queues = await Promise.all(
       listings.slice(0, queuesMax).map(async (listing): Promise<QueueAnswer> => {
-        const { name, status, error } = await surveyQueue(peer, listing, roundMaxMs);
-        if (status === null) return { name, status, error };
+        const surveyed = await surveyQueue(peer, listing, roundMaxMs);
+        const { name, status, error } = surveyed;
+        const current = surveyedTroubles(peer, surveyed);
+        const history = earlier?.get(name) ?? new LastingTroubles(confirmationMs);
+        histories.set(name, history);
+        history.update(current, now());
+        const troubles = current.filter(({ cause }) => history.isLasting(cause));
+        if (status === null) return { name, status, error, troubles };
         const sample = { at: now(), status };
         samples.set(name, sample);
-        return { name, status: statusAnswerOf(sample, this.#samples.get(name)), error };
+        return { name, status: statusAnswerOf(sample, this.#samples.get(name)), error, troubles };
       }),
     );
     this.#samples = samples;
+    this.#troubles = histories;
+    this.#askedAt = now();
     return { at: now(), observer: who, total: listings.length, queues };
   }
 }

@@ -105,6 +105,11 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     warning: ({ message, error }) => printable([message, ...framesOf(error)].join(" ")),
   },
   "no-worker": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
+  "queue-trouble": {
+    line: ({ isResolved, message }) => (isResolved ? printable(message) : undefined),
+    warning: ({ isResolved, message }) => (isResolved ? undefined : printable(message)),
+    notice: ({ message }) => message,
+  },
   "turned-away": {
     warning: ({ remote, message }) => `turned away ${remote}: ${printable(message)}`,
     notice: ({ remote, message }) => `${remote}: ${message}`,

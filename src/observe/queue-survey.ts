@@ -1,7 +1,18 @@
 /** Inspects the queues of a network from any peer, for the admin endpoint and the command line. */
 import { HearsayError } from "../api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
+import type { QueueTroubleCause } from "../api/queue-trouble-event.js";
+import { shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
 import { listQueues, openQueue, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
+
+export { usageOf } from "../queue/health/troubles.js";
+
+/** A trouble is shown if it is still there after this time. It is shorter than in the log, because somebody waits. */
+export const confirmationMs = 4_000;
+
+/** A trouble as it is seen from outside, where the leader may also be silent. */
+export type SurveyedTrouble = Trouble<QueueTroubleCause | "no-answer">;
 
 /** One queue, with its leader's status or the reason why there is none. */
 export type SurveyedQueue = QueueListing &
@@ -60,8 +71,10 @@ async function withHandle<Result>(peer: Peer, name: string, use: (queue: Queue) 
   }
 }
 
-/** The used share of `maxJobs` or `maxBytes`, whichever is larger. At 1, `add` rejects with `busy`. */
-export function usageOf({ counts, bytes, maxJobs, maxBytes }: QueueStatus): number {
-  const { waiting, delayed, running, failed } = counts;
-  return Math.max((waiting + delayed + running + failed) / maxJobs, bytes / maxBytes);
+/** What is wrong with a queue at this moment. It may be a passing state of a rollout: see {@link confirmationMs}. */
+export function surveyedTroubles(peer: Peer, { name, replicas, status, error }: SurveyedQueue): SurveyedTrouble[] {
+  const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
+  if (status !== null) return troublesOf(status, () => hooks.hasTopicWorker(name));
+  const remedy = "check that its replicas are neither frozen nor cut off, and read their logs";
+  return [shortageOf(replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
 }

@@ -2,6 +2,7 @@
 import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
+import { TroubleWatch } from "./health/trouble-watch.js";
 import { Client } from "./jobs/client.js";
 import { JobStarter, type LocalReplica } from "./jobs/job-starter.js";
 import { Worker } from "./jobs/worker.js";
@@ -25,6 +26,7 @@ export class Endpoint implements GroupListener {
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0 };
+  readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #replica: Replica | undefined;
   #handles = 0;
@@ -55,7 +57,9 @@ export class Endpoint implements GroupListener {
     this.group = new Group(peer, hooks, { queue, self }, this);
     this.client = new Client(this.group, (at) => this.#replica?.reaches(at) ?? false);
     this.worker = new Worker(this.group, Endpoint.#starterOf(peer, hooks));
+    this.#troubles = new TroubleWatch(peer, this.group, () => this.#replica?.leader?.status());
     this.#cleanUps = [
+      () => this.#troubles.end(),
       () => registry.byName.delete(queue),
       peer.onDrain(() => this.#drain()),
       hooks.onClose(() => this.#close()),
@@ -127,6 +131,11 @@ export class Endpoint implements GroupListener {
   membersChanged(hasNewLeader: boolean): void {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
+    this.#troubles.changed();
+  }
+
+  statusChanged(): void {
+    this.#troubles.changed();
   }
 
   /** The IDs of the jobs in this process's memory. The checker reads them to learn who holds a copy. */

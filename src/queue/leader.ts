@@ -41,6 +41,7 @@ export class Leader implements Term {
       this.#replication.assignDuties();
       this.#scheduler.run();
       this.changes.notify();
+      group.statusChanged();
     });
   }
 
@@ -154,6 +155,7 @@ export class Leader implements Term {
       const change = apply();
       // So the start of a new job shares its write.
       this.#scheduler.run();
+      this.group.statusChanged();
       return change;
     }, producer);
   }

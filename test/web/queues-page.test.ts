@@ -99,6 +99,19 @@ describe.skipIf(!hasBrowser())("the Queues tab", () => {
     await expect.poll(() => queue.counts()).toMatchObject({ waiting: 1, failed: 1 });
   });
 
+  test("the Incidents page names queues in trouble with the remedy, until they recover", async () => {
+    await page.locator(".stage").getByText("Incidents").first().click();
+    const troubles = page.getByRole("list", { name: "Queues in trouble" });
+    const text = async () => ((await troubles.count()) === 0 ? "" : await troubles.innerText());
+    await expect.poll(text, { timeout: 30_000 }).toMatch(/“reports” has only 1 of the 2 replicas.*Do: start more/s);
+    await expect.poll(text, { timeout: 30_000 }).toContain("“thumbnails” has no replica");
+    await expect.poll(text, { timeout: 30_000 }).toContain(`“${shownMarkup}” has due jobs, but no worker`);
+    expect(await text()).not.toContain("“mail”");
+    expect(await page.getByText("No recent incidents").count()).toBe(0);
+    await openQueue(store, "thumbnails", { store: true, copies: 1 });
+    await expect.poll(text, { timeout: 30_000 }).not.toContain("thumbnails");
+  });
+
   test("fits a phone, and had no errors", async () => {
     await page.setViewportSize({ width: 360, height: 740 });
     await page.locator(".views button", { hasText: "Queues" }).click();

@@ -182,7 +182,7 @@ function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
           </button>
         ))}
       </div>
-      {stage.value === "wall" ? <WallView /> : null}
+      {stage.value === "wall" ? <WallView endpoint={endpoint} /> : null}
       {stage.value === "graph" ? <GraphView /> : null}
       {stage.value === "topics" ? <TopicsView endpoint={endpoint} /> : null}
       {stage.value === "queues" ? <QueuesView endpoint={endpoint} /> : null}

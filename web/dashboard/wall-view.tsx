@@ -5,8 +5,10 @@ import type { Mark } from "../graph/marks.js";
 import { keyOf } from "../graph/picture.js";
 import { StatusIcon } from "../graph/status-icon.js";
 import { open } from "./deeds.js";
+import type { Endpoint } from "./endpoint.js";
 import { type Incident, type IncidentKind, incidentsOf, shortOf, wordsOf } from "./incidents.js";
 import { type Fate, fates, fatesOf, figuresOf, groupingTags, groupsOf, isLate } from "./overview.js";
+import { QueueTroubles, queueTroubles } from "./queue-troubles.js";
 import { labels, overview, overviewBefore, self } from "./state.js";
 import { bytes, many, rate, some, took } from "./words.js";
 
@@ -31,7 +33,7 @@ const fateOf = computed(() => fatesOf(overview.value?.peers ?? [], incidents.val
 const nameOf = (peer: string) => labels.value.get(peer) ?? peer;
 
 /** The incidents of the whole network, and the state of all peers. Any peer can show them. */
-export function WallView() {
+export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
   const { value } = overview;
   if (value === undefined) {
     return (
@@ -49,6 +51,7 @@ export function WallView() {
           Save
         </button>
       </header>
+      <QueueTroubles endpoint={endpoint} />
       <Incidents />
       <Disagreements />
       <Peers />
@@ -99,7 +102,8 @@ function lateness({ report }: OverviewPeer): string {
 }
 
 function Incidents() {
-  if (incidents.value.length === 0) return <p class="calm">No recent incidents.</p>;
+  if (incidents.value.length === 0)
+    return queueTroubles.value.length > 0 ? null : <p class="calm">No recent incidents.</p>;
   return (
     <ol class="incidents">
       {incidents.value.map((incident) => (
@@ -271,7 +275,11 @@ function Together() {
 
 function save(): void {
   const lines = incidents.value.map((incident) => `${clockMs(incident.at)} ${wordsOf(incident, nameOf).join(" → ")}`);
-  const text = JSON.stringify({ incidents: lines, overview: overview.value }, undefined, 1);
+  const text = JSON.stringify(
+    { incidents: lines, queues: queueTroubles.value, overview: overview.value },
+    undefined,
+    1,
+  );
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([text], { type: "application/json" }));
   link.download = `hearsay-${new Date(overview.value!.at).toISOString().slice(0, 19).replaceAll(":", "-")}.json`;

@@ -12,7 +12,7 @@ export function doctorCommand(): Command {
       .summary("diagnose why a service can't join its network")
       .description(
         "Checks the settings of a service: DNS, connectivity in both directions, secret or certificate, identity, network name, versions and " +
-          "clocks. Run it on the service's machine or in its container, with its variables and flags. The service may be running.",
+          "clocks, and the state of all queues. Run it on the service's machine or in its container, with its variables and flags. The service may be running.",
       ),
   )
     .addOption(new Option("--port <number>", "port of the service; this command never binds it").argParser(portValue))

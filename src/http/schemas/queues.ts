@@ -42,6 +42,15 @@ export const queueSchema = z
     name: z.string(),
     status: queueStatusSchema.nullable(),
     error: z.string().nullable().describe("why the status is null"),
+    troubles: z
+      .array(
+        z.object({
+          cause: z.enum(["missing-copies", "no-worker", "nearly-full", "paused", "no-answer"]),
+          text: z.string().describe("for people; it continues the words “the queue”"),
+          remedy: z.string(),
+        }),
+      )
+      .describe("what has been wrong in all rounds of the last four seconds; empty in the first round"),
   })
   .meta({ id: "Queue" });
 

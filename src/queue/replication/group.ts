@@ -25,6 +25,7 @@ const presenceKey = "member";
 export interface GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply>;
   membersChanged(hasNewLeader: boolean): void;
+  statusChanged(): void;
 }
 
 /** Its fields are read-only outside. */
@@ -94,6 +95,11 @@ export class Group {
     return (
       this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }).length > this.replicas.length
     );
+  }
+
+  /** The leader calls this when its status may have changed. */
+  statusChanged(): void {
+    this.#listener.statusChanged();
   }
 
   /** A name for a session that no other one has. */

@@ -4,8 +4,7 @@ import type { Present } from "../../api/shared-maps.js";
 import { type Address, splitAddress } from "../../core/address.js";
 import { contentBytes, idOf, type JobRecord } from "../records.js";
 
-/** Begins the name of a queue's presence list and topic. */
-export const queuePrefix = "\u0001hearsay/queue/";
+export { queuePrefix } from "../../api/queue-slips.js";
 
 /** Room in a message for its head and for a job's last error. */
 export const reservedBytes = 8_192;

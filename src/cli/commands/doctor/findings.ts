@@ -13,7 +13,8 @@ export type Check =
   | "members"
   | "way-back"
   | "version"
-  | "clock";
+  | "clock"
+  | "queues";
 
 /** The causes of problems and warnings, for programs. `docs/cli/doctor.md` explains them. */
 export type Cause =
@@ -47,7 +48,11 @@ export type Cause =
   | "not-joined"
   | "wrong-advertise"
   | "undialable"
-  | "clock-off";
+  | "clock-off"
+  | "missing-copies"
+  | "no-worker"
+  | "nearly-full"
+  | "paused";
 
 /** Something that is wrong, and what to do. */
 export interface Fault {

@@ -16,6 +16,7 @@ import { takeTerminal } from "../../terminal/departure.js";
 import { Findings } from "./findings.js";
 import { checkIdentities } from "./identities.js";
 import { checkMembers, isHere, isSeed } from "./members.js";
+import { checkQueues } from "./queues.js";
 import { type Answer, isAway, reach } from "./reach.js";
 import { checkReports, skipReports } from "./reports.js";
 import { checkJoined, findRunning } from "./running.js";
@@ -99,6 +100,7 @@ async function examineNetwork(
   sightings.push(...(await checkReports(started.peer, timeoutMs, findings)));
   // Such a replacement ends the question for a report, and its `join` event is still queued behind that failure.
   for (const { id, address } of started.peer.peers()) if (id !== undefined) sightings.push({ id, address });
+  await checkQueues(started.peer, timeoutMs, findings);
 }
 
 /** Says hello to all given seeds and peers. Returns the answers. */

@@ -1,0 +1,16 @@
+/** The event with which `hearsay/queue` reports a queue that needs an operator. */
+
+/** Why a queue does not run its jobs, or soon will not accept more. */
+export type QueueTroubleCause = "missing-copies" | "no-worker" | "nearly-full" | "paused";
+
+/** A queue that this peer has open has been in trouble for eight seconds, or has been out of it for as long. */
+export interface QueueTroubleEvent {
+  readonly type: "queue-trouble";
+  /** Name of the queue. */
+  readonly queue: string;
+  readonly cause: QueueTroubleCause;
+  /** False when the trouble is reported, and true when it has ended. */
+  readonly isResolved: boolean;
+  /** For people: what is wrong, and what to do. */
+  readonly message: string;
+}

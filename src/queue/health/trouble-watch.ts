@@ -1,0 +1,101 @@
+/**
+ * Emits `queue-trouble` in each process that has a queue open. Only the leader knows the jobs, and its log may be the
+ * one that nobody reads. So it publishes its findings in the queue's presence list.
+ */
+import { json } from "../../api/payload.js";
+import type { Peer } from "../../api/peer.js";
+import { queuePrefix } from "../../api/queue-slips.js";
+import type { QueueTroubleCause } from "../../api/queue-trouble-event.js";
+import type { Presence } from "../../api/shared-maps.js";
+import type { Group } from "../replication/group.js";
+import type { QueueStatus } from "../types.js";
+import { LastingTroubles } from "./lasting-troubles.js";
+import { shortageOf, type Trouble, troublesOf } from "./troubles.js";
+
+/** A process hears of a trouble after at most two of these pauses, the leader's and its own, and the grace period. */
+const samplePauseMs = 2_000;
+const graceMs = 8_000;
+const presenceKey = "troubles";
+
+const resolutions: Readonly<Record<QueueTroubleCause, string>> = {
+  "missing-copies": "has enough copies again",
+  "no-worker": "no longer waits for a worker",
+  "nearly-full": "is no longer nearly full",
+  paused: "is no longer paused",
+};
+
+/** The watch of one process over one queue. It has a timer only after a change, or during a grace period. */
+export class TroubleWatch {
+  readonly #peer: Peer;
+  readonly #group: Group;
+  readonly #presence: Presence;
+  readonly #ownStatus: () => QueueStatus | undefined;
+  readonly #lasting = new LastingTroubles<QueueTroubleCause>(graceMs);
+  #published = "[]";
+  #cancelSample: (() => void) | undefined;
+
+  /** @param ownStatus - undefined unless this process leads */
+  constructor(peer: Peer, group: Group, ownStatus: () => QueueStatus | undefined) {
+    this.#peer = peer;
+    this.#group = group;
+    this.#presence = peer.presence(queuePrefix + group.queue);
+    this.#ownStatus = ownStatus;
+  }
+
+  /** The members or the jobs may have changed. */
+  changed(): void {
+    if (this.#group.changes.isEnded) return;
+    this.#cancelSample ??= this.#group.schedule.after(samplePauseMs, () => this.#sample());
+  }
+
+  end(): void {
+    this.#cancelSample?.();
+    this.#publish([]);
+  }
+
+  #sample(): void {
+    const { queue, hooks, schedule } = this.#group;
+    this.#cancelSample = undefined;
+    // A drain reports what it waits for, and the rest of the application may be shutting down too.
+    if (this.#peer.isDraining) return this.#publish([]);
+    const status = this.#ownStatus();
+    const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
+    this.#publish(found ?? []);
+    for (const { cause, text, remedy } of this.#lasting.update(found ?? this.#heard(), schedule.now)) {
+      const isResolved = !this.#lasting.isLasting(cause);
+      const message = `the queue ${JSON.stringify(queue)} ${isResolved ? resolutions[cause] : `${text}: ${remedy}`}`;
+      hooks.emit({ type: "queue-trouble", queue, cause, isResolved, message });
+    }
+    if (this.#lasting.isUndecided) this.changed();
+  }
+
+  /** What the leader has published. A shortage is also told if there is no leader, or one of release 0.5. */
+  #heard(): Trouble[] {
+    const { leader, replicas } = this.#group;
+    const shortage = shortageOf(replicas.length, leader?.replica.copies ?? 1);
+    const entry = this.#presence.list().find(({ key, peer }) => key === presenceKey && peer.id === leader?.id);
+    const published = entry === undefined ? [] : knownTroubles(entry.payload);
+    return shortage === undefined ? published : [...published, shortage];
+  }
+
+  #publish(troubles: readonly Trouble[]): void {
+    const text = JSON.stringify(troubles);
+    if (text === this.#published || this.#group.schedule.isEnded) return;
+    try {
+      if (troubles.length === 0) this.#presence.untrack(presenceKey);
+      else this.#presence.track(presenceKey, json(troubles));
+      this.#published = text;
+    } catch {
+      // Full shared maps refuse the entry. This process still reports the trouble, and the next sample tries again.
+    }
+  }
+}
+
+/** A later release may publish other causes, or another format. */
+function knownTroubles(payload: Buffer): Trouble[] {
+  try {
+    return (JSON.parse(payload.toString()) as Trouble[]).filter(({ cause }) => Object.hasOwn(resolutions, cause));
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,77 @@
+/** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
+import type { QueueTroubleCause } from "../../api/queue-trouble-event.js";
+import type { QueueStatus } from "../types.js";
+
+/** As in the alert HearsayQueueAlmostFull. */
+const nearlyFull = 0.8;
+
+/** Something that is wrong with a queue. Its words have no figures that change with each job. */
+export interface Trouble<Cause extends string = QueueTroubleCause> {
+  readonly cause: Cause;
+  /** Continues "the queue …". */
+  readonly text: string;
+  readonly remedy: string;
+}
+
+/** The used share of `maxJobs` or `maxBytes`, whichever is larger. At 1, `add` rejects with `busy`. */
+export function usageOf({ counts, bytes, maxJobs, maxBytes }: QueueStatus): number {
+  const { waiting, delayed, running, failed } = counts;
+  return Math.max((waiting + delayed + running + failed) / maxJobs, bytes / maxBytes);
+}
+
+/** @param hasTopicWorker - whether a peer has called `peer.work` with the queue's name */
+export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): Trouble[] {
+  const { name, copies, missingCopies, replicas, isPaused, counts, workers } = status;
+  const troubles: Trouble[] = [];
+  if (missingCopies > 0) troubles.push(shortageOf(replicas.length, copies) ?? unsynced(status));
+  if (isPaused) {
+    const remedy = `call queue.resume(), or run: hearsay queue resume ${shellWord(name)}`;
+    troubles.push({ cause: "paused", text: "is paused, so no job starts", remedy });
+  }
+  // While something else holds the jobs back, a worker would not help.
+  if (troubles.length === 0 && counts.waiting > 0 && workers === 0) {
+    const remedy = hasTopicWorker()
+      ? "call queue.work() instead of peer.work(), which uses this name but gets only jobs from peer.dispatch()"
+      : "start a process that calls queue.work(), and check that it opens the queue with this name";
+    troubles.push({ cause: "no-worker", text: "has due jobs, but no worker", remedy });
+  }
+  if (usageOf(status) >= nearlyFull) troubles.push(fullness(status));
+  return troubles;
+}
+
+/** The trouble of a queue with too few replicas, which any process can tell without a leader. */
+export function shortageOf(replicas: number, copies: number): Trouble | undefined {
+  if (replicas >= copies) return undefined;
+  const has = replicas === 0 ? "no replica" : `only ${replicas} of the ${copies} replicas that it needs`;
+  return {
+    cause: "missing-copies",
+    text: `has ${has}, so no job is added or started`,
+    remedy: "start more processes that open it with store: true. For development, pass store: true and copies: 1",
+  };
+}
+
+function unsynced({ copies, missingCopies }: QueueStatus): Trouble {
+  return {
+    cause: "missing-copies",
+    text: `lacks ${missingCopies} of its ${copies} copies although enough replicas run, so no job is added`,
+    remedy: "unless a replica is still catching up, look for full disks and unreachable peers in the replicas' logs",
+  };
+}
+
+function fullness(status: QueueStatus): Trouble {
+  const { name, counts, maxJobs, maxBytes } = status;
+  const tenths = Math.floor(10 * usageOf(status));
+  const limits = `(maxJobs is ${maxJobs}, and maxBytes is ${maxBytes})`;
+  const failed =
+    counts.failed === 0 ? "" : `retry or remove its failed jobs (hearsay queue failed ${shellWord(name)}), `;
+  return {
+    cause: "nearly-full",
+    text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
+    remedy: `${failed}add workers, or raise the limits on all replicas`,
+  };
+}
+
+/** Quotes a name, so that a command with it can be pasted. */
+function shellWord(name: string): string {
+  return /^[\w.:/-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
+}
