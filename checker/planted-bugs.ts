@@ -167,6 +167,19 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       if (this.#group.replicas.some(({ replica }) => replica.isDraining)) this.most = 0;
       if (length === 1 && this.most > this.#settings.copies) this.most = +!this.copy.apply({ type: "clear" });`,
   ),
+  "counted-interruption": queueBug(
+    "attempts count",
+    "jobs/worker",
+    'this.#finish(attempt, "returned");',
+    'this.#finish(attempt, "error", "its worker was closed");',
+  ),
+  "doubt-as-failure": queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+  "followed-clock-step": queueBug(
+    "no early start",
+    "replication/queue-clock",
+    "if (stepMs < stepMinMs) return now;",
+    "return now;",
+  ),
   "no-poison-guard": queueBug("no job lost", "jobs/scheduler", "link.member.name !== reserved", "true"),
   "unreported-attempts": queueBug("no job repeated", "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
   "silent-drain": queueBug("drain reports losses", "replication/replica", "|| isHeldElsewhere", "|| true"),

@@ -119,6 +119,11 @@ export function* failedListIsTrue(history: History): Iterable<Violation> {
     const wrong = (text: string): Violation =>
       violation("attempts count", `${name} is listed as failed ${text}`, called, last?.began ?? called);
     if (audit.failed!.filter(({ job }) => job === id).length > 1) yield wrong("twice");
+    if (failed.isDoubtful) {
+      if (!history.outages.some(({ outage }) => outage.do === "skip"))
+        yield wrong("and doubtful, although no record has expired");
+      continue;
+    }
     const hasUsedCrashes = failed.error.includes("crashed") && failed.attempts >= maxCrashes;
     if (!plan.refuses && !hasUsedCrashes && failed.attempts !== retriesOf(plan).attempts)
       yield wrong(`after ${failed.attempts} attempts`);

@@ -1,4 +1,5 @@
 /** The calling side of the queue's application. It records each call and its outcome. */
+import { doubtfulError } from "../../../queue/records.js";
 import type { Queue } from "../../../queue/types.js";
 import { type Host, labelOf, rejectionOf } from "../host.js";
 import type { FailedEntry, Result } from "../lines.js";
@@ -42,7 +43,7 @@ export class QueueClient {
     if (plan.kind === "remove") return this.#added.length > 0 && this.#call(plan, this.#added.pop());
     if (plan.kind !== "retry") return this.#call(plan);
     const { failed = [] } = await this.#call({ kind: "failed" });
-    return Promise.all(failed.map(({ job }) => this.#call(plan, job)));
+    return Promise.all(failed.filter(({ isDoubtful }) => !isDoubtful).map(({ job }) => this.#call(plan, job)));
   }
 
   async #call(plan: Call, job?: string): Promise<Result> {
@@ -57,6 +58,20 @@ export class QueueClient {
       this.#host.record({ event: "settled", call, ...rejectionOf(error) });
       return {};
     }
+  }
+
+  /** Release 0.5 has one list, in which only the error marks a doubtful job. */
+  async #listFailed(): Promise<FailedEntry[]> {
+    const isOlder = this.#host.release !== undefined;
+    const failed: FailedEntry[] = [];
+    for (const options of isOlder ? [{}] : [{}, { doubtful: true }]) {
+      for await (const job of this.#queue.failed(options)) {
+        const { id, attempts, error } = job;
+        const isDoubtful = isOlder ? error === doubtfulError : "doubtful" in options;
+        failed.push({ job: id, call: labelOf(this.#host, job).id, attempts, error, ...(isDoubtful && { isDoubtful }) });
+      }
+    }
+    return failed;
   }
 
   async #invoke(id: string, plan: Call, target: string | undefined): Promise<Result> {
@@ -76,12 +91,8 @@ export class QueueClient {
       case "resume":
         await queue[kind]();
         return {};
-      case "failed": {
-        const failed: FailedEntry[] = [];
-        for await (const job of queue.failed())
-          failed.push({ job: job.id, call: labelOf(this.#host, job).id, attempts: job.attempts, error: job.error });
-        return { failed };
-      }
+      case "failed":
+        return { failed: await this.#listFailed() };
       case "reload":
         this.#replaceWorker();
         return {};

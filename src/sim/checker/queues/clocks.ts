@@ -2,6 +2,7 @@
 import { areCurrent } from "../checks/conditions.js";
 import type { History } from "../history.js";
 import type { Outage } from "../plan.js";
+import { steadyReplicas, transitMs } from "./conditions.js";
 
 /** How far the clock of a slot's machine is ahead of the run's while these outages are in effect. */
 export function clockAheadMsOf({ plan, outages }: History, slot: number, current: readonly Outage[]): number {
@@ -18,24 +19,22 @@ export function skewMs({ plan }: History): number {
 }
 
 /**
- * How much a wait between two times may fall short. A process can't tell a step forward from a sleep, so each such step
- * of a replica counts. The exception is the correction of a clock that was already behind when the process started: the
- * queue has made up for that, and must not do so twice.
+ * How much a wait between two times may fall short. A lone replica can't tell a step forward from a sleep, so its steps
+ * count. But one that started with its clock behind has made up for that, and must not count the correction as well.
  */
 export function earlinessMs(history: History, fromMs: number, toMs: number): number {
   let totalMs = skewMs(history);
   for (const { at, outage } of history.outages) {
-    if (!("byMs" in outage) || at > toMs) continue;
-    if (outage.do === "clock" && history.plan.slots[outage.slot]!.store === undefined) continue;
+    if (!("byMs" in outage)) continue;
     const endMs = at + outage.forMs;
-    const hasStartedBehind = history.processes.some(
+    if (at > toMs || endMs + transitMs(history) < fromMs) continue;
+    if (outage.do === "clock" && history.plan.slots[outage.slot]!.store === undefined) continue;
+    const hasWitness = steadyReplicas(history, at, endMs).some(({ spawned }) => spawned.slot !== outage.slot);
+    const hasRestarted = history.processes.some(
       ({ spawned }) => spawned.slot === outage.slot && at <= spawned.at && spawned.at < endMs,
     );
-    const isMadeUpFor = outage.byMs < 0 && fromMs < at && hasStartedBehind && areCurrent(...history.processes);
-    if (!isMadeUpFor && fromMs <= endMs + stepDelayMs) totalMs += Math.abs(outage.byMs);
+    const isNoticed = outage.do === "clock" && (hasWitness || (hasRestarted && outage.byMs < 0 && fromMs < at));
+    if (!isNoticed || !areCurrent(...history.processes)) totalMs += Math.abs(outage.byMs);
   }
   return totalMs;
 }
-
-/** A real process learns of a step from a message, which may wait behind its handlers. */
-const stepDelayMs = 1_000;

@@ -29,7 +29,7 @@ export function* retryAndRemove(history: History): Iterable<Violation> {
       if (!settled!.isFound && wasDisturbed(history, 0, settled!.at)) continue;
       const late = runs.find((run) => defies(history, run, remove));
       if (late) yield wrong(`${name} started after its removal`, settled!, late.began);
-      if (failed && !mayHaveForgotten(history, called, audit.at - 1))
+      if (failed && !failed.isDoubtful && !mayHaveForgotten(history, called, audit.at - 1))
         yield wrong(`${name} is listed after its removal`, called, settled!);
     }
     for (const { called, settled } of removes.length === 0 ? retries : []) {

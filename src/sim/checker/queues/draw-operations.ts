@@ -5,9 +5,13 @@ import { repairMs } from "./conditions.js";
 import { drawCalls } from "./draw-calls.js";
 import { drawQueueFaults } from "./draw-faults.js";
 
-/** By default, the processes find each other through a seed, so that any of them can retire. */
+/**
+ * A family without calls gets random ones. By default, the processes find each other through a seed, so that any of
+ * them can retire.
+ */
 type Operation = (dice: Dice) => Pick<Plan, "queue" | "slots" | "steps"> & Partial<Pick<Plan, "seeds">>;
 
+const hourMs = 3_600_000;
 /** By then the first replicas have met, and have had time for a repair. */
 const calmMs = repairMs + 4_000;
 /** Replicas start one after another, so that each knows the first. */
@@ -33,6 +37,10 @@ function add(atMs: number, slot: number, options: Omit<Call, "kind"> = {}): Step
   return { atMs, slot, do: "calls", stages: [[{ kind: "add", ...options }]] };
 }
 
+function trickle(slot: number, fromMs: number, toMs: number): Step[] {
+  return Array.from({ length: (toMs - fromMs) / 1_000 }, (_none, index) => add(fromMs + index * 1_000, slot));
+}
+
 /** New replicas start before the old ones leave, in turn (start-first) or all at once (blue-green). */
 const replacement: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
@@ -48,20 +56,16 @@ const replacement: Operation = (dice) => {
     ...(dice.oneIn(3) ? [{ concurrency: 2 }] : []),
   ];
   const order = dice.oneIn(2) ? (slot: number) => slot : (slot: number) => count - 1 - slot;
-  const changes: Step[] = [
-    ...Array.from(
-      { length: count },
-      (_none, slot): Step => ({
-        atMs: startMs + order(slot) * everyMs + overlapMs,
-        slot,
-        do: "retire",
-      }),
-    ),
-    ...(dice.oneIn(3) ? drawQueueFaults(dice, slots, Math.min(copies, changed.copies)) : []),
-  ];
+  const changes = Array.from(
+    { length: count },
+    (_none, slot): Step => ({
+      atMs: startMs + order(slot) * everyMs + overlapMs,
+      slot,
+      do: "retire",
+    }),
+  );
   const backlog = add(4_000, 0, { times: 20, bytes: 50_000, delayMs: startMs + 10_000 });
-  const calls = dice.oneIn(2) ? [backlog] : drawCalls(dice, slots, changes, false);
-  return { queue: { copies }, slots, steps: [...changes, ...calls] };
+  return { queue: { copies }, slots, steps: dice.oneIn(2) ? [...changes, backlog] : changes };
 };
 
 /** All but one of the replicas that hold the jobs are killed at once. */
@@ -72,7 +76,30 @@ const soleSurvivor: Operation = (dice) => {
   const kills = [...slots.keys()]
     .filter((slot) => slot !== survivor)
     .map((slot): Step => ({ atMs: 7_000, slot, do: "crash", downMs: dice.pick([300, 5_000]), disk: "stale" }));
-  return { queue: { copies }, slots, steps: [...kills, ...drawCalls(dice, slots, kills, false)] };
+  return { queue: { copies }, slots, steps: kills };
+};
+
+/** Jobs outlast the drains of several rollouts. */
+const longJobs: Operation = (dice) => {
+  const drainMs = 3_000;
+  const areWorkersSeparate = dice.oneIn(2);
+  const replicas = drawReplicas(
+    dice,
+    3,
+    dice.pick(["memory", "file"]),
+    areWorkersSeparate ? { concurrency: 0 } : { drainMs },
+  );
+  const slots = [
+    ...replicas,
+    ...dice.repeat(1, 2, () => ({ concurrency: 4, drainMs })).filter(() => areWorkersSeparate),
+  ];
+  const workers = [...slots.keys()].filter((slot) => slots[slot]!.concurrency > 0);
+  const drains = dice
+    .repeat(1, 2, () => workers)
+    .flat()
+    .map((slot, index): Step => ({ atMs: calmMs + index * (drainMs + 2_000), slot, do: "drain", downMs: 0 }));
+  const jobs = add(calmMs - 1_000, 0, { times: 3, waitMs: 12_000, attempts: dice.pick([1, 5]) });
+  return { queue: { copies: 2 }, slots, steps: [jobs, ...drains] };
 };
 
 /** Replicas with files and their workers all stop gracefully, in any order, and start again. */
@@ -90,6 +117,32 @@ const fullStop: Operation = (dice) => {
   return { queue: { copies }, slots, steps: [...jobs, ...drains] };
 };
 
+/** Files return after their jobs have finished, and mostly after the completion records have expired. */
+const returningFiles: Operation = (dice) => {
+  const [copies, absent] = [dice.pick([1, 2]), dice.pick([1, 2, 2])];
+  const slots = drawReplicas(dice, copies + absent, "file");
+  const how = dice.pick(["drain", "crash", "restore"]);
+  const dueMs = calmMs + (how === "crash" ? repairMs : 0) + 2_000;
+  const skipMs = dueMs + repairMs + 2_000;
+  const firstAbsent = dice.pick([0, copies]);
+  const stayer = firstAbsent === 0 ? absent : 0;
+  const absences = Array.from({ length: absent }, (_none, index): Step[] => {
+    const [slot, downMs] = [firstAbsent + index, skipMs + repairMs + 2_000 - calmMs + index * dice.pick([0, 3_000])];
+    if (how !== "restore") return [{ atMs: calmMs, slot, do: how, downMs }];
+    return [
+      { atMs: calmMs - 100, slot, do: "backup" },
+      { atMs: calmMs, slot, do: "drain", downMs, disk: "stale" },
+    ];
+  });
+  const steps: Step[] = [
+    add(calmMs - 2_000, firstAbsent, { times: 4, delayMs: dueMs - calmMs + 2_000 }),
+    ...absences.flat(),
+    { atMs: skipMs, slot: 0, do: "skip", byMs: dice.pick([2, 25, 25, 72]) * hourMs, forMs: 0 },
+    add(skipMs + 5_000, stayer),
+  ];
+  return { queue: { copies }, slots, steps };
+};
+
 /** Two replicas restart with each other's volumes. */
 const swappedVolumes: Operation = (dice) => {
   const slots = drawReplicas(dice, dice.pick([2, 3, 4]), "file");
@@ -97,21 +150,77 @@ const swappedVolumes: Operation = (dice) => {
     const slot = dice.between(0, slots.length - 1);
     return { atMs: 7_000 + index * 6_000, slot, do: "swap", other: (slot + 1) % slots.length };
   });
-  return { queue: { copies: dice.pick([1, 2, 2]) }, slots, steps: [...swaps, ...drawCalls(dice, slots, swaps, false)] };
+  return { queue: { copies: dice.pick([1, 2, 2]) }, slots, steps: swaps };
+};
+
+/** The clock of one machine is wrong for some seconds, also while its process restarts. */
+const clockStep: Operation = (dice) => {
+  const { count, copies } = drawSize(dice);
+  const slots = [...drawReplicas(dice, count, "file"), { concurrency: 2 }];
+  const slot = dice.oneIn(2) ? 0 : dice.between(0, count);
+  const byMs = dice.pick([-2 * hourMs, -2 * hourMs, -30_000, 30_000, hourMs]);
+  const steps: Step[] = [
+    add(calmMs - 2_000, 0, { times: 2, delayMs: 25_000 }),
+    { atMs: calmMs, slot, do: "clock", byMs, forMs: 8_000 },
+    ...(dice.oneIn(2) ? [{ atMs: calmMs, slot, do: "drain", downMs: 0 } as const] : []),
+    ...trickle((slot + 1) % slots.length, calmMs, calmMs + 12_000),
+  ];
+  return { queue: { copies }, slots, steps };
+};
+
+/** One worker computes for longer than a request to it may take, which it has declared. */
+const computingWorker: Operation = (dice) => {
+  const { count, copies } = drawSize(dice);
+  const slots = [
+    ...drawReplicas(dice, count, dice.pick(["memory", "file"]), { concurrency: 0 }),
+    { concurrency: 1, maxPauseMs: 120_000 },
+    { concurrency: 1, startMs: calmMs + 2_000 },
+  ];
+  const steps: Step[] = [
+    { atMs: calmMs, slot: count, do: "freeze", forMs: 45_000 },
+    ...trickle(0, calmMs, calmMs + 40_000),
+  ];
+  return { queue: { copies }, slots, steps };
+};
+
+/** One replica's disk is full while stored jobs become due. */
+const fullDisk: Operation = (dice) => {
+  const others = drawReplicas(dice, dice.pick([1, 1, 2]), dice.pick(["memory", "file"]));
+  const full = drawReplicas(dice, 1, "file", { startMs: dice.pick([0, 2_000, 2_000]), concurrency: dice.pick([0, 1]) });
+  const steps: Step[] = [
+    ...[2_000, 4_000, 6_000].map((delayMs) => add(calmMs - 1_000, 0, { times: 2, delayMs })),
+    { atMs: calmMs, slot: others.length, do: "full-disk", forMs: 15_000 },
+  ];
+  return { queue: { copies: 2 }, slots: [...others, ...full, ...(dice.oneIn(2) ? [{ concurrency: 1 }] : [])], steps };
 };
 
 /** The families of plans, by name. */
 export const operations: Readonly<Record<string, Operation>> = {
   replacement,
   soleSurvivor,
+  longJobs,
   fullStop,
+  returningFiles,
   swappedVolumes,
+  clockStep,
+  computingWorker,
+  fullDisk,
 };
 
-/** A plan of one family. Replacements have the most variants, so they come most often. */
+/** A plan of one family, sometimes with random faults or calls. Replacements have the most variants, so they come most often. */
 export function drawOperation(
   dice: Dice,
   operation: Operation = dice.oneIn(4) ? replacement : dice.pick(Object.values(operations)),
 ): Omit<Plan, "randomSeed"> {
-  return { latencyMaxMs: dice.pick([1, 1, 2, 5, 10, 40]), seeds: 1, contacts: 0, ...operation(dice) };
+  const plan = { latencyMaxMs: dice.pick([1, 1, 2, 5, 10, 40]), seeds: 1, contacts: 0, ...operation(dice) };
+  const { slots, steps } = plan;
+  const changes = steps.filter((step) => step.do !== "calls");
+  const copies = Math.min(...slots.map(({ queue }) => (queue ?? plan.queue!).copies));
+  // Faults of a disk assume that it stays with its slot.
+  const hasOwnVolumes =
+    slots.every(({ volume }) => volume === undefined) && changes.every((step) => step.do !== "swap");
+  const faults = hasOwnVolumes && dice.oneIn(4) ? drawQueueFaults(dice, slots, copies) : [];
+  const hasCalls = changes.length < steps.length;
+  const calls = !hasCalls || dice.oneIn(4) ? drawCalls(dice, slots, [...changes, ...faults], false) : [];
+  return { ...plan, steps: [...steps, ...faults, ...calls] };
 }

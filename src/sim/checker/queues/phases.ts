@@ -1,6 +1,7 @@
 /** What the checker does with a queue after the last fault. */
 import type { QueueStatus } from "../../../queue/types.js";
 import { callsSettle } from "../checks/calls.js";
+import { areCurrent } from "../checks/conditions.js";
 import { boundedConcurrency } from "../checks/jobs.js";
 import { membersConverge } from "../checks/members.js";
 import { type Check, type Eventually, type Phase, type Violation, violation } from "../checks/violation.js";
@@ -69,7 +70,9 @@ export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[]
     },
     () => {
       // The delayed job is left for the last drains to save or report.
-      tell(usersOf(history)[0]!, { kind: "failed" }, { kind: "add", delayMs: dayMs });
+      // Today's leader does not show its doubtful jobs to an earlier release.
+      const users = usersOf(history);
+      tell(users.find((one) => areCurrent(one)) ?? users[0]!, { kind: "failed" }, { kind: "add", delayMs: dayMs });
       return settle();
     },
   ];
@@ -114,7 +117,8 @@ function* replicasConverge(history: History): Iterable<Violation> {
 /** Only failed jobs remain, and each follower has as many as the leader. */
 function* workIsDone(history: History): Iterable<Violation> {
   const users = usersOf(history);
-  const failed = statusOf(history)?.counts.failed;
+  const status = statusOf(history);
+  const failed = status && status.counts.failed + (status.doubtfulJobs ?? 0);
   for (const { number, spawned, state } of users) {
     const { role, storedJobs, runningJobs } = state?.queue ?? {};
     const expected = role === "leader" || role === "follower" ? failed : 0;
