@@ -1,5 +1,6 @@
 /** Hearsay's public API: peers, seeds, a virtual network to test with, and the classic network. */
 
+export type { AttemptFailedEvent } from "./api/attempt-failed-event.js";
 export type {
   DispatchOptions,
   DrainOptions,

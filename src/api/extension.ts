@@ -1,6 +1,7 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
 import type { PeerId } from "../core/identity.js";
 import type { PeerState } from "../core/record.js";
+import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./calls/call-events.js";
 import type { QuestionHandler } from "./calls/question.js";
 import type { PeerInbox, StorageEvent } from "./inbox.js";
@@ -57,7 +58,7 @@ export class ExtensionHooks {
   }
 
   /** Emits an event of the peer. Without a listener, `storage` becomes a warning. */
-  emit(event: StorageEvent | QueueTroubleEvent | HandlerErrorEvent): void {
+  emit(event: StorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
     if (event.type === "storage") this.#inbox.tellLoss(event);
     else this.#inbox.events.emit(event.type, event, undefined);
   }

@@ -10,6 +10,7 @@
 import type { Batch } from "../core/batch.js";
 import type { PeerId } from "../core/identity.js";
 import { listenedEvents, type PeerEvent } from "../core/peer-events.js";
+import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
@@ -47,6 +48,7 @@ type ToldEvent =
       PeerEvent,
       RequestEvent | { readonly type: "direct" | "published" | "publish-failed" | "entry" | "state-known" }
     >
+  | AttemptFailedEvent
   | HandlerErrorEvent
   | NoWorkerEvent
   | OverflowEvent
@@ -59,6 +61,7 @@ export type PeerEventMap = { readonly [Type in ToldEvent["type"]]: Extract<ToldE
 
 const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   ...listenedEvents,
+  "attempt-failed": true,
   "handler-error": true,
   "no-worker": true,
   overflow: true,

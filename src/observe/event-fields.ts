@@ -11,7 +11,7 @@ export function eventFields(event: ToldEvent): object {
     return { peer: address, id, dialect, status, epoch, incarnation, tags, isObserver };
   }
   // JSON has nothing of an Error, and can't have every value that is thrown.
-  if (event.type === "handler-error") {
+  if (event.type === "handler-error" || event.type === "attempt-failed") {
     // The error's own message may quote the payload. The event's message ends with a redacted copy.
     const reason = event.message.replace(/^.*?" has failed: /s, "");
     return { ...fields, error: stackWith(event.error, reason) };

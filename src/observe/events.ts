@@ -100,6 +100,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     },
   },
   unsent: { warning: ({ message }) => printable(message) },
+  "attempt-failed": { warning: ({ message }) => printable(message) },
   "handler-error": {
     // On one line, because users' text must not pass for lines of the log.
     warning: ({ message, error }) => printable([message, ...framesOf(error)].join(" ")),

@@ -68,9 +68,10 @@ function levelOf(event: ToldEvent): Level {
   return event.type === "dead" ? "warn" : "info";
 }
 
-/** Whether data is lost, or the peer can't work. */
+/** Whether data is lost, a job is given up, or the peer can't work. */
 function isLoss(event: ToldEvent): boolean {
   if (event.type === "unsent" || event.type === "duplicate-identity") return true;
+  if (event.type === "attempt-failed") return event.isLast;
   if (event.type === "gap") return event.count > 0;
   if (event.type === "storage") return event.lost !== undefined;
   return event.type === "credentials" && event.state === "expired";

@@ -1,7 +1,8 @@
 import { pino } from "pino";
 import { expect, test } from "vitest";
-import { createPeer, type Logger } from "../../src/index.js";
+import { AnswerError, createPeer, type Logger } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
+import { openQueue } from "../../src/queue/index.js";
 import { startPeer } from "../../src/runtime/create-peer.js";
 import { until } from "../patience.js";
 import { closedAtEnd } from "../support/cleanup.js";
@@ -101,6 +102,21 @@ test("the bug of a handler is an error with its stack, on one line", async () =>
       hearsay: { topic: "price", error: expect.stringContaining("TypeError") },
     },
   ]);
+});
+
+test("a failed attempt is a warning that names its job, and the last one is an error", async () => {
+  const { logger, of } = pinoLog("warn");
+  const queue = await openQueue(await startTestPeer({ listen, logger }), "mail", { store: true, copies: 1 });
+  queue.work(({ attempt }) => {
+    throw attempt === 1 ? new Error("zoe is away") : new AnswerError("bounced", "zoe has no mailbox");
+  });
+  const jobId = await queue.add("zoe", { backoff: { initialMs: 0 } });
+  await until(() => of("attempt-failed").length === 2, "both attempts are logged");
+  expect(of("attempt-failed")).toMatchObject([
+    { level: 40, msg: `attempt 1 of the job ${jobId} in the queue "mail" has failed: [payload] is away` },
+    { level: 50, hearsay: { jobId, attempt: 2, isLast: true, error: expect.stringContaining("has no mailbox") } },
+  ]);
+  expect(JSON.stringify(of("attempt-failed"))).not.toContain("zoe");
 });
 
 test("a lasting flood of one warning is counted, and hides no other", async () => {

@@ -1,10 +1,12 @@
 /** Gives due jobs to free workers, and decides what follows each attempt. */
 
+import { HearsayError } from "../../api/errors.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { idOf, isDoubtful, processOf, type ResultRecord } from "../records.js";
 import { fits, whyTooLarge } from "../replication/members.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term, Work } from "../replication/term.js";
+import { failureEventOf } from "./failure-event.js";
 import type { StoredJob } from "./job-index.js";
 import { stateOf } from "./life-cycle.js";
 import {
@@ -235,6 +237,11 @@ export class Scheduler implements Work {
     const state = attemptFailed(job, failure, this.#term.copy.now, this.#random);
     this.#term.write(state);
     this.#term.totals[state.phase === "failed" ? "failed" : "retried"]++;
+    // A worker announces all other failures itself, because only it has the error with its stack.
+    if (failure.kind !== "crash") return;
+    const { queue, hooks } = this.#term.group;
+    const attempt = { queue, jobId: idOf(state), attempt: state.attempts, isLast: state.phase === "failed" };
+    hooks.emit(failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error));
   }
 
   #wakeAt(at: number, now: number): void {

@@ -9,6 +9,7 @@ import {
   doubtfulError,
   durationMaxMs,
   type JobKey,
+  type JobRecord,
   type StateRecord,
   settingsOf,
 } from "../records.js";
@@ -80,17 +81,22 @@ export interface Failure {
   readonly error: string;
 }
 
+/** Whether the job is listed as failed if the attempt that began with this state fails in this way. */
+export function isLastAttempt(
+  record: JobRecord,
+  { attempts: made, crashes }: StateRecord,
+  kind: Failure["kind"],
+): boolean {
+  const { attempts = defaultAttempts, maxCrashes = defaultMaxCrashes } = settingsOf(record);
+  return kind === "fatal" || made >= attempts || (kind === "crash" && crashes + 1 >= maxCrashes);
+}
+
 /** The running attempt has failed. */
 export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: number, random: Random): StateRecord {
-  const {
-    attempts = defaultAttempts,
-    maxCrashes = defaultMaxCrashes,
-    backoff = defaultBackoff,
-  } = settingsOf(job.record);
+  const { backoff = defaultBackoff } = settingsOf(job.record);
   const made = job.state!.attempts;
   const crashes = job.state!.crashes + Number(kind === "crash");
-  if (kind === "fatal" || made >= attempts || (kind === "crash" && crashes >= maxCrashes))
-    return next(job, "fail", { at: now, crashes, detail: error });
+  if (isLastAttempt(job.record, job.state!, kind)) return next(job, "fail", { at: now, crashes, detail: error });
   const pauseMs = Math.min(retryDelayMs(backoff, made, random), durationMaxMs);
   return next(job, "backOff", { at: now + pauseMs, crashes });
 }

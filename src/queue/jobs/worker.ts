@@ -18,8 +18,10 @@ import {
 } from "../records.js";
 import type { Group } from "../replication/group.js";
 import type { JobHandler } from "../types.js";
+import { failureEventOf } from "./failure-event.js";
 import type { JobStarter } from "./job-starter.js";
 import { RunningJob } from "./jobs.js";
+import { isLastAttempt } from "./transitions.js";
 
 const errorCharactersMax = 1_000;
 /** How long a draining worker with unreported results waits for a replica, if there is none. */
@@ -31,6 +33,7 @@ const namedJobsMax = 5;
 
 interface Attempt {
   readonly job: RunningJob;
+  readonly record: JobRecord;
   readonly state: StateRecord;
   cancelTimeout: (() => void) | undefined;
 }
@@ -229,6 +232,7 @@ export class Worker {
     const head = { origin, epoch, address, seq: record.seq, publishedAt: record.addedAt - skewMs };
     const attempt: Attempt = {
       job: new RunningJob(head, queue, record, state.attempts, headers),
+      record,
       state,
       cancelTimeout: undefined,
     };
@@ -266,13 +270,20 @@ export class Worker {
   }
 
   #fail(attempt: Attempt, error: unknown): void {
-    const { origin, topic, payload, signal } = attempt.job;
-    const isDeliberate = detailOf(error) !== undefined;
+    const { job, record } = attempt;
+    const { origin, topic, payload, signal } = job;
+    const { hooks } = this.#group;
+    const kind = detailOf(error) === undefined ? "error" : "fatal";
     const text = messageOf(error);
-    this.#finish(attempt, isDeliberate ? "fatal" : "error", text);
-    if (isDeliberate || signal.aborted) return;
-    const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${redactPayload(text, payload)}`;
-    this.#group.hooks.emit({ type: "handler-error", kind: "work", topic, origin, error, message });
+    this.#finish(attempt, kind, text);
+    // The attempt has timed out or been handed back before, or its job is gone.
+    if (signal.aborted) return;
+    const reason = redactPayload(text, payload);
+    const isLast = isLastAttempt(record, attempt.state, kind);
+    hooks.emit(failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason));
+    if (kind === "fatal") return;
+    const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${reason}`;
+    hooks.emit({ type: "handler-error", kind: "work", topic, origin, error, message });
   }
 
   #finish(attempt: Attempt, outcome: ResultRecord["outcome"], error?: string): void {
