@@ -66,6 +66,27 @@ test("a page of failed jobs reads hardly more jobs than it returns", () => {
   expect([seqs, hasMore]).toEqual([Array.from({ length: 100 }, (_, index) => 10_000 - index), true]);
 });
 
+test("the oldest waiting job is found without reading all of them, whatever its priority", () => {
+  const store = new Store();
+  const job = jobOf("p", "", {}, 100);
+  let reads = 0;
+  for (let seq = 1; seq <= 30_000; seq++) {
+    store.apply({
+      ...job,
+      seq,
+      priority: seq % 3,
+      addedAt: seq,
+      get dueAt() {
+        reads++;
+        return seq;
+      },
+    });
+  }
+  reads = 0;
+  expect(store.index.oldestDueAt).toBe(1);
+  expect(reads).toBeLessThan(3 * blockMax);
+});
+
 test.each([0, 2_600, 100_000])("pending adds of %i bytes to several queues stay within the heap", async (bytes) => {
   const { network, client } = await queueWorld();
   const queues = [client, await openQueue(network.peers[0]!, "other")];

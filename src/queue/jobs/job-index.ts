@@ -32,8 +32,8 @@ export function dueAtOf({ state, record }: StoredJob): number {
   return state === undefined ? record.dueAt : state.at;
 }
 
-function startsBefore(one: StoredJob, other: StoredJob): boolean {
-  return (one.record.priority - other.record.priority || dueAtOf(one) - dueAtOf(other) || one.order - other.order) < 0;
+function compareStarts(one: StoredJob, other: StoredJob): number {
+  return one.record.priority - other.record.priority || dueAtOf(one) - dueAtOf(other) || one.order - other.order;
 }
 
 /** The order of the failed list, which is the same at all replicas. */
@@ -50,14 +50,14 @@ export class JobIndex {
   /** Oldest failure first. */
   readonly failed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly doubtful = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
-  readonly #ready = new Heap<StoredJob>(startsBefore);
-  readonly #suspects = new Heap<StoredJob>(startsBefore);
+  readonly #ready = new SortedList(compareStarts);
+  readonly #suspects = new SortedList(compareStarts);
   readonly #delayed = new Heap<StoredJob>((one, other) => dueAtOf(one) < dueAtOf(other));
   /** A merge or a `retry` can give one key several jobs. */
   readonly #byDedupeKey = new Map<string, StoredJob[]>();
 
   get waiting(): number {
-    return this.#ready.items.length + this.#suspects.items.length;
+    return this.#ready.size + this.#suspects.size;
   }
 
   get counts(): QueueCounts {
@@ -74,8 +74,11 @@ export class JobIndex {
   /** When the oldest waiting job became due. Infinity if there is none. */
   get oldestDueAt(): number {
     let oldest = Number.POSITIVE_INFINITY;
-    for (const { items } of [this.#ready, this.#suspects])
-      for (const job of items) oldest = Math.min(oldest, dueAtOf(job));
+    for (const block of [...this.#ready.blocks, ...this.#suspects.blocks]) {
+      // Each `counts` and `status` reads this, so it must not visit every job. Within a priority, the first is the oldest.
+      const hasOnePriority = block[0]!.record.priority === block.at(-1)!.record.priority;
+      for (const job of hasOnePriority ? [block[0]!] : block) oldest = Math.min(oldest, dueAtOf(job));
+    }
     return oldest;
   }
 
@@ -118,12 +121,12 @@ export class JobIndex {
 
   /** The job to start next. */
   next(allowsSuspect: boolean): StoredJob | undefined {
-    const ready = this.#ready.items[0];
-    const suspect = allowsSuspect ? this.#suspects.items[0] : undefined;
-    return suspect !== undefined && (ready === undefined || startsBefore(suspect, ready)) ? suspect : ready;
+    const ready = this.#ready.first;
+    const suspect = allowsSuspect ? this.#suspects.first : undefined;
+    return suspect !== undefined && (ready === undefined || compareStarts(suspect, ready) < 0) ? suspect : ready;
   }
 
-  #dueListOf(job: StoredJob): Heap<StoredJob> {
+  #dueListOf(job: StoredJob): SortedList<StoredJob> {
     return isSuspect(job) ? this.#suspects : this.#ready;
   }
 }

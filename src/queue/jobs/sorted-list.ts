@@ -29,31 +29,35 @@ export class SortedList<Item> {
     this.#compare = compare;
   }
 
+  get first(): Item | undefined {
+    return this.#blocks[0]?.[0];
+  }
+
+  /** The items in order, in parts that are not empty. */
+  get blocks(): readonly (readonly Item[])[] {
+    return this.#blocks;
+  }
+
   get last(): Item | undefined {
     return this.#blocks.at(-1)?.at(-1);
   }
 
+  /** The end is the usual place, and needs no search. */
   add(item: Item): void {
-    const blocks = this.#blocks;
-    const isLater = (other: Item): boolean => this.#compare(other, item) > 0;
-    const index = this.#blockOf(isLater);
-    const block = blocks[index];
+    const tail = this.#blocks.at(-1);
     this.size++;
-    if (block === undefined) blocks.push([item]);
-    else {
-      block.splice(search(block, isLater), 0, item);
-      if (block.length > blockMax) blocks.splice(index + 1, 0, block.splice(blockMax / 2));
-    }
+    if (tail !== undefined && this.#compare(tail.at(-1)!, item) > 0) this.#insert(item);
+    else if (tail !== undefined && tail.length < blockMax) tail.push(item);
+    else this.#blocks.push([item]);
   }
 
-  /** Removes an item that is in the list. */
+  /** Removes an item that is in the list. The first one needs no search. */
   delete(item: Item): void {
-    const hasReached = (other: Item): boolean => this.#compare(other, item) >= 0;
-    const index = this.#blockOf(hasReached);
-    const block = this.#blocks[index]!;
+    const head = this.#blocks[0]!;
     this.size--;
-    if (block.length === 1) this.#blocks.splice(index, 1);
-    else block.splice(search(block, hasReached), 1);
+    if (head[0] !== item) this.#remove(item);
+    else if (head.length > 1) head.shift();
+    else this.#blocks.shift();
   }
 
   /** The first item that has reached a point in the order. */
@@ -73,6 +77,22 @@ export class SortedList<Item> {
 
   [Symbol.iterator](): Iterator<Item, void, void> {
     return this.from(() => true);
+  }
+
+  #insert(item: Item): void {
+    const isLater = (other: Item): boolean => this.#compare(other, item) > 0;
+    const index = this.#blockOf(isLater);
+    const block = this.#blocks[index]!;
+    block.splice(search(block, isLater), 0, item);
+    if (block.length > blockMax) this.#blocks.splice(index + 1, 0, block.splice(blockMax / 2));
+  }
+
+  #remove(item: Item): void {
+    const hasReached = (other: Item): boolean => this.#compare(other, item) >= 0;
+    const index = this.#blockOf(hasReached);
+    const block = this.#blocks[index]!;
+    if (block.length === 1) this.#blocks.splice(index, 1);
+    else block.splice(search(block, hasReached), 1);
   }
 
   /** The block with the first item that has reached a point, or else the last one. */
