@@ -3,7 +3,7 @@
  * and its heap may be small.
  */
 
-/** The promises, closures and timer of one call, as measured on Node.js 22. */
+/** The promises, closures and timer of one call, as measured on Node.js 20. */
 const callBytes = 2_560;
 /** The caller or an interceptor often holds on to the original payload until the call settles. */
 const payloadCopies = 2;
