@@ -154,8 +154,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "impatient-last-replica": queueBug(
     "drain reports losses",
     "replication/handover",
-    "const isKept = (): boolean => ",
-    "const isKept = (): boolean => true || ",
+    "this.#mayShutDown(this.isOnDisk)",
+    "this.#mayShutDown(true)",
   ),
   "forgetful-survivor": queueBug(
     "no job lost",
@@ -182,7 +182,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ),
   "no-poison-guard": queueBug("no job lost", "jobs/scheduler", "link.member.name !== reserved", "true"),
   "unreported-attempts": queueBug("no job repeated", "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
-  "silent-drain": queueBug("drain reports losses", "replication/replica", "|| isHeldElsewhere", "|| true"),
+  "silent-drain": queueBug("drain reports losses", "replication/replica", "unsaved.length === 0 ||", "true ||"),
   "short-delay": queueBug("no early start", "jobs/operations", "now + record.dueAt", "now + (record.dueAt >> 1)"),
   "extra-attempt": queueBug("attempts count", "jobs/transitions", "made >= attempts", "made > attempts"),
   "forgotten-pause": queueBug("commands take effect", "replication/store", "yield pause;", ""),

@@ -16,12 +16,18 @@ export const extensionKey: unique symbol = Symbol.for("hearsay.extension");
 /** The hooks of one peer. They are not public. */
 export class ExtensionHooks {
   readonly maxPayloadBytes: number;
+  /** Whether the peer was given seeds or peers to join through. */
+  readonly hasContacts: boolean;
   /** Timers and time slices, which also work in virtual time. */
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
   readonly #inbox: PeerInbox;
 
-  constructor(inbox: PeerInbox, maxPayloadBytes: number) {
+  constructor(
+    inbox: PeerInbox,
+    { maxPayloadBytes, hasContacts = false }: { maxPayloadBytes: number; hasContacts?: boolean },
+  ) {
+    this.hasContacts = hasContacts;
     this.maxPayloadBytes = maxPayloadBytes;
     this.schedule = inbox.schedule;
     this.interceptors = inbox.interceptors;

@@ -86,6 +86,8 @@ export interface PeerTraits {
   readonly directory: "full" | "neighbors";
   /** Whether it never owns a key. Default: false. */
   readonly isObserver?: boolean;
+  /** Whether it was given seeds or peers to join through. Default: false. */
+  readonly hasContacts?: boolean;
   /** How long its process may stand still. Default: 0. */
   readonly maxPauseMs?: number;
 }
@@ -126,7 +128,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#runner = runner;
     this.#inbox = inbox;
     Object.defineProperty(this, "address", Peer.#addressProperty);
-    Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(inbox, traits.maxPayloadBytes) });
+    Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(inbox, traits) });
     this.#followers = new Followers({
       schedule: inbox.schedule,
       isClosed: () => this.#isClosed,

@@ -18,6 +18,13 @@ import type { JobHandler, LocalQueue } from "./types.js";
 /** The queues of a peer share its event loop, and so one starter. */
 const starters = new WeakMap<Peer, JobStarter>();
 
+/** A call of `work` whose caller has not stopped it. A shutdown interrupts it, and may resume it. */
+interface WorkCall {
+  readonly owner: object;
+  readonly start: () => () => void;
+  stop: () => void;
+}
+
 /** It ends with its last handle, or with the peer. */
 export class Endpoint implements GroupListener {
   readonly group: Group;
@@ -29,6 +36,7 @@ export class Endpoint implements GroupListener {
   readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #replica: Replica | undefined;
+  #workCall: WorkCall | undefined;
   #handles = 0;
 
   /** The endpoint for one more handle, which must call {@link release}. */
@@ -100,9 +108,16 @@ export class Endpoint implements GroupListener {
   }
 
   /** @returns a function that stops the worker */
-  startWorker(handler: JobHandler, slots: number): () => void {
+  startWorker(owner: object, handler: JobHandler, slots: number): () => void {
     if (this.#isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
-    return this.#peer.isDraining ? () => {} : this.worker.start(handler, slots);
+    if (this.#peer.isDraining) return () => {};
+    const start = (): (() => void) => this.worker.start(handler, slots);
+    const call: WorkCall = { owner, start, stop: start() };
+    this.#workCall = call;
+    return () => {
+      if (this.#workCall === call) this.#workCall = undefined;
+      call.stop();
+    };
   }
 
   /** Makes a drain that has already begun wait for a call. */
@@ -169,20 +184,42 @@ export class Endpoint implements GroupListener {
     works: boolean;
     deadline: number;
   }): Promise<void> {
+    const call = owner === undefined || this.#workCall?.owner === owner ? this.#workCall : undefined;
+    call?.stop();
     // The handover begins at once, because a slow job may use up all the time.
-    await Promise.all([replica?.handOver(deadline), works && this.worker.finished()]);
+    await Promise.all([replica && this.#handOver(replica, deadline, call), works && this.worker.finished()]);
     await this.group.changes.until(() => !this.client.isBusy(owner));
     // The replicas that took over may have gone meanwhile.
-    await replica?.handOver(deadline);
+    if (replica !== undefined) await this.#handOver(replica, deadline, call);
+  }
+
+  /** While nobody takes the jobs over and no file keeps them, this process's worker runs as many of them as it can. */
+  async #handOver(replica: Replica, deadline: number, call: WorkCall | undefined): Promise<void> {
+    const { changes } = this.group;
+    let isOver = false;
+    const handover = replica.handOver(deadline).finally(() => {
+      isOver = true;
+      changes.notify();
+    });
+    const isNeeded = (): boolean => !isOver && replica.leader?.isStranded === true && call === this.#workCall;
+    const mayResume = (): boolean => isNeeded() && !this.worker.isActive;
+    while (call !== undefined && (await changes.until(() => isOver || mayResume())) && !isOver) {
+      if (!mayResume()) continue;
+      call.stop = call.start();
+      await changes.until(() => !isNeeded());
+      call.stop();
+      await this.worker.finished();
+    }
+    await handover;
   }
 
   #drain(): Promise<void> {
-    this.worker.stop();
     return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
   }
 
   /** The worker goes first, because it needs the group, and perhaps this very replica, to hand its jobs back. */
   async #close(): Promise<void> {
+    this.#workCall = undefined;
     if (this.worker.hasOpenWork) await this.worker.leave();
     await this.#end();
   }

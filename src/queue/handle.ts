@@ -53,7 +53,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     const slots = Math.min(limit("concurrency", options.concurrency ?? 1), Number.MAX_SAFE_INTEGER);
     this.#mustBeOpen();
     if (this.#closing !== undefined) throw queueClosedError(this.name);
-    this.#stopWorker = this.#endpoint.startWorker(handler as JobHandler, slots);
+    this.#stopWorker = this.#endpoint.startWorker(this, handler as JobHandler, slots);
     return this.#stopWorker;
   }
 
@@ -113,13 +113,13 @@ export class QueueHandle<Value> implements Queue<Value> {
     const { changes, schedule } = endpoint.group;
     const works = this.#stopWorker !== undefined;
     let isFinished = false;
-    this.#stopWorker?.();
     void endpoint.finish({ owner: this, replica: this.#replica, works, deadline: schedule.now + waitMs }).then(() => {
       isFinished = true;
       changes.notify();
     });
     const isLate = !(await changes.until(() => isFinished, waitMs)) && !changes.isEnded;
     this.#isClosed = true;
+    this.#stopWorker?.();
     endpoint.client.abort(this);
     // An active worker belongs to another handle by now.
     if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();

@@ -9,7 +9,7 @@ import type { Group } from "./replication/group.js";
 import { Handover } from "./replication/handover.js";
 import type { LocalCopy } from "./replication/local-copy.js";
 import { Replication } from "./replication/replication.js";
-import { holdMs, type Term, type Totals } from "./replication/term.js";
+import { holdMs, type OwnReplica, type Term, type Totals } from "./replication/term.js";
 import type { QueueStatus, ReplicaStatus } from "./types.js";
 
 /** One term of a leader. */
@@ -18,31 +18,37 @@ export class Leader implements Term {
   readonly copy: LocalCopy;
   readonly settings: ReplicaSettings;
   readonly totals: Totals;
+  readonly replica: OwnReplica;
+  readonly handover: Handover;
   readonly changes: Condition;
   readonly changed: () => void;
   readonly #replication: Replication;
   readonly #scheduler: Scheduler;
   readonly #operations: Operations;
-  readonly #handover: Handover;
 
-  /** @param isReleased - whether this replica has handed over, and may leave at any time */
-  constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals, isReleased: () => boolean) {
+  constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals, replica: OwnReplica) {
+    this.replica = replica;
     this.group = group;
     this.copy = copy;
     this.settings = settings;
     this.totals = totals;
     this.changes = new Condition(group.schedule);
     this.#replication = new Replication(this);
-    this.#scheduler = new Scheduler(this, this.#replication, () => this.#handover.isLast && this.#handover.isOnDisk);
+    this.#scheduler = new Scheduler(this, this.#replication, () => this.handover.isLast && this.handover.isOnDisk);
     this.#operations = new Operations(this, this.#scheduler);
-    this.#handover = new Handover(this, this.#replication, this.#scheduler, isReleased);
+    this.handover = new Handover(this, this.#replication, this.#scheduler);
     this.changed = group.schedule.once(() => {
       if (this.changes.isEnded) return;
       this.#replication.assignDuties();
       this.#scheduler.run();
       this.changes.notify();
       group.statusChanged();
+      if (replica.state === "draining") group.changes.notify();
     });
+  }
+
+  get isStranded(): boolean {
+    return this.handover.isStranded;
   }
 
   write(record: QueueRecord): boolean {
@@ -82,7 +88,7 @@ export class Leader implements Term {
     switch (request.op) {
       case "add":
         // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
-        if (this.#handover.isLast && !this.#handover.isOnDisk && from !== this.group.leader!.id)
+        if (this.handover.isLast && !this.handover.isOnDisk && from !== this.group.leader!.id)
           return { ok: false, reason: "all its replicas are shutting down" };
         return this.#change(
           () => this.#operations.add(request.records ?? [], new Set(request.resent)),
@@ -100,7 +106,7 @@ export class Leader implements Term {
       case "failed":
         return this.#read(() => this.#operations.failedPage(request.cursor, request.doubtful === true));
       case "release":
-        return this.#handover.release(request.member);
+        return this.handover.release(request.member);
       case "hello":
         this.#replication.linkTo(request.member)?.greeted();
         this.#scheduler.links.get(request.member)?.greeted();
@@ -120,13 +126,13 @@ export class Leader implements Term {
   status(): QueueStatus {
     const { store, now, journal } = this.copy;
     const { copies, maxJobs, maxBytes } = this.settings;
-    const replicas = this.group.replicas.map(
-      ({ name, id, address, replica: { hasFile, isDraining } }): ReplicaStatus => {
-        const link = this.#replication.linkTo(name);
-        const role = link === undefined ? "leader" : link.isSynced || link.duty === "hold" ? "follower" : "standby";
-        return { id, address, role, hasFile, isSynced: link?.isHealthy ?? journal?.error === undefined, isDraining };
-      },
-    );
+    const replicas = this.group.replicas.map(({ name, id, address, replica }): ReplicaStatus => {
+      const link = this.#replication.linkTo(name);
+      const { hasFile } = replica;
+      const isDraining = link === undefined ? this.replica.state !== "serving" : replica.isDraining;
+      const role = link === undefined ? "leader" : link.isSynced || link.duty === "hold" ? "follower" : "standby";
+      return { id, address, role, hasFile, isSynced: link?.isHealthy ?? journal?.error === undefined, isDraining };
+    });
     return {
       name: this.group.queue,
       leader: replicas[0]!.id,

@@ -30,6 +30,8 @@ export interface ReplicaRequest {
   readonly op: "open" | "list" | "fetch" | "append";
   /** Of `append`, after the snapshot: the leader's position at the end of these records. */
   readonly position?: number | undefined;
+  /** During a merge: the first job in the replica's listing that the leader lacks. */
+  readonly lacksFrom?: JobKey | undefined;
   readonly session: string;
   readonly now: number;
 }
@@ -71,6 +73,8 @@ export interface Reply extends WithRecords {
   readonly version?: number;
   /** Of `release`: whether running jobs could crash all the replicas that stay, or find none to take their results. */
   readonly isAtRisk?: boolean;
+  /** Of the leader's own `release`: no replica can come, and no job is left to run. */
+  readonly isHopeless?: boolean;
   /** Whether another page follows. */
   readonly hasMore?: boolean;
   /** The queue's clock. A replica that knows of no job leaves it out. */

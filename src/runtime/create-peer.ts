@@ -209,7 +209,15 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   };
   const { directory } = config.directory;
   const peer = new Peer(
-    { id, network, maxPayloadBytes, directory, isObserver: options.observer === true, maxPauseMs },
+    {
+      id,
+      network,
+      maxPayloadBytes,
+      directory,
+      isObserver: options.observer === true,
+      maxPauseMs,
+      hasContacts: others.length > 0,
+    },
     runner,
     inbox,
   );

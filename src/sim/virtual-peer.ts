@@ -72,6 +72,7 @@ export class VirtualPeer {
       maxPayloadBytes,
       directory: directory.directory,
       isObserver: isObserver({ tags: self.tags ?? {} }),
+      hasContacts: beginning.seeds.length + beginning.peers.length > 0,
       maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
     };
     this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#inbox);

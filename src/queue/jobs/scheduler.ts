@@ -83,6 +83,11 @@ export class Scheduler implements Work {
     );
   }
 
+  get hasDueJobs(): boolean {
+    const { index, pause } = this.#term.copy.store;
+    return index.running.size > 0 || (index.waiting > 0 && !pause.isPaused && this.workers.length > 0);
+  }
+
   /** The workers that can be given jobs. */
   get workers(): WorkerLink[] {
     const { reserved } = this.#replication;

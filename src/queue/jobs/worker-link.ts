@@ -80,7 +80,7 @@ export class WorkerLink extends Link {
       }
     }
     if (results.length === 0) return;
-    this.#unsettled.push({ isReplicated: this.#replication.watermark(), results });
+    this.#unsettled.push({ isReplicated: this.#replication.barrier("recorded"), results });
     this.term.changed();
     // The leader's own worker can't repeat its results after a crash. The next jobs' starts share this write.
     if (this.isLocal) this.term.group.schedule.soon(() => this.#replication.flush());
@@ -111,7 +111,8 @@ export class WorkerLink extends Link {
       await this.until(() => this.#outbox.size > 0 || this.isGreeted || isFinished());
       if (this.#outbox.size > 0 || this.isGreeted) await this.#sendPage();
       else {
-        await this.until(replication.flush(replication.links));
+        replication.flush(replication.links);
+        await this.until(replication.barrier("everywhere"));
         await this.call("dismiss", {}, this.#take);
         this.#isDismissed = true;
       }
@@ -134,7 +135,7 @@ export class WorkerLink extends Link {
     const page = takePage(this.#outbox, this.term.group.pageBytes);
     if (this.isLocal && page.some(({ type }) => type === "job")) {
       // If a job crashes this process, its attempt must still count.
-      const isReplicated = this.#replication.watermark();
+      const isReplicated = this.#replication.barrier("recorded");
       this.#replication.flush();
       await this.until(() => isReplicated() || this.member.worker !== "active");
     }

@@ -102,6 +102,16 @@ export class Group {
     this.#listener.statusChanged();
   }
 
+  /** Whether a new replica could find this peer: it has contacts, or has met another peer that may lead one to it. */
+  get mayBeJoined(): boolean {
+    const { id } = this.#peer;
+    // A tool such as the CLI is an observer, and nothing comes of its visit once it has left.
+    return (
+      this.hooks.hasContacts ||
+      this.#peer.peers().some((peer) => peer.id !== id && (peer.status !== "left" || !peer.isObserver))
+    );
+  }
+
   /** A name for a session that no other one has. */
   newSession(): string {
     return `${this.self}/${++this.#sessions}`;

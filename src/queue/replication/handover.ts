@@ -1,5 +1,13 @@
-/** The leader's side of a handover: it decides when a draining replica may leave. */
+/**
+ * The leader's side of a handover. Who keeps the jobs decides which rule applies:
+ *
+ * - A leader that is about to drain first fills the replicas that stay: {@link Handover.fillSuccessors}.
+ * - A leader that stays lets a replica go once it has merged its jobs, and enough others have them.
+ * - The last leader, which drains like all others, lets its followers go and keeps the jobs for a successor.
+ * - It leaves when the jobs are finished or in a file, or when no successor can come.
+ */
 import { type Reply, refusal } from "../messages.js";
+import type { Durability } from "./durability.js";
 import type { Replication } from "./replication.js";
 import { holdMs, type Term, type Work } from "./term.js";
 
@@ -7,21 +15,21 @@ import { holdMs, type Term, type Work } from "./term.js";
 const handoverHoldMs = 20_000;
 /** A new replica counts as ready before its announcement has spread, so the last one waits this long for it. */
 const successorMs = 2_000;
+/** Replicas that are stopped together announce that within this time of each other. */
+const togetherMs = 250;
 
 /** The handovers of one term. */
 export class Handover {
   readonly #term: Term;
   readonly #replication: Replication;
   readonly #work: Work;
-  readonly #isReleased: () => boolean;
-  #successorWait: Promise<boolean> | undefined;
+  #successorWait: Promise<void> | undefined;
+  #isSuccessorOverdue = false;
 
-  /** @param isReleased - whether this replica has handed over, and may leave at any time */
-  constructor(term: Term, replication: Replication, work: Work, isReleased: () => boolean) {
+  constructor(term: Term, replication: Replication, work: Work) {
     this.#term = term;
     this.#replication = replication;
     this.#work = work;
-    this.#isReleased = isReleased;
   }
 
   /** A draining replica leads only if all replicas drain. */
@@ -29,33 +37,93 @@ export class Handover {
     return this.#term.group.leader?.replica.isDraining === true;
   }
 
+  /** Whether a running replica has the jobs in its file. */
   get isOnDisk(): boolean {
-    return (
-      this.#term.copy.isOnDisk || this.#replication.links.some((link) => link.isHealthy && link.member.replica.hasFile)
-    );
+    return this.#term.copy.isOnDisk || this.#replication.links.some((link) => link.isOnDisk);
   }
 
-  /** Confirms that a draining replica may leave. */
-  async release(member: string): Promise<Reply> {
-    const { size, pause } = this.#term.copy.store;
-    if (member === this.#term.group.self && (size > 0 || pause.isPaused)) {
-      // A successor ends this term. Without the wait, the jobs would stay behind in this replica's file.
-      this.#successorWait ??= this.#term.changes.until(() => !this.#term.group.mayGrow, successorMs);
-      await this.#successorWait;
-    }
+  /** See {@link Term.isStranded}. */
+  get isStranded(): boolean {
+    return this.#isSuccessorOverdue && this.isLast && !this.isOnDisk && !this.#term.copy.custody.isFiled;
+  }
+
+  /** Whether a replica that stays has no copy, and might have to lead. */
+  get hasEmptySuccessors(): boolean {
+    return this.#replication.links.some((link) => link.isStaying && !link.isSynced);
+  }
+
+  /** An empty leader would hold up the queue until it had fetched the backlog. So this one sends it, and keeps serving. */
+  async fillSuccessors(): Promise<void> {
+    const { changes } = this.#term;
+    await changes.until(() => !this.hasEmptySuccessors, togetherMs);
+    const isFilled = (): boolean =>
+      this.#replication.links.every(
+        (link) => !link.isStaying || link.duty !== "hold" || link.isSynced || link.sizeError !== undefined,
+      );
+    await changes.until(isFilled, this.#term.replica.patienceMs);
+  }
+
+  /** Confirms that a draining replica may leave. A refusal makes it ask again. */
+  release(member: string): Promise<Reply> {
+    if (member === this.#term.group.self) return this.#releaseSelf();
+    return this.isLast ? this.#releaseToLastLeader(member) : this.#releaseToStaying(member);
+  }
+
+  /** It waits for no worker, because those give their results to this leader. */
+  async #releaseToStaying(member: string): Promise<Reply> {
     const replication = this.#replication;
-    const isMerged = (): boolean =>
-      this.#work.isReconciled &&
-      (member === this.#term.group.self || replication.linkTo(member)?.isReconciled === true);
-    // Only the leader waits for a new replica, which a supervisor may not start until an old one has exited.
-    const isKept = (): boolean => this.isOnDisk || (member !== this.#term.group.self && !this.#isReleased());
-    const isSafe = (): boolean =>
-      isMerged() &&
-      replication.linkTo(member)?.member.replica.isDraining !== false &&
-      (!this.isLast || this.#term.copy.store.size === 0 || (isKept() && !this.#work.awaitsResults));
-    if (!(await this.#term.changes.until(isSafe, holdMs))) return refusal;
-    const ok = (await this.#term.changes.until(replication.handover(), handoverHoldMs)) && isSafe();
-    if (this.isOnDisk) return { ok, isAtRisk: this.isLast && this.#work.hasRunningJobs };
-    return { ok, isAtRisk: member !== this.#term.group.self && replication.isAtRisk };
+    const isEmptied = (): boolean => {
+      const link = replication.linkTo(member);
+      return link?.duty !== "drop" || !link.hasCopy;
+    };
+    const ok = await this.#confirm("handedOver", () => !this.isLast && this.#isMerged(member), isEmptied);
+    // A worker that has not reported yet may run a job that crashes it.
+    const mayAllBeBusy = !this.#work.isReconciled && replication.areAllWorkers;
+    return { ok, isAtRisk: !this.isOnDisk && (replication.isAtRisk || mayAllBeBusy) };
+  }
+
+  /** Only the leader waits for a new replica, which a supervisor may not start until an old one has exited. */
+  async #releaseToLastLeader(member: string): Promise<Reply> {
+    const isKept = (): boolean => this.isOnDisk || this.#term.replica.state !== "released";
+    const ok = await this.#confirm("everywhere", () => this.#isMerged(member) && this.#mayShutDown(isKept()));
+    return { ok, isAtRisk: this.isOnDisk ? this.#work.hasRunningJobs : this.#replication.isAtRisk };
+  }
+
+  async #releaseSelf(): Promise<Reply> {
+    const { copy, group } = this.#term;
+    if (copy.store.size > 0 || copy.store.pause.isPaused) await (this.#successorWait ??= this.#awaitSuccessor());
+    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.isOnDisk)))
+      return { ok: true, isAtRisk: this.isOnDisk && this.#work.hasRunningJobs };
+    const isHopeless = this.#work.isReconciled && !this.isOnDisk && !group.mayBeJoined && !this.#work.hasDueJobs;
+    return isHopeless && !this.#term.changes.isEnded ? { ok: false, isHopeless } : refusal;
+  }
+
+  /** A successor ends this term. Without the wait, the jobs would stay behind in this replica's file. */
+  async #awaitSuccessor(): Promise<void> {
+    const { group, changes, replica } = this.#term;
+    await changes.until(() => !group.mayGrow, Math.min(successorMs, replica.patienceMs));
+    this.#isSuccessorOverdue = true;
+    this.#term.changed();
+  }
+
+  /** Whether the leader has all that this replica has, and no longer counts on it. */
+  #isMerged(member: string): boolean {
+    const link = this.#replication.linkTo(member);
+    return link?.isReconciled === true && !link.isStaying;
+  }
+
+  /** Workers that shut down together with the last replicas have nobody else to give their results to. */
+  #mayShutDown(areJobsKept: boolean): boolean {
+    const work = this.#work;
+    return work.isReconciled && (this.#term.copy.store.size === 0 || (areJobsKept && !work.awaitsResults));
+  }
+
+  /** Whether a condition holds both before and after the changes so far have become durable. */
+  async #confirm(durability: Durability, holds: () => boolean, isFinished = (): boolean => true): Promise<boolean> {
+    const { changes } = this.#term;
+    if (!(await changes.until(holds, holdMs))) return false;
+    const isDurable = this.#replication.barrier(durability);
+    this.#replication.flush(this.#replication.links);
+    return (await changes.until(() => isDurable() && isFinished(), handoverHoldMs)) && holds();
   }
 }

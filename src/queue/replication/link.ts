@@ -51,7 +51,7 @@ export abstract class Link<Remote extends Member = Member> {
   /** Calls the member, and passes the reply on while the session is sure to be valid. @throws SessionEnded */
   protected async call(
     op: (ReplicaRequest | WorkerRequest)["op"],
-    body: WithRecords & Pick<ReplicaRequest, "position"> = {},
+    body: WithRecords & Pick<ReplicaRequest, "position" | "lacksFrom"> = {},
     take?: (reply: Reply) => void,
   ): Promise<Reply> {
     const { group, copy } = this.term;

@@ -2,6 +2,7 @@
 
 import type { QueueRecord } from "../records.js";
 import type { QueueStorage } from "../types.js";
+import { Custody } from "./custody.js";
 import { Journal } from "./file/journal.js";
 import type { Group } from "./group.js";
 import { QueueClock } from "./queue-clock.js";
@@ -13,6 +14,7 @@ const skewStepMs = 100;
 /** The copy of one replica. */
 export class LocalCopy {
   readonly store = new Store();
+  readonly custody = new Custody(this.store);
   readonly clock: QueueClock;
   readonly journal: Journal | undefined;
   readonly #group: Group;
@@ -80,13 +82,17 @@ export class LocalCopy {
     return true;
   }
 
-  /** Starts to write the file. @returns a predicate: whether the changes so far are written, or have failed */
-  flush(): () => boolean {
+  /** A predicate: whether the changes so far are written, or have failed. */
+  barrier(): () => boolean {
     const { journal } = this;
-    if (journal === undefined) return () => true;
-    const { appended } = journal;
-    journal.flush();
-    return () => journal.position >= appended;
+    const appended = journal?.appended ?? 0;
+    return () => (journal?.position ?? 0) >= appended;
+  }
+
+  /** Starts to write the file. @returns a {@link barrier} */
+  flush(): () => boolean {
+    this.journal?.flush();
+    return this.barrier();
   }
 
   /** A skew in the file that is too high would start jobs early after a restart, so a lower one is always saved. */

@@ -5,7 +5,8 @@ import { stateOf } from "../jobs/life-cycle.js";
 import { doubted, versionOf } from "../jobs/transitions.js";
 import type { Reply } from "../messages.js";
 import { sourceOf, takePage } from "../pages.js";
-import { type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
+import { type JobKey, type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
+import type { Holding } from "./custody.js";
 import { Link, SessionEnded } from "./link.js";
 import { fits, type ReplicaMember, whyTooLarge } from "./members.js";
 import { recordsOf } from "./store.js";
@@ -13,12 +14,25 @@ import type { Term } from "./term.js";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
 const backlogSlackBytes = 524_288 * recordOverheadBytes;
+/** How long a new replica may be waiting for the old ones to leave. */
+const newcomerMs = 600_000;
+
+/** What a link needs of the leader's replication. */
+interface Log {
+  readonly position: number;
+  hasEarlierSource(link: ReplicaLink): boolean;
+}
+
+/** A job in a replica's listing. */
+type Summary = Extract<QueueRecord, JobKey>;
+
+const keyOf = ({ producer, seq }: JobKey): JobKey => ({ producer, seq });
 
 /** What the leader learns while it merges. */
 interface Merge {
   /** The jobs that the replica has. */
   readonly held: Set<StoredJob>;
-  readonly wanted: Queue<QueueRecord>;
+  readonly wanted: Queue<Summary>;
   horizon: number;
   staleJobs: number;
 }
@@ -35,15 +49,29 @@ export class ReplicaLink extends Link<ReplicaMember> {
   fileError: string | undefined;
   /** Set while a job is too large for it. Read-only outside. */
   sizeError: string | undefined;
+  /** Whether it knows of any job, as far as the leader has seen. Read-only outside. */
+  hasCopy = false;
   /** The changes since its snapshot. Undefined for a standby. */
   #backlog: Queue<QueueRecord> | undefined;
   #backlogBytes = 0;
   #flushTo = 0;
-  readonly #log: { readonly position: number };
+  #hasJoinedBacklog: boolean | undefined;
+  readonly #log: Log;
+  readonly #holding: Holding;
 
-  constructor(term: Term, member: ReplicaMember, log: { readonly position: number }) {
+  constructor(term: Term, member: ReplicaMember, log: Log) {
     super(term, member);
     this.#log = log;
+    this.#holding = term.copy.custody.of(member);
+  }
+
+  get isStaying(): boolean {
+    return !this.member.replica.isDraining;
+  }
+
+  /** Whether it has started recently and found jobs stored, as the replicas of a rollout do. */
+  get isNewcomer(): boolean {
+    return this.#hasJoinedBacklog === true && this.term.copy.now - this.member.replica.rank < newcomerMs;
   }
 
   get isSynced(): boolean {
@@ -79,35 +107,31 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   protected async serve(): Promise<never> {
-    const held = new Set<StoredJob>();
-    for (let hasCopy = await this.#pull(held); ; hasCopy = false) {
-      while (!hasCopy && this.duty !== "hold") {
+    const held = this.#holding.some;
+    held.clear();
+    await this.#pull(held);
+    for (;;) {
+      while (!this.hasCopy && this.duty !== "hold") {
         await this.until(() => this.duty === "hold" || this.isGreeted);
         if (this.isGreeted) await this.call("list", {}, this.#compareClocks);
       }
+      this.hasCopy = true;
       await this.#stream(held);
       this.reset();
+      this.#holding.setBelow(0);
       await this.#append([{ type: "clear" }]);
+      this.hasCopy = false;
+      this.term.changed();
     }
   }
 
-  /** @returns whether the replica has a copy */
-  async #pull(held: Set<StoredJob>): Promise<boolean> {
+  async #pull(held: Set<StoredJob>): Promise<void> {
     const { copy, group } = this.term;
     const merge: Merge = { held, wanted: new Queue(), horizon: -1, staleJobs: 0 };
-    const hasCopy = await this.#read("open", [], (page) => {
+    this.hasCopy = await this.#read("open", [], (page) => {
       for (const record of page) this.#compare(record, merge);
     });
-    while (merge.wanted.size > 0) {
-      // Another replica may have supplied some of them meanwhile.
-      const keys = takePage(merge.wanted, group.pageBytes).flatMap((summary): QueueRecord[] => {
-        if (!("seq" in summary)) return [];
-        if (!copy.store.knows(summary)) return [{ type: "key", producer: summary.producer, seq: summary.seq }];
-        this.#compare(summary, merge);
-        return [];
-      });
-      await this.#read("fetch", keys, (page) => this.#restore(page, merge));
-    }
+    await this.#fetch(merge);
     await this.until(() => true);
     for (const job of copy.store.jobs())
       if (job.record.addedAt <= merge.horizon && !held.has(job)) this.#quarantine(job, merge);
@@ -116,24 +140,50 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const message = `${merge.staleJobs} jobs of the queue ${JSON.stringify(group.queue)} came from an outdated replica and may already have run, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
       group.hooks.emit({ type: "storage", path: "", message });
     }
+    this.#hasJoinedBacklog ??= copy.store.size > 0;
     this.markReconciled();
-    return hasCopy;
+  }
+
+  /**
+   * Gets the jobs that the leader lacks. Several replicas usually have the same ones, so they take turns, and each job
+   * is sent once. One that waits is told of the progress, so that it knows what a timeout would lose.
+   */
+  async #fetch(merge: Merge): Promise<void> {
+    const { copy, group } = this.term;
+    const { store } = copy;
+    const { wanted } = merge;
+    for (let first = wanted.first; first !== undefined; first = wanted.first) {
+      const lacking = first;
+      if (store.knows(lacking)) this.#compare(wanted.shift()!, merge);
+      else if (this.#log.hasEarlierSource(this)) {
+        await this.call("fetch", { lacksFrom: keyOf(lacking) });
+        await this.until(() => store.knows(lacking) || !this.#log.hasEarlierSource(this));
+      } else {
+        const keys: Summary[] = [];
+        for (const summary of takePage(wanted, group.pageBytes)) {
+          if (store.knows(summary)) this.#compare(summary, merge);
+          else keys.push({ type: "key", producer: summary.producer, seq: summary.seq });
+        }
+        await this.#read("fetch", keys, (page) => this.#restore(page, merge));
+      }
+    }
   }
 
   /** Reads all pages of a reply. @returns whether the replica has a copy */
-  async #read(
-    op: "open" | "fetch",
-    keys: QueueRecord[],
-    take: (page: readonly QueueRecord[]) => void,
-  ): Promise<boolean> {
+  async #read(op: "open" | "fetch", keys: Summary[], take: (page: readonly QueueRecord[]) => void): Promise<boolean> {
     const { copy } = this.term;
     for (let isFirst = true; ; isFirst = false) {
-      const reply = await this.call(isFirst ? op : "list", { records: isFirst ? keys : [] }, (reply) => {
-        const { now, records = [] } = reply;
-        this.#compareClocks(reply);
-        if (now !== undefined && copy.store.isBlank) copy.setClock(now);
-        take(records);
-      });
+      const lacking = keys.find((key) => !copy.store.knows(key));
+      const reply = await this.call(
+        isFirst ? op : "list",
+        { records: isFirst ? keys : [], lacksFrom: lacking && keyOf(lacking) },
+        (reply) => {
+          const { now, records = [] } = reply;
+          this.#compareClocks(reply);
+          if (now !== undefined && copy.store.isBlank) copy.setClock(now);
+          take(records);
+        },
+      );
       if (!reply.hasMore) return reply.now !== undefined;
     }
   }
@@ -177,20 +227,35 @@ export class ReplicaLink extends Link<ReplicaMember> {
     this.#backlog = backlog;
     let { position } = this.#log;
     const snapshot = sourceOf(copy.store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0)));
-    while (snapshot.first !== undefined) await this.#append(takePage(snapshot, group.pageBytes));
-    held.clear();
+    const { arrivals } = copy.store;
+    while (snapshot.first !== undefined) {
+      if (this.#isDropped()) return;
+      const page = takePage(snapshot, group.pageBytes);
+      await this.#append(page);
+      for (const record of page) {
+        const job = record.type === "job" ? copy.store.get(record) : undefined;
+        if (job !== undefined) held.add(job);
+      }
+    }
+    this.#holding.setBelow(arrivals);
     this.catchUpTo = this.#log.position;
     while (this.#backlog === backlog) {
       this.position = position;
       this.term.changed();
-      await this.until(() => this.#flushTo > position || this.isGreeted || this.duty === "drop");
-      if (this.duty === "drop") return;
+      await this.until(() => this.#flushTo > position || this.isGreeted || this.#isDropped());
+      if (this.#isDropped()) return;
       const page = takePage(backlog, group.pageBytes);
       for (const record of page) this.#backlogBytes -= recordBytes(record);
       position += page.length;
       await this.#append(page, position);
+      const last = page.findLast((record): record is JobRecord => record.type === "job" && !!copy.store.get(record));
+      if (last !== undefined) this.#holding.setBelow(copy.store.get(last)!.order + 1);
     }
     throw new SessionEnded();
+  }
+
+  #isDropped(): boolean {
+    return this.duty === "drop";
   }
 
   /** Sending the job would break the connection, so the replica is no copy until the job is gone. */
@@ -209,6 +274,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   async #append(records: readonly QueueRecord[], position?: number): Promise<void> {
     for (const record of records) if (record.type === "job" && !fits(record, this.member)) await this.#waitOut(record);
     this.fileError = (await this.call("append", { records, position }, this.#compareClocks)).reason;
+    this.#holding.isOnDisk = this.member.replica.hasFile && this.fileError === undefined;
   }
 
   readonly #compareClocks = ({ now, claimedNow = now }: Reply): void => {

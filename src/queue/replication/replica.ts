@@ -5,13 +5,14 @@ import { Leader } from "../leader.js";
 import { type ReplicaRequest, type Reply, refusal, type StreamPosition, type WithRecords } from "../messages.js";
 import type { ReplicaSettings } from "../options.js";
 import { type RecordSource, sourceOf, takePage } from "../pages.js";
-import { idOf, type QueueRecord } from "../records.js";
+import { idOf, type JobKey, type QueueRecord } from "../records.js";
 import type { ReplicaRole } from "../types.js";
 import type { Group } from "./group.js";
+import { isMember, type ReplicaState, transition } from "./life-cycle.js";
 import { LocalCopy } from "./local-copy.js";
-import { fits, type ReplicaTraits, whyTooLarge } from "./members.js";
+import { fits, whyTooLarge } from "./members.js";
 import { recordsOf } from "./store.js";
-import type { Totals } from "./term.js";
+import type { OwnReplica, Totals } from "./term.js";
 
 /** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
 const ownCopyTimeoutMs = 250;
@@ -20,6 +21,9 @@ interface Session {
   readonly name: string;
   /** What is left of the reply to `open` or `fetch`. */
   listing: RecordSource;
+  /** The jobs that `open` has listed, and how many of the first of them the leader is known to have. */
+  listed: readonly StoredJob[];
+  merged: number;
   isFollowing: boolean;
   /** The leader's position up to which this replica counts as a copy. */
   position: number;
@@ -30,24 +34,25 @@ function summaryOf({ record: { producer, seq }, state }: StoredJob): QueueRecord
 }
 
 /** The replica of one queue in one process. */
-export class Replica {
+export class Replica implements OwnReplica {
+  /** Read-only outside. */
+  state: ReplicaState = "opening";
   readonly copy: LocalCopy;
   /** Set while this replica leads. Read-only outside. */
   leader: Leader | undefined;
   readonly #group: Group;
   readonly #settings: ReplicaSettings;
   readonly #totals: Totals;
-  #traits: ReplicaTraits | undefined;
+  #rank = 0;
   #session: Session | undefined;
   #opening: Promise<void> | undefined;
   /** The last leader whose payload limit was reported as too low. */
   #reportedLeader: string | undefined;
   #terms = 0;
   #wasOnDisk = true;
-  #isDraining = false;
-  /** Until then it stays while the other copies are at risk. A long job elsewhere must not make its drain time out. */
-  #lingerUntil = Number.POSITIVE_INFINITY;
-  #isEnded = false;
+  /** Set once it is asked to leave: when half of its timeout is over. */
+  #halfTimeAt: number | undefined;
+  #handingOver: Promise<void> | undefined;
   /** Set when a leader has confirmed the handover: the jobs that this process had accepted as a leader until then. */
   #release: { readonly added: number; readonly isOnDisk: boolean } | undefined;
 
@@ -68,22 +73,26 @@ export class Replica {
     return this.#session?.isFollowing || this.copy.store.size > 0 ? "follower" : "standby";
   }
 
+  get patienceMs(): number {
+    return Math.max(0, Math.ceil((this.#halfTimeAt ?? Number.POSITIVE_INFINITY) - this.#group.schedule.now));
+  }
+
   /** Reads the file, and joins as soon as the other members are known. @throws HearsayError `storage` */
   async open(): Promise<void> {
-    const group = this.#group;
     this.#opening = this.copy.open();
     await this.#opening;
-    void group.changes.until(() => group.isReady).then(() => this.#announce());
+    if (this.state === "opening") void this.#join();
   }
 
   membersChanged(hasNewLeader: boolean): void {
     const group = this.#group;
     this.copy.clock.setAlone(group.replicas.every(({ name }) => name === group.self));
+    this.copy.custody.membersChanged(group.replicas);
     if (hasNewLeader) this.#session = undefined;
-    if (group.leader?.name !== group.self || this.#isEnded) this.#resign();
+    if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
     else {
       if (this.leader === undefined) this.#terms++;
-      this.leader ??= new Leader(group, this.copy, this.#settings, this.#totals, () => this.#release !== undefined);
+      this.leader ??= new Leader(group, this.copy, this.#settings, this.#totals, this);
       this.leader.membersChanged();
     }
   }
@@ -94,15 +103,19 @@ export class Replica {
     session: name,
     now,
     position = -1,
+    lacksFrom,
     records = [],
   }: ReplicaRequest & WithRecords): Reply | Promise<Reply> {
     const { store } = this.copy;
-    if (this.#traits === undefined || this.#isEnded) return refusal;
-    if (op === "open")
-      this.#session = { name, listing: sourceOf(store.snapshot(summaryOf)), isFollowing: false, position: -1 };
+    if (!isMember(this.state)) return refusal;
+    if (op === "open") {
+      const listing = sourceOf(store.snapshot(summaryOf));
+      this.#session = { name, listing, listed: store.jobs(), merged: 0, isFollowing: false, position: -1 };
+    }
     const session = this.#session;
     if (session?.name !== name) return refusal;
     if (op === "append") return this.#append(session, records, now, position);
+    if (lacksFrom !== undefined) this.#noteMerged(session, lacksFrom);
     if (op === "fetch") {
       const jobs = records.flatMap((key) => (key.type === "key" && store.get(key)) || []);
       if (!this.#fitLeader(jobs)) return refusal;
@@ -130,57 +143,102 @@ export class Replica {
    * @param deadline - when the caller stops waiting, by `schedule.now`
    */
   async handOver(deadline: number): Promise<void> {
+    const halfTimeAt = (this.#group.schedule.now + deadline) / 2;
+    this.#halfTimeAt = Math.min(this.#halfTimeAt ?? halfTimeAt, halfTimeAt);
+    this.#handingOver ??= this.#drain().finally(() => {
+      this.#handingOver = undefined;
+    });
+    await this.#handingOver;
+  }
+
+  /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs end with this replica */
+  async end(): Promise<void> {
+    const { state, copy } = this;
+    if (state === "ended") return;
+    const { queue, hooks, schedule } = this.#group;
+    const unsaved = this.#soleJobs();
+    this.#enter("ended");
+    // The caller of `open` gets its error.
+    if (state === "opening") await this.#opening?.catch(() => {});
+    await copy.close();
+    if (unsaved.length === 0 || copy.isOnDisk || schedule.isEnded) return;
+    const why = copy.journal?.error?.message ?? "this replica has no file";
+    const message = `${unsaved.length} ${unsaved.length === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)} could not be saved: no other replica has taken over, and ${why}`;
+    const lost = { map: queue, keys: unsaved.map(({ record }) => idOf(record)) };
+    hooks.emit({ type: "storage", path: this.#settings.storage?.path ?? "", message, lost });
+    throw new HearsayError("storage", message);
+  }
+
+  #enter(state: ReplicaState): void {
+    const before = this.state;
+    this.state = transition(before, state);
+    if (!isMember(state)) this.#resign();
+    else if (state === "serving" || (state === "draining" && before !== "released")) {
+      const { copies, storage } = this.#settings;
+      const isDraining = state === "draining";
+      this.#group.announce({ replica: { rank: this.#rank, copies, hasFile: storage !== undefined, isDraining } });
+    }
+  }
+
+  async #join(): Promise<void> {
     const group = this.#group;
-    this.#lingerUntil = Math.min(this.#lingerUntil, (group.schedule.now + deadline) / 2);
-    if (!this.#isDraining) {
-      this.#isDraining = true;
-      if (this.#traits !== undefined) this.#announce();
+    this.#enter("joining");
+    await group.changes.until(() => group.isReady);
+    if (this.state !== "joining") return;
+    this.#rank = Math.max(group.schedule.clockMs(), ...group.replicas.map(({ replica }) => replica.rank + 1));
+    this.#enter(this.#halfTimeAt === undefined ? "serving" : "draining");
+  }
+
+  async #drain(): Promise<void> {
+    if (this.state === "serving" && this.leader?.handover.hasEmptySuccessors) {
+      this.#enter("leaving");
+      await this.leader.handover.fillSuccessors();
     }
     // Copies in memory may have gone since an earlier release.
-    if (!this.#release?.isOnDisk) this.#release = undefined;
-    for (let failures = 0; !this.#isEnded && this.#traits !== undefined; failures++) {
+    const isOutdated = this.state === "released" && !this.#release?.isOnDisk;
+    if (isOutdated) this.#release = undefined;
+    if (isOutdated || this.state === "serving" || this.state === "leaving") this.#enter("draining");
+    await this.#askForRelease();
+  }
+
+  async #askForRelease(): Promise<void> {
+    const group = this.#group;
+    for (let failures = 0; isMember(this.state); failures++) {
       const { leader } = group;
       const { added } = this.#totals;
       const terms = this.#terms;
+      // It leads only because the replicas that have its jobs in their files have left first.
       if (this.leader !== undefined && this.copy.journal === undefined && this.#release?.added === added) return;
       const reply = await group.call(leader, { op: "release", member: group.self });
-      const lingerMs = reply?.isAtRisk ? Math.ceil(this.#lingerUntil - group.schedule.now) : 0;
+      if (reply?.isHopeless) return;
+      // A long job elsewhere must not make this drain time out.
+      const lingerMs = reply?.isAtRisk ? this.patienceMs : 0;
       // If it has led meanwhile, it may have released the very replica that releases it now.
-      if (reply?.ok && lingerMs <= 0 && terms === this.#terms) {
-        this.#release = {
-          added,
-          isOnDisk: group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self),
-        };
+      if (reply?.ok && lingerMs === 0 && terms === this.#terms) {
+        const isOnDisk = group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self);
+        this.#release = { added, isOnDisk };
+        if (this.state === "draining") this.#enter("released");
         return;
       }
       await group.backOff(leader, failures, lingerMs > 0 ? lingerMs : undefined);
     }
   }
 
-  /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs end with this replica */
-  async end(): Promise<void> {
-    if (this.#isEnded) return;
-    const { store, journal } = this.copy;
-    const { queue, hooks, schedule } = this.#group;
-    const isHeldElsewhere = this.#isHeldElsewhere;
-    this.#isEnded = true;
-    this.#resign();
-    // The caller of `open` gets its error.
-    if (this.#traits === undefined) await this.#opening?.catch(() => {});
-    await this.copy.close();
-    if (store.size === 0 || this.copy.isOnDisk || isHeldElsewhere || schedule.isEnded) return;
-    const why = journal?.error?.message ?? "this replica has no file";
-    const message = `${store.size} ${store.size === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)} could not be saved: no other replica has taken over, and ${why}`;
-    const lost = { map: queue, keys: store.jobs().map(({ record }) => idOf(record)) };
-    hooks.emit({ type: "storage", path: this.#settings.storage?.path ?? "", message, lost });
-    throw new HearsayError("storage", message);
+  /** The jobs that no other replica keeps. One that closes without a handover counts on the others, as after a crash. */
+  #soleJobs(): StoredJob[] {
+    const { replicas, self, leader } = this.#group;
+    const hasOthers = replicas.some(({ name }) => name !== self);
+    const release = this.#release?.added === this.#totals.added ? this.#release : undefined;
+    const isHandedOver = release !== undefined && (hasOthers || release.isOnDisk);
+    return isHandedOver || (hasOthers && this.#halfTimeAt === undefined) ? [] : this.copy.custody.unsaved(leader);
   }
 
-  get #isHeldElsewhere(): boolean {
-    const { replicas, self } = this.#group;
-    const hasOthers = replicas.some(({ name }) => name !== self);
-    if (!this.#isDraining) return hasOthers;
-    return this.#release?.added === this.#totals.added && (hasOthers || this.#release.isOnDisk);
+  /** The leader fetches jobs in the order of the listing, so it has all before the first that it lacks. */
+  #noteMerged(session: Session, lacksFrom: JobKey): void {
+    const { store, custody } = this.copy;
+    const { some } = custody.of(this.#group.leader!);
+    const end = session.listed.indexOf(store.get(lacksFrom)!, session.merged);
+    for (; session.merged < end; session.merged++) some.add(session.listed[session.merged]!);
   }
 
   #append(session: Session, records: readonly QueueRecord[], now: number, position: number): Reply | Promise<Reply> {
@@ -190,6 +248,9 @@ export class Replica {
     if (!session.isFollowing || copy.store.isBlank || now > copy.now) copy.setClock(now);
     session.isFollowing = records[0]?.type !== "clear";
     for (const record of records) copy.apply(record);
+    // The leader sends records only after it has merged all of this replica's.
+    copy.custody.of(this.#group.leader!).setBelow(copy.store.arrivals);
+    session.listed = [];
     const { changes } = this.#group;
     const confirm = (ok: boolean): Reply => {
       const reason = copy.journal?.error?.message;
@@ -211,15 +272,6 @@ export class Replica {
       hooks.emit({ type: "storage", path: "", message });
     }
     return job === undefined;
-  }
-
-  #announce(): void {
-    if (this.#isEnded) return;
-    const { replicas, schedule } = this.#group;
-    const rank = this.#traits?.rank ?? Math.max(schedule.clockMs(), ...replicas.map(({ replica }) => replica.rank + 1));
-    const { copies, storage } = this.#settings;
-    this.#traits = { rank, copies, hasFile: storage !== undefined, isDraining: this.#isDraining };
-    this.#group.announce({ replica: this.#traits });
   }
 
   #resign(): void {

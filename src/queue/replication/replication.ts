@@ -2,6 +2,7 @@
 
 import type { Change, Reply, StreamPosition } from "../messages.js";
 import type { QueueRecord } from "../records.js";
+import { type Durability, type Followers, hasQuorum } from "./durability.js";
 import { byPreference } from "./members.js";
 import { ReplicaLink } from "./replica-link.js";
 import { holdMs, type Term } from "./term.js";
@@ -9,10 +10,8 @@ import { holdMs, type Term } from "./term.js";
 /** What nobody waits for is batched for this long: completions, and everything for the spare copy. */
 const lazyFlushMs = 50;
 
-const isStaying = ({ member }: ReplicaLink): boolean => !member.replica.isDraining;
-
 /** The followers and standbys of a leader. Its fields are read-only outside. */
-export class Replication {
+export class Replication implements Followers {
   /** Number of records written in this term. */
   position = 0;
   /** In order of preference. */
@@ -20,6 +19,7 @@ export class Replication {
   readonly #term: Term;
   /** The position after the last merge. A copy may be dropped only when others have all that came from it. */
   #mergedAt = 0;
+  #isMergeWritten = (): boolean => false;
   #cancelFlush: (() => void) | undefined;
 
   constructor(term: Term) {
@@ -33,12 +33,12 @@ export class Replication {
 
   /** The copies that `add` lacks. */
   get missingCopies(): number {
-    return Math.max(0, this.#neededFollowers - this.#count((link) => link.isHealthy));
+    return Math.max(0, this.neededVoters - this.#count((link) => link.isHealthy));
   }
 
   /** Whether enough replicas have the jobs in memory. A full disk must not stop the workers, which free it. */
   get isReplicated(): boolean {
-    return 1 + this.#count((link) => link.isSynced) >= this.#term.settings.copies;
+    return this.#count((link) => link.isSynced) >= this.neededHolders;
   }
 
   /**
@@ -52,7 +52,7 @@ export class Replication {
     if (!isLeaderBusy && term.group.leader?.worker !== "active") return undefined;
     // A follower whose disk is full still has the jobs in memory, and the workers must go on to free that disk.
     const safe = this.links.filter(
-      (link) => link.isSynced && isStaying(link) && (link.isOnDisk || !term.isBusy(link.member.name)),
+      (link) => link.isSynced && link.isStaying && (link.isOnDisk || !term.isBusy(link.member.name)),
     );
     return (
       safe.find((link) => link.isOnDisk) ??
@@ -73,6 +73,12 @@ export class Replication {
   get isAtRisk(): boolean {
     const { reserved } = this;
     return reserved !== undefined && this.#term.isBusy(reserved);
+  }
+
+  /** Whether jobs run in all the replicas that stay. */
+  get areAllWorkers(): boolean {
+    const { replicas } = this.#term.group;
+    return this.#needsGuard && replicas.every(({ replica, worker }) => replica.isDraining || worker !== undefined);
   }
 
   get fileError(): string | undefined {
@@ -97,21 +103,34 @@ export class Replication {
 
   merged(): void {
     this.#mergedAt = this.position;
+    this.#isMergeWritten = this.#term.copy.flush();
     this.assignDuties();
   }
 
-  /** `copies` followers hold the jobs, which makes one spare. So does the next leader, for a quick failover. */
+  /**
+   * `copies` followers hold the jobs, which makes one spare. So does the next leader, for a quick failover, and so do up
+   * to `copies` newcomers, because all older replicas may be about to leave together.
+   */
   assignDuties(): void {
     const { settings, group } = this.#term;
     let holders = 0;
     let complete = 0;
+    let newcomers = 0;
     for (const link of this.links) {
-      if (holders < settings.copies || link.member === group.replicas[1]) {
+      if (!link.isStaying && this.#isFileObsolete(link)) link.duty = "drop";
+      else if (holders < settings.copies || link.member === group.replicas[1]) {
         link.duty = "hold";
         if (link.fileError === undefined && link.sizeError === undefined) holders++;
-        if (link.isHealthy && link.position >= Math.max(this.#mergedAt, link.catchUpTo)) complete++;
-      } else link.duty = complete >= settings.copies && isStaying(link) ? "drop" : "keep";
+        if (this.#isComplete(link)) complete++;
+      } else if (link.isStaying && link.isNewcomer && newcomers++ < settings.copies) link.duty = "hold";
+      else link.duty = complete >= settings.copies && link.isStaying ? "drop" : "keep";
     }
+  }
+
+  /** Whether an earlier replica in the order of succession may still supply the jobs that the leader lacks. */
+  hasEarlierSource(link: ReplicaLink): boolean {
+    const { replicas } = this.#term.group;
+    return replicas.slice(1, replicas.indexOf(link.member)).some(({ name }) => this.linkTo(name)?.isAwaited);
   }
 
   /** See {@link Term.write}. */
@@ -127,42 +146,32 @@ export class Replication {
     return true;
   }
 
-  /** A predicate: whether the changes so far would survive this process, as far as disks and replicas allow. */
-  watermark(): () => boolean {
+  /** A predicate: whether the changes so far are durable. Unless {@link flush} is called, that takes a while. */
+  barrier(durability: Durability): () => boolean {
     const { position } = this;
-    const { journal } = this.#term.copy;
-    const appended = journal?.appended ?? 0;
-    const followers = this.#term.settings.copies - 1;
-    return () => (journal?.position ?? 0) >= appended && this.#count((link) => link.position >= position) >= followers;
+    const isWritten = this.#term.copy.barrier();
+    return () => isWritten() && hasQuorum(durability, position, this);
   }
 
-  /** Sends and writes the changes now. @returns a predicate: whether the file and these followers have them */
-  flush(links: readonly ReplicaLink[] = this.#voters.slice(0, this.#neededFollowers)): () => boolean {
-    const { position } = this;
+  /** Writes the changes now, and sends them to these followers. Default: to those that a commit needs. */
+  flush(links: readonly ReplicaLink[] = this.voters.slice(0, this.neededVoters)): void {
     for (const link of links) link.flush();
     this.guard?.flush();
-    const isWritten = this.#term.copy.flush();
+    this.#term.copy.flush();
     this.#term.changed();
-    return () =>
-      isWritten() && links.every((link) => !link.isSynced || link.position >= position || !this.links.includes(link));
   }
 
   /** Waits until `copies` replicas have the changes so far. @returns false if copies are missing, or the term ends */
   async commit(): Promise<boolean> {
-    const { position } = this;
-    const isWritten = this.#term.copy.flush();
-    const isCommitted = (): boolean =>
-      isWritten() &&
-      (this.guard?.position ?? position) >= position &&
-      this.#voters.filter((link) => link.position >= position).length >= this.#neededFollowers;
+    const isCommitted = this.barrier("committed");
     this.flush();
     return (await this.#term.changes.until(() => isCommitted() || this.missingCopies > 0)) && isCommitted();
   }
 
   /** The link to this peer, if its copy and the leader's are enough to commit a change. */
   soleVoter(id: string): ReplicaLink | undefined {
-    if (this.#term.settings.copies !== 2 || this.#neededFollowers !== 1) return undefined;
-    const voter = this.#voters.find(({ member }) => member.id === id);
+    if (this.#term.settings.copies !== 2 || this.neededVoters !== 1) return undefined;
+    const voter = this.voters.find(({ member }) => member.id === id);
     if ((this.guard ?? voter) !== voter) return undefined;
     // One that has everything gets no further request, and a snapshot tells it no position.
     return voter !== undefined && voter.position < this.position ? voter : undefined;
@@ -178,16 +187,6 @@ export class Replication {
     this.flush([voter]);
     const isWritten = await this.#term.changes.until(this.#term.copy.flush());
     return isWritten && this.#term.copy.journal?.error === undefined ? awaits : undefined;
-  }
-
-  /** A predicate: whether the replicas that stay have the changes so far, up to `copies` of them. */
-  handover(): () => boolean {
-    const { position } = this;
-    const isFlushed = this.flush(this.links);
-    return () => {
-      const needed = Math.min(this.#term.settings.copies - 1, this.#count(isStaying));
-      return isFlushed() && this.#count((link) => isStaying(link) && link.position >= position) >= needed;
-    };
   }
 
   /**
@@ -222,19 +221,41 @@ export class Replication {
   }
 
   get #needsGuard(): boolean {
-    return this.#term.settings.copies > 1 && this.#term.copy.journal === undefined;
+    return this.#term.settings.copies > 1 && this.#term.copy.journal === undefined && !this.#term.isStranded;
   }
 
-  get #neededFollowers(): number {
+  get neededHolders(): number {
+    return this.#term.isStranded ? 0 : this.#term.settings.copies - 1;
+  }
+
+  get neededVoters(): number {
     return this.#term.settings.copies - (this.#term.copy.journal?.error === undefined ? 1 : 0);
   }
 
   /** The followers whose confirmation counts. A draining one counts only where too few others can. */
-  get #voters(): ReplicaLink[] {
-    const needed = this.#neededFollowers;
+  get voters(): ReplicaLink[] {
+    const needed = this.neededVoters;
     return this.links
       .filter((link) => link.isHealthy)
-      .filter((link, index) => index < needed || (isStaying(link) && link.duty === "hold"));
+      .filter((link, index) => index < needed || (link.isStaying && link.duty === "hold"));
+  }
+
+  #isComplete(link: ReplicaLink): boolean {
+    return link.isHealthy && link.position >= Math.max(this.#mergedAt, link.catchUpTo);
+  }
+
+  /**
+   * The file of a replica that leaves may return when its jobs have long been finished and forgotten. So it is emptied
+   * once `copies` replicas that stay have all its jobs in their own files.
+   */
+  #isFileObsolete({ member, position, isReconciled }: ReplicaLink): boolean {
+    const { copy, replica, settings } = this.#term;
+    if (!member.replica.hasFile || !isReconciled) return false;
+    const isOwnKept = replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten();
+    const others = this.#count(
+      (link) => link.isStaying && link.isOnDisk && this.#isComplete(link) && link.position >= position,
+    );
+    return Number(isOwnKept) + others >= settings.copies;
   }
 
   #count(counts: (link: ReplicaLink) => boolean): number {

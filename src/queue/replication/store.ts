@@ -44,11 +44,12 @@ export class Store {
   pause: PauseRecord = { type: "pause", version: 0, isPaused: false };
   /** An unknown job that was added up to this time may have been completed and forgotten. */
   horizon: number = neverForgotten;
+  /** The order of arrival of the next job. */
+  arrivals = 0;
   readonly #producers = new Map<string, ProducerJobs>();
   /** Producers without stored jobs, least recently active first. */
   readonly #idle = new Set<ProducerJobs>();
   #ranges = 0;
-  #arrivals = 0;
 
   /** Whether it knows of no job, not even a completed one. */
   get isBlank(): boolean {
@@ -141,7 +142,7 @@ export class Store {
   #add(record: JobRecord): boolean {
     if (this.knows(record)) return false;
     const producer = this.#producerOf(record.producer);
-    const job: StoredJob = { record, state: undefined, order: this.#arrivals++, list: undefined, place: 0 };
+    const job: StoredJob = { record, state: undefined, order: this.arrivals++, list: undefined, place: 0 };
     if (producer.jobs.size === 0) this.#idle.delete(producer);
     producer.jobs.set(record.seq, job);
     this.#enter(job);

@@ -4,6 +4,7 @@ import type { ReplicaSettings } from "../options.js";
 import type { QueueRecord } from "../records.js";
 import type { QueueTotals } from "../types.js";
 import type { Group } from "./group.js";
+import type { ReplicaState } from "./life-cycle.js";
 import type { LocalCopy } from "./local-copy.js";
 
 /** How long a request waits for the leader to become ready, before its sender is told to try again. */
@@ -20,6 +21,15 @@ export interface Work {
   readonly awaitsResults: boolean;
   /** Whether any worker has jobs. One that does not shut down yet may do so before another replica starts. */
   readonly hasRunningJobs: boolean;
+  /** Whether jobs run, or are due and have a worker. */
+  readonly hasDueJobs: boolean;
+}
+
+/** What a term must know about its own replica. */
+export interface OwnReplica {
+  readonly state: ReplicaState;
+  /** How long it can still wait for something that only makes its handover better: until half of its timeout. */
+  readonly patienceMs: number;
 }
 
 /** One period of leadership. */
@@ -28,6 +38,12 @@ export interface Term {
   readonly copy: LocalCopy;
   readonly settings: ReplicaSettings;
   readonly totals: Totals;
+  readonly replica: OwnReplica;
+  /**
+   * Whether the jobs will end with this process unless a replica starts in time. Then they run without regard to
+   * `copies`, since that is their best chance.
+   */
+  readonly isStranded: boolean;
   /** It ends with the term. */
   readonly changes: Condition;
   /** Applies a record, and queues it for the file and the followers. @returns false if it is outdated */

@@ -1,0 +1,52 @@
+/** When a change is durable: the leader's file has it or has failed, and so do the followers that its purpose needs. */
+
+/** What a leader knows of one other replica. */
+export interface Follower {
+  /** The position in the leader's log that it has confirmed. -1 without a complete copy. */
+  readonly position: number;
+  /** Whether it does not drain. */
+  readonly isStaying: boolean;
+}
+
+/** The followers of a leader. */
+export interface Followers {
+  readonly links: readonly Follower[];
+  /** Those whose confirmation counts for a commit. */
+  readonly voters: readonly Follower[];
+  readonly neededVoters: number;
+  /** The one that no job can crash, if the leader needs one. */
+  readonly guard: Follower | undefined;
+  /** How many of them must have the jobs in memory for jobs to run. */
+  readonly neededHolders: number;
+}
+
+/** At least `needed` of these followers must have the change. */
+type Quorum = readonly [needed: number, among: readonly Follower[]];
+
+const all = (among: readonly Follower[]): Quorum => [among.length, among];
+
+const quorums = {
+  /** For attempts and results. A full disk must not stop the workers, which free it, so a copy in memory counts. */
+  recorded: ({ neededHolders, links }) => [[neededHolders, links]],
+  /** For replies to `add` and to operators. */
+  committed: ({ neededVoters, voters, guard }) => [[neededVoters, voters], all(guard ? [guard] : [])],
+  /** For a replica that leaves. A supervisor may not replace it until it has exited, so it asks only for what exists. */
+  handedOver({ neededHolders, links }) {
+    const staying = links.filter(({ isStaying }) => isStaying);
+    return [[Math.min(neededHolders, staying.length), staying]];
+  },
+  /** Before a shutdown of everything, after which any one of the files may be the first to return. */
+  everywhere: ({ links }) => [all(links.filter(({ position }) => position >= 0))],
+} satisfies Record<string, (followers: Followers) => Quorum[]>;
+
+/** What a change must be durable for. */
+export type Durability = keyof typeof quorums;
+
+/** Whether enough followers have the log up to a position. */
+export function hasQuorum(durability: Durability, position: number, followers: Followers): boolean {
+  return quorums[durability](followers).every(([needed, among]) => {
+    let count = 0;
+    for (const follower of among) if (follower.position >= position) count++;
+    return count >= needed;
+  });
+}

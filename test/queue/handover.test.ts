@@ -1,0 +1,206 @@
+/** Replicas that leave: what they send, how long they stay, and what they report as lost. */
+import { describe, expect, test } from "vitest";
+import { AnswerError, createTestNetwork, type Peer } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
+import { decodeMessage, type Reply, type Request } from "../../src/queue/messages.js";
+import { transition } from "../../src/queue/replication/life-cycle.js";
+import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js";
+
+const later = { delayMs: 1e9 };
+/** Four of them fill a page. */
+const largeJobs = (count: number) => numbers(count).map((one) => one.padEnd(60_000));
+
+/** A world that counts the jobs that each replica receives from others, and can slow their transfer down. */
+async function countingWorld() {
+  const world = await queueWorld();
+  const received = new Map<string, number>();
+  const transfer = { pageMs: 0 };
+  async function count(from: Peer, to: string, bytes: Uint8Array | undefined) {
+    const records = bytes && decodeMessage<Request | Reply>(Buffer.from(bytes))?.records;
+    const jobs = records?.filter(({ type }) => type === "job").length ?? 0;
+    received.set(to, (received.get(to) ?? 0) + jobs);
+    if (jobs > 0 && transfer.pageMs > 0) await sleep(from, transfer.pageMs);
+  }
+  async function replica() {
+    const one = await world.start();
+    const hooks = hooksOf(one.peer);
+    const ask = hooks.ask.bind(hooks);
+    hooks.ask = async (to, topic, payload, timeoutMs) => {
+      await count(one.peer, to, payload);
+      const answer = await ask(to, topic, payload, timeoutMs);
+      await count(one.peer, one.peer.id, answer);
+      return answer;
+    };
+    await openQueue(one.peer, "mail", { store: true });
+    await world.network.advance(300);
+    return one;
+  }
+  const three = async () => [await replica(), await replica(), await replica()];
+  return { ...world, replica, three, received, transfer };
+}
+
+describe("a blue-green rollout", () => {
+  test.each(["before the backlog", "after the backlog", "after the drains"])(
+    "sends each job once to each new replica that starts %s",
+    async (when) => {
+      const { network, three, add, received, transfer, counts, events } = await countingWorld();
+      const blue = await three();
+      let green = when === "before the backlog" ? await three() : undefined;
+      await add(largeJobs(40), later);
+      await network.advance(500);
+      transfer.pageMs = 100;
+      if (when === "after the backlog") green = await three();
+      const drains = blue.map(({ peer }) => peer.drain());
+      green ??= await three();
+      await network.until(Promise.all(drains));
+      await network.advance(5_000);
+      expect(green.map(({ peer }) => received.get(peer.id))).toEqual([40, 40, 40]);
+      expect([await counts(), events]).toEqual([{ ...empty, delayed: 40 }, []]);
+    },
+  );
+
+  test("fills the new replicas before the old ones drain, and drops those copies if the old ones stay", async () => {
+    const { network, three, add } = await countingWorld();
+    await three();
+    await add(["a"], later);
+    const green = await three();
+    expect(green.map(({ local }) => local().storedJobs)).toEqual([1, 1, 0]);
+    await network.advance(600_000);
+    await add(["b"], later);
+    await network.advance(500);
+    expect(green.map(({ local }) => local().storedJobs)).toEqual([0, 0, 0]);
+  });
+
+  test("accepts jobs while the old leader fills the new replicas", async () => {
+    const { network, three, add, transfer } = await countingWorld();
+    const [blue, green] = [await three(), await three()];
+    await add(largeJobs(40), later);
+    await network.advance(500);
+    transfer.pageMs = 500;
+    const drains = blue.map(({ peer }) => peer.drain());
+    await network.advance(1_000);
+    await add(["new"], { ...later, waitMs: 1_000 });
+    expect(green[0]!.local().storedJobs).toBeLessThan(40);
+    await network.until(Promise.all(drains));
+  });
+});
+
+describe("a handover that times out", () => {
+  test.each(["before", "after"])("reports only what a successor that started %s it lacks", async (when) => {
+    const { network, replica, three, add, transfer, events } = await countingWorld();
+    const blue = await three();
+    let green = when === "before" ? await replica() : undefined;
+    const ids = await add(largeJobs(40), later);
+    await network.advance(500);
+    transfer.pageMs = 1_000;
+    const drains = blue.map(({ peer }) => peer.drain({ timeoutMs: 6_000 }).catch(() => {}));
+    green ??= await replica();
+    await network.until(Promise.all(drains));
+    await network.advance(5_000);
+    const saved = green.local().storedJobs;
+    const lost = new Set(events.flatMap((event) => event.lost?.keys ?? []));
+    expect(saved).toBeGreaterThan(8);
+    expect(saved).toBeLessThan(40);
+    // The page that was under way may have arrived.
+    expect([ids.slice(saved), ids.slice(saved - 4)]).toContainEqual([...lost]);
+  });
+
+  test.each([
+    [0, 1],
+    [1, 0],
+  ])("reports no loss if replica %i drains while replica %i has the jobs, but computes", async (leaving, computing) => {
+    const { network, add, events } = await queueWorld();
+    const peers = [network.addPeer({ maxPauseMs: 60_000 }), network.addPeer({ maxPauseMs: 60_000 })];
+    for (const peer of peers) {
+      peer.on("storage", (event) => events.push(event));
+      await openQueue(peer, "mail", { store: true });
+      await network.advance(3_000);
+    }
+    await add(["a"], later);
+    network.freeze(peers[computing]!);
+    await expect(network.until(peers[leaving]!.drain({ timeoutMs: 4_000 }))).rejects.toMatchObject({ code: "timeout" });
+    expect(events).toEqual([]);
+  });
+});
+
+test("a leader's drain does not wait for a separate worker that computes", async () => {
+  const { network, three, add } = await countingWorld();
+  const [leader] = await three();
+  const worker = network.addPeer({ maxPauseMs: 60_000 });
+  (await openQueue(worker, "mail")).work(() => {});
+  await add(["a"], later);
+  await network.advance(3_000);
+  network.freeze(worker);
+  await expect(network.until(leader!.peer.drain({ timeoutMs: 8_000 }))).resolves.toBeUndefined();
+});
+
+describe("the last replica without a file", () => {
+  test.each([
+    [1, "drain"],
+    [2, "drain"],
+    [1, "close"],
+  ])("runs the due jobs with copies: %i during a %s", async (copies, how) => {
+    const { network, replica, add, runs, events } = await queueWorld();
+    const all = [];
+    while (all.length < copies) all.push(await replica({ copies }));
+    await add(numbers(20));
+    for (const { work } of all) work(200, 1);
+    await network.until(Promise.all(all.map(({ peer, queue }) => (how === "drain" ? peer.drain() : queue.close()))));
+    expect([runs.sort(), events]).toEqual([numbers(20).sort(), []]);
+  });
+
+  test("does not restart a worker that the application has stopped", async () => {
+    const { network, replica, add, runs } = await queueWorld();
+    const { peer, work } = await replica({ copies: 1 });
+    work()();
+    await add(["a"]);
+    await expect(network.until(peer.drain())).rejects.toMatchObject({ code: "storage" });
+    expect(runs).toEqual([]);
+  });
+
+  test("neither runs nor reports the jobs that are in the file of a replica that has drained", async () => {
+    const { network, replica, add, runs, events } = await queueWorld();
+    const [app, dedicated] = [await replica(), await replica({ file: "mail" })];
+    await add(["a"]);
+    await network.until(dedicated.peer.drain());
+    app.work();
+    await network.until(app.peer.drain().catch(() => {}));
+    expect([runs, events]).toEqual([[], []]);
+  });
+
+  test("waits for no successor if it has no contacts and has never met a peer", async () => {
+    const network = await createTestNetwork({ peers: 1 });
+    const [peer] = network.peers as [Peer];
+    const lost: unknown[] = [];
+    peer.on("storage", (event) => lost.push(event.lost?.keys));
+    const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+    const ids = await network.until(Promise.all(["fails", "a", "b"].map((one) => queue.add(one))));
+    queue.work((job) => (job.text() === "fails" ? Promise.reject(new AnswerError("no")) : sleep(peer, 700)));
+    const began = network.now;
+    await expect(network.until(peer.drain())).rejects.toMatchObject({ code: "storage" });
+    expect(lost).toEqual([[ids[0]]]);
+    expect(network.now - began).toBeLessThan(5_000);
+  });
+});
+
+test.each([
+  ["leader", 3, 0],
+  ["follower", 3, 0],
+  ["leader", 2, 1],
+  ["follower", 2, 1],
+])("a %s that drains as one of %i replicas with files keeps %i jobs in its own", async (role, count, kept) => {
+  const { network, replica, add } = await queueWorld();
+  const files = numbers(count).map(() => new TestDisk());
+  const all = [];
+  for (const file of files) all.push(await replica({ file }));
+  await add(["a"], later);
+  const index = role === "leader" ? 0 : 1;
+  await network.until(all[index]!.peer.drain());
+  const alone = await queueWorld();
+  expect((await alone.replica({ file: files[index] })).local().storedJobs).toBe(kept);
+});
+
+test("a replica cannot serve again once it has announced that it drains", () => {
+  expect(transition("released", "draining")).toBe("draining");
+  expect(() => transition("draining", "serving")).toThrow("broken invariant");
+});
