@@ -1,4 +1,6 @@
 /** The replica that orders a queue's changes. It joins replication with job semantics, and routes requests to them. */
+import { ExportPages } from "./backup/export-pages.js";
+import { importPage } from "./backup/import-page.js";
 import { Condition } from "./condition.js";
 import { Operations } from "./jobs/operations.js";
 import { Scheduler } from "./jobs/scheduler.js";
@@ -25,6 +27,7 @@ export class Leader implements Term {
   readonly #replication: Replication;
   readonly #scheduler: Scheduler;
   readonly #operations: Operations;
+  readonly #exports = new ExportPages(this);
 
   constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals, replica: OwnReplica) {
     this.replica = replica;
@@ -81,15 +84,18 @@ export class Leader implements Term {
   end(): void {
     this.#replication.end();
     this.#scheduler.end();
+    this.#exports.end();
     this.changes.end();
   }
 
   respond(request: LeaderRequest & WithRecords, from: string): Reply | Promise<Reply> {
     switch (request.op) {
       case "add":
+      case "import":
         // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
         if (this.handover.isLast && !this.handover.isOnDisk && from !== this.group.leader!.id)
           return { ok: false, reason: "all its replicas are shutting down" };
+        if (request.op === "import") return this.#change(() => importPage(this, request.records ?? []));
         return this.#change(
           () => this.#operations.add(request.records ?? [], new Set(request.resent)),
           request.isFirstTry ? from : undefined,
@@ -102,7 +108,9 @@ export class Leader implements Term {
       case "resume":
         return this.#change(() => this.#operations.setPaused(request.op === "pause"));
       case "status":
-        return this.#read(() => ({ status: this.status() }));
+        return this.#read(() => ({ status: this.status(), now: this.copy.now, canTransfer: true }));
+      case "export":
+        return this.#read(() => this.#exports.page(request.after));
       case "failed":
         return this.#read(() => this.#operations.failedPage(request.cursor, request.doubtful === true));
       case "release":

@@ -22,6 +22,9 @@ export type LeaderRequest =
   | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly version?: number }
   | { readonly op: "pause" | "resume" | "status" }
   | { readonly op: "failed"; readonly cursor: FailedCursor | undefined; readonly doubtful?: boolean }
+  /** `after`: the last job of the previous page. */
+  | { readonly op: "export"; readonly after: JobKey | undefined }
+  | { readonly op: "import" }
   | { readonly op: "hello" | "release"; readonly member: string }
   | { readonly op: "report"; readonly member: string; readonly session: string };
 
@@ -57,6 +60,15 @@ export interface WithRecords {
 /** Any request. */
 export type Request = (LeaderRequest | ReplicaRequest | WorkerRequest) & WithRecords;
 
+/** What an import has done with its jobs. */
+export interface ImportCounts {
+  added: number;
+  /** The queue had them already. */
+  present: number;
+  /** The queue remembers that they were completed or removed. */
+  finished: number;
+}
+
 /** Any reply. */
 export interface Reply extends WithRecords {
   /** If false, the sender tries again, with a new session or another leader. */
@@ -86,6 +98,10 @@ export interface Reply extends WithRecords {
   /** Of a worker: its concurrency, or 0 if it has stopped. */
   readonly slots?: number;
   readonly status?: QueueStatus;
+  /** Of `status`: whether the leader knows `export` and `import`. One of release 0.5 refuses them without a reason. */
+  readonly canTransfer?: boolean;
+  /** Of `import`. With a `reason`, the remaining jobs did not fit. */
+  readonly imported?: Readonly<ImportCounts>;
 }
 
 /** What an operation contributes to its reply. */

@@ -37,6 +37,14 @@ export function queueCommand(): Command {
     namedCommand("resume", "resume a paused queue").action(
       lazyAction(async () => (await change()).runPause.bind(undefined, "resume")),
     ),
+    namedCommand("export", "write all jobs as JSON Lines, for a backup or a rename")
+      .argument("[file]", "file to write, or - for standard output (default: -)")
+      .action(lazyAction(async () => (await import("./queue/run-export.js")).runExport)),
+    namedCommand("import", "add the jobs of an export; repeating it adds no job twice")
+      .argument("[file]", "file to read, or - for standard input (default: -)")
+      .option("--new-ids", "give the jobs new ids, to restore jobs that this queue has completed or removed")
+      .option("--allow-incomplete", "accept an export that is cut off, or from which jobs were deleted")
+      .action(lazyAction(async () => (await import("./queue/run-import.js")).runImport)),
     replicaCommand(),
   ];
   const queue = new Command("queue")
@@ -110,4 +118,6 @@ Examples:
   hearsay queue add mail '{"to":"ann"}' --delay 10m
   hearsay queue failed mail --json | jq .error
   hearsay queue retry mail --all-failed
+  hearsay queue export mail mail.jsonl
+  hearsay queue import newsletter mail.jsonl
   hearsay queue replica mail reports --data-dir /var/lib/hearsay`;

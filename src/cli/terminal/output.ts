@@ -131,6 +131,11 @@ export class Output {
     if (!this.json) this.#write(process.stdout.isTTY ? printableLines(text) : text);
   }
 
+  /** Prints the content of a file as it is, also with `--json`. It must have no control characters but line ends. */
+  data(text: string): void {
+    this.#write(text);
+  }
+
   /** Waits until the buffer of stdout has room. Returns at once if stdout is closed, and after {@link endWaits}. */
   async room(): Promise<void> {
     const { stdout } = process;

@@ -13,10 +13,14 @@ export interface Trouble<Cause extends string = QueueTroubleCause> {
   readonly remedy: string;
 }
 
+/** The jobs that count toward `maxJobs`. */
+export function storedJobsOf({ counts, doubtfulJobs = 0 }: QueueStatus): number {
+  return counts.waiting + counts.delayed + counts.running + counts.failed + doubtfulJobs;
+}
+
 /** The used share of `maxJobs` or `maxBytes`, whichever is larger. At 1, `add` rejects with `busy`. */
-export function usageOf({ counts, bytes, maxJobs, maxBytes }: QueueStatus): number {
-  const { waiting, delayed, running, failed } = counts;
-  return Math.max((waiting + delayed + running + failed) / maxJobs, bytes / maxBytes);
+export function usageOf(status: QueueStatus): number {
+  return Math.max(storedJobsOf(status) / status.maxJobs, status.bytes / status.maxBytes);
 }
 
 /** @param hasTopicWorker - whether a peer has called `peer.work` with the queue's name */

@@ -1,5 +1,6 @@
 /** Joins the network for a moment to use one queue. */
 import { HearsayError } from "../../../api/errors.js";
+import type { Peer } from "../../../api/peer.js";
 import { withQueue } from "../../../observe/queue-survey.js";
 import type { Queue } from "../../../queue/index.js";
 import { checkName } from "../../../queue/options.js";
@@ -12,12 +13,12 @@ import { type VisitOptions, visiting } from "../../visit.js";
 export function visitQueue(
   name: string,
   options: VisitOptions,
-  work: (queue: Queue, output: Output) => Promise<number>,
+  work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
 ): Promise<number> {
   checkName(name);
   return visiting(options, "stopped before the queue had responded", async (peer, output) => {
     try {
-      const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output));
+      const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output, peer));
       return await withProgress(output, "waiting for the queue", working);
     } catch (error) {
       if (!(error instanceof HearsayError) || error.code === "closed") throw error;

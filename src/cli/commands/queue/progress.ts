@@ -1,0 +1,23 @@
+/** Progress of a long transfer. */
+import type { Output } from "../../terminal/output.js";
+
+const pauseMs = 1_000;
+
+/** Returns the result of the work, and meanwhile prints each second what `describe` says, if that has changed. */
+export async function reporting<Result>(
+  output: Output,
+  describe: () => string,
+  work: Promise<Result>,
+): Promise<Result> {
+  let last = "";
+  const timer = setInterval(() => {
+    const text = describe();
+    if (text !== last) output.note(`${text} …`);
+    last = text;
+  }, pauseMs).unref();
+  try {
+    return await work;
+  } finally {
+    clearInterval(timer);
+  }
+}

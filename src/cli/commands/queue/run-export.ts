@@ -1,0 +1,69 @@
+/** `hearsay queue export`. */
+import { rmSync } from "node:fs";
+import { open, realpath, rename, stat } from "node:fs/promises";
+import { counted } from "../../../observe/words.js";
+import { Transfer } from "../../../queue/backup/transfer.js";
+import { storedJobsOf } from "../../../queue/health/troubles.js";
+import { exitFine, exitUnwritable } from "../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import type { Output } from "../../terminal/output.js";
+import type { VisitOptions } from "../../visit.js";
+import { headerLine, jobLine, trailerLine } from "./export-format.js";
+import { reporting } from "./progress.js";
+import { visitQueue } from "./visit-queue.js";
+
+/** Writes all jobs to a file or to stdout. Resolves with the exit code. */
+export function runExport(name: string, given: string | undefined, options: VisitOptions): Promise<number> {
+  const file = given === "-" ? undefined : given;
+  return visitQueue(name, options, async (_queue, output, peer) => {
+    const transfer = await Transfer.begin(peer, name, options.timeout);
+    const { isPaused } = transfer.status;
+    const total = storedJobsOf(transfer.status);
+    let jobs = 0;
+    async function* lines(): AsyncIterable<string> {
+      yield headerLine({ queue: name, exportedAt: Date.now(), isPaused });
+      for await (const page of transfer.read()) {
+        yield page.map(jobLine).join("");
+        jobs += page.length;
+      }
+      yield trailerLine(jobs);
+    }
+    const writing = file === undefined ? print(lines(), output) : save(lines(), file);
+    await reporting(output, () => `exported ${jobs} of about ${counted(total, "job")}`, writing);
+    output.note(`Exported ${counted(jobs, "job")} of ${name}${file === undefined ? "" : ` to ${file}`}`);
+    if (file !== undefined) output.jsonLine({ name, file, jobs });
+    return exitFine;
+  });
+}
+
+async function print(lines: AsyncIterable<string>, output: Output): Promise<void> {
+  for await (const text of lines) {
+    output.data(text);
+    await output.room();
+  }
+  await output.flush();
+}
+
+/** A failed export must not destroy the previous backup, so the file gets its name only when it is complete. */
+async function save(lines: AsyncIterable<string>, file: string): Promise<void> {
+  const target = await realpath(file).catch(() => file);
+  // A rename would replace a pipe or a device.
+  const isSpecial = (await stat(target).catch(() => undefined))?.isFile() === false;
+  const draft = isSpecial ? file : `${target}.${process.pid}.tmp`;
+  const discard = (): void => void (isSpecial || rmSync(draft, { force: true }));
+  try {
+    const handle = await open(draft, "w", 0o600);
+    // Also after Ctrl-C.
+    process.once("exit", discard);
+    try {
+      for await (const text of lines) await handle.writeFile(text);
+      if (!isSpecial) await handle.sync();
+    } finally {
+      await handle.close();
+    }
+    if (!isSpecial) await rename(draft, target);
+  } catch (error) {
+    if (!("syscall" in Object(error))) throw error;
+    throw new Failure(`cannot write ${file}: ${(error as Error).message.split(",")[0]}`, exitUnwritable, error);
+  }
+}

@@ -1,0 +1,95 @@
+/** `hearsay queue import`. */
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+import { counted } from "../../../observe/words.js";
+import { Transfer } from "../../../queue/backup/transfer.js";
+import type { WholeJob } from "../../../queue/backup/whole-job.js";
+import { exitFine } from "../../exit-codes.js";
+import { type Failure, usageFailure } from "../../failure.js";
+import type { Output } from "../../terminal/output.js";
+import type { VisitOptions } from "../../visit.js";
+import type { Header } from "./export-format.js";
+import { ExportReader } from "./export-reader.js";
+import { reporting } from "./progress.js";
+import { visitQueue } from "./visit-queue.js";
+
+/** The options of `hearsay queue import`. */
+export interface ImportCommandOptions extends VisitOptions {
+  readonly newIds?: boolean;
+  readonly allowIncomplete?: boolean;
+}
+
+/** Adds the jobs of an export from a file or from stdin. Resolves with the exit code. */
+export async function runImport(
+  name: string,
+  given: string | undefined,
+  options: ImportCommandOptions,
+): Promise<number> {
+  const { newIds = false, allowIncomplete = false } = options;
+  const file = given === "-" ? undefined : given;
+  if (given === undefined && process.stdin.isTTY)
+    throw usageFailure("name the file of an export, or pipe one in; see hearsay queue import --help");
+  const stats =
+    file === undefined ? undefined : await stat(file).catch((error) => Promise.reject(unreadable(file, error)));
+  return visitQueue(name, options, async (_queue, output, peer) => {
+    const transfer = await Transfer.begin(peer, name, options.timeout);
+    const rules = { source: file ?? "standard input", jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
+    // Jobs may run as soon as they are added, so a file is checked first. A pipe can be read only once.
+    const total = stats?.isFile() ? await check(new ExportReader(rules), file!, output) : undefined;
+    const reader = new ExportReader(rules);
+    async function* jobs(): AsyncIterable<WholeJob> {
+      for await (const job of reader.read(file === undefined ? process.stdin : bytesOf(file)))
+        yield newIds ? withNewId(job, reader.header!) : job;
+    }
+    const { imported } = transfer;
+    const progress = (): string =>
+      `imported ${imported.added + imported.present + imported.finished}${total === undefined ? "" : ` of ${total}`} jobs`;
+    try {
+      await reporting(output, progress, transfer.write(jobs()));
+    } catch (error) {
+      output.warning(
+        `the import stopped after adding ${counted(imported.added, "job")}. It is safe to repeat, and then adds only the rest`,
+      );
+      throw error;
+    }
+    const { added, present, finished } = imported;
+    output.note(`Imported ${counted(added, "job")} into ${name}${present === 0 ? "" : `; it already had ${present}`}`);
+    if (finished > 0) {
+      const hint = newIds ? "" : ". To add them again, pass --new-ids";
+      output.warning(`skipped ${counted(finished, "job")} that this queue has already completed or removed${hint}`);
+    }
+    if (reader.header!.isPaused && !transfer.status.isPaused)
+      output.note(`${reader.header!.queue} was paused when it was exported, but ${name} is not paused`);
+    output.jsonLine({ name, added, present, finished });
+    return exitFine;
+  });
+}
+
+/** Resolves with the number of jobs. */
+async function check(reader: ExportReader, file: string, output: Output): Promise<number> {
+  const readAll = async (): Promise<void> => {
+    for await (const _ of reader.read(bytesOf(file)));
+  };
+  await reporting(output, () => `checked ${counted(reader.jobs, "job")}`, readAll());
+  return reader.jobs;
+}
+
+async function* bytesOf(file: string): AsyncIterable<Uint8Array> {
+  try {
+    yield* createReadStream(file);
+  } catch (error) {
+    throw unreadable(file, error);
+  }
+}
+
+function unreadable(file: string, error: unknown): Failure {
+  return usageFailure(`cannot read ${file}: ${(error as Error).message.split(",")[0]}`);
+}
+
+/** The ID depends only on the export, so that an import can still be repeated. It keeps the job's origin. */
+function withNewId({ record, state }: WholeJob, { queue, exportedAt }: Header): WholeJob {
+  const hash = createHash("sha256").update(`${exportedAt} ${record.producer} ${queue}`).digest("hex");
+  const producer = `${record.producer.split("-", 2).join("-").slice(0, 51)}-${hash.slice(0, 12)}`;
+  return { record: { ...record, producer }, state: state && { ...state, producer } };
+}

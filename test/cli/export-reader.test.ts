@@ -1,0 +1,79 @@
+/** Reading exports of queues, as they were written and as people save them. */
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { jobLine } from "../../src/cli/commands/queue/export-format.js";
+import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
+import { doubtfulError } from "../../src/queue/records.js";
+
+const stored = readFileSync("test/cli/queue-export-1.jsonl", "utf8");
+const jobLines = stored.split(/(?<=\n)/).slice(1, -1);
+
+async function read(content: string | Buffer, allowIncomplete = false) {
+  const reader = new ExportReader({ source: "backup", jobMaxBytes: 1_000, allowIncomplete });
+  const jobs = [];
+  for await (const job of reader.read(Array.from(Buffer.from(content), (byte) => Uint8Array.of(byte)))) jobs.push(job);
+  return jobs;
+}
+
+test("an export of version 1 is read with all that its jobs had", async () => {
+  const jobs = await read(stored);
+  expect(jobs.map(({ record }) => Buffer.from(record.payload, "latin1"))).toEqual(
+    ["\ufeffZoë 😀\r\n\0", Buffer.of(255, 0, 128), "", '{"to":"ann"}', "\ufffd", "old"].map((one) => Buffer.from(one)),
+  );
+  expect(jobs).toMatchObject([
+    { record: { producer: "3f9c2a-lp0a1b-1", seq: 1, dueAt: 1_700_000_000_000 }, state: undefined },
+    { record: { priority: -5, dedupeKey: "clé", dueAt: 4_700_000_000_000 }, state: undefined },
+    { state: { phase: "waiting", attempts: 4, crashes: 1, at: 1_700_000_060_000 } },
+    { state: { phase: "failed", attempts: 20, detail: "ECONNREFUSED smtp.example.org" } },
+    { state: { phase: "running", attempts: 2 } },
+    { record: { settings: '{"maxCrashes":2}' }, state: { phase: "failed", detail: doubtfulError } },
+  ]);
+  expect(jobs.map(jobLine)).toEqual(jobLines);
+});
+
+const unescaped = stored.replace(/^.+$/gm, (line) => JSON.stringify(JSON.parse(line)));
+
+test.each<[string, string | Buffer]>([
+  ["a byte order mark and CRLF", `\ufeff${stored.replaceAll("\n", "\r\n")}`],
+  ["blank lines", `\n${stored.replaceAll("\n", "\n \t\n")}`],
+  ["no last line end", stored.trimEnd()],
+  ["unescaped UTF-8", unescaped],
+  ["UTF-16", Buffer.from(`\ufeff${unescaped}`, "utf16le")],
+  ["big-endian UTF-16 without a mark", Buffer.from(unescaped, "utf16le").swap16()],
+])("an export that was saved with %s has the same jobs", async (_name, content) => {
+  expect((await read(content)).map(jobLine)).toEqual(jobLines);
+});
+
+test("an export that is cut off at any byte is rejected", async () => {
+  for (let length = 0; length < stored.length - 1; length++) {
+    const reader = new ExportReader({ source: "backup", jobMaxBytes: 1_000, allowIncomplete: false });
+    const readAll = async () => {
+      for await (const _ of reader.read([Buffer.from(stored.slice(0, length))]));
+    };
+    await expect(readAll()).rejects.toThrow(/cut off|is empty/);
+  }
+});
+
+test("missing jobs or a missing last line are accepted only on request", async () => {
+  const edited = stored.replace(jobLines[1]!, "");
+  await expect(read(edited)).rejects.toThrow("line 7: the export had 6 jobs, but this copy has 5");
+  expect(await read(edited, true)).toHaveLength(5);
+  expect(await read(stored.slice(0, stored.indexOf('{"end"')), true)).toHaveLength(6);
+});
+
+test.each<[string, string | Buffer]>([
+  ["line 1: the export has version 2", stored.replace('"version":1', '"version":2')],
+  ["line 1: it is not the header", jobLines.join("")],
+  ["line 2: text has damaged characters", Buffer.from(stored.replace("\\u00eb", "ë"), "latin1")],
+  ['line 2: a job has no field "dueat"', stored.replace("dueAt", "dueat")],
+  ["line 2: dueAt must be an integer", stored.replace('"dueAt":1700000000000', '"dueAt":"2023-11-14"')],
+  ["line 2: id must be", stored.replace("-1.1", "")],
+  ["line 2: the job has 1010 bytes", stored.replace("Zo", "x".repeat(997))],
+  ["line 3: base64 is not valid", stored.replace("/wCA", "/w CA")],
+  ["line 3: priority must be", stored.replace("-5", "0.5")],
+  ['line 3: options has no field "delayMs"', stored.replace("timeoutMs", "delayMs")],
+  ["line 7: state must be one of", `\n\n${stored.replace('"failed"', '"done"')}`],
+  ["line 9: it follows the last line", stored + stored],
+])("bad input is named: %s", async (message, content) => {
+  await expect(read(content)).rejects.toThrow(`backup, ${message}`);
+});
