@@ -173,6 +173,16 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     'this.#finish(attempt, "returned");',
     'this.#finish(attempt, "error", "its worker was closed");',
   ),
+  "repeated-handover": {
+    violates: "each job is sent once",
+    workload: "queues",
+    // An empty replica takes the lead, and fetches the backlog from all others at once.
+    edits: [
+      { file: "src/queue/replication/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
+      { file: "src/queue/replication/replication.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
+      { file: "src/queue/replication/replication.ts", from: "this.linkTo(name)?.isAwaited", to: "false" },
+    ],
+  },
   "doubt-as-failure": queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
   "followed-clock-step": queueBug(
     "no early start",

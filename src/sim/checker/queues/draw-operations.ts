@@ -68,6 +68,26 @@ const replacement: Operation = (dice) => {
   return { queue: { copies }, slots, steps: dice.oneIn(2) ? [...changes, backlog] : changes };
 };
 
+/** All replicas in memory drain, and their replacements come some seconds later, or too late. */
+const lateReplacement: Operation = (dice) => {
+  const { count, copies } = drawSize(dice);
+  const startMs = calmMs + dice.pick([1_000, 8_000, 8_000, 30_000]);
+  const slots = [
+    ...drawReplicas(dice, count, "memory"),
+    ...drawReplicas(dice, count, "memory", { startMs }),
+    { concurrency: dice.pick([0, 2]) },
+  ];
+  const steps: Step[] = [
+    add(calmMs - 1_000, 0, { times: 3, delayMs: startMs - calmMs + 5_000 }),
+    add(calmMs - 500, 0, { times: 12, waitMs: 300 }),
+    ...Array.from(
+      { length: count },
+      (_none, slot): Step => ({ atMs: calmMs + dice.between(0, 50), slot, do: "retire" }),
+    ),
+  ];
+  return { queue: { copies }, slots, steps };
+};
+
 /** All but one of the replicas that hold the jobs are killed at once. */
 const soleSurvivor: Operation = (dice) => {
   const copies = dice.pick([1, 2, 2]);
@@ -197,6 +217,7 @@ const fullDisk: Operation = (dice) => {
 /** The families of plans, by name. */
 export const operations: Readonly<Record<string, Operation>> = {
   replacement,
+  lateReplacement,
   soleSurvivor,
   longJobs,
   fullStop,

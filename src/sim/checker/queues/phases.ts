@@ -13,7 +13,7 @@ import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemov
 import { drainFinishes, drainReportsLosses, noJobLost } from "./durability.js";
 import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
 import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.js";
-import { reportNamesOnlyLosses } from "./handover.js";
+import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.js";
 import { dueJobsStart } from "./stalls.js";
 
 /** These must hold for every history with a queue. */
@@ -32,6 +32,7 @@ export const queueSafety: readonly Check[] = [
   drainFinishes,
   interruptionIsFree,
   gracefulStopRepeatsNothing,
+  eachJobIsSentOnce,
   reportNamesOnlyLosses,
   finishedStaysFinished,
   fileHasOneOwner,
