@@ -41,6 +41,8 @@ export class Leader implements Term {
     this.#operations = new Operations(this, this.#scheduler);
     this.handover = new Handover(this, this.#replication, this.#scheduler);
     this.changed = group.schedule.once(() => {
+      // Losing the lock ends the term, before any further job is sent to a worker.
+      if (!this.changes.isEnded) copy.journal?.checkLock();
       if (this.changes.isEnded) return;
       this.#replication.assignDuties();
       this.#scheduler.run();

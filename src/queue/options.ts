@@ -24,11 +24,19 @@ export interface ReplicaSettings {
   readonly maxJobs: number;
   readonly maxBytes: number;
   readonly storage: QueueStorage | undefined;
+  readonly adoptFrom: string | undefined;
 }
 
 /** The names of the options of each call. */
 export const optionsOf = {
-  open: { store: true, copies: true, file: true, maxJobs: true, maxBytes: true } satisfies OptionNames<QueueOptions>,
+  open: {
+    store: true,
+    copies: true,
+    file: true,
+    adoptFrom: true,
+    maxJobs: true,
+    maxBytes: true,
+  } satisfies OptionNames<QueueOptions>,
   call: { waitMs: true, signal: true } satisfies OptionNames<QueueCallOptions>,
   add: {
     delayMs: true,
@@ -87,14 +95,16 @@ export function replicaSettingsOf(
   fileAt: (path: string) => QueueStorage,
 ): ReplicaSettings | undefined {
   checkNames(options, optionsOf.open);
-  const { file, store = file !== undefined, copies = 2, maxJobs = 100_000, maxBytes = 67_108_864 } = options;
+  const { file, adoptFrom, store = file !== undefined, copies = 2, maxJobs = 100_000, maxBytes = 67_108_864 } = options;
   checkedCount("copies", copies);
   integer("maxJobs", maxJobs, 1, jobsMax);
   integer("maxBytes", maxBytes, 1, bytesMax);
   if (file !== undefined && (typeof file === "string" ? file === "" : typeof file?.append !== "function"))
     throw badOption("file", "the path of a file", file);
+  if (adoptFrom !== undefined && (typeof adoptFrom !== "string" || adoptFrom === ""))
+    throw badOption("adoptFrom", "the name of a network", adoptFrom);
   if (choice("store", store, [true, false]))
-    return { copies, maxJobs, maxBytes, storage: typeof file === "string" ? fileAt(file) : file };
+    return { copies, maxJobs, maxBytes, adoptFrom, storage: typeof file === "string" ? fileAt(file) : file };
   if (file !== undefined) throw new HearsayError("bad-option", "only a replica has a file: pass store: true");
   return undefined;
 }

@@ -14,6 +14,8 @@ export interface QueueOptions {
   readonly copies?: number | undefined;
   /** Keeps this replica's jobs across restarts. Each replica of each queue needs its own. Default: memory only. */
   readonly file?: string | QueueStorage | undefined;
+  /** Accepts a file that was written in the network of this name, after a rename. Default: only this network's. */
+  readonly adoptFrom?: string | undefined;
   /** Limit for stored jobs, including failed ones. Default: 100,000. */
   readonly maxJobs?: number | undefined;
   /** Limit for their payloads, headers, keys and errors, in bytes. Default: 64 MiB. */

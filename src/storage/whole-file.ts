@@ -1,7 +1,7 @@
 /** Writes files that are never half written, not even after a power loss. */
 import { randomBytes } from "node:crypto";
-import { readlinkSync, realpathSync } from "node:fs";
-import { type FileHandle, open, readdir, unlink } from "node:fs/promises";
+import { existsSync, readlinkSync, realpathSync } from "node:fs";
+import { type FileHandle, mkdir, open, readdir, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { whenUnlocked } from "../net/file-locks.js";
 import { isDenial } from "../net/permissions.js";
@@ -39,6 +39,14 @@ export async function writeWhole(
     await removeIfPossible(draft);
   }
   await syncFolder(dirname(path));
+}
+
+/** Creates a folder and those above it, so that they survive a power loss. @throws the errors of Node.js */
+export async function createFolder(path: string, mode?: number): Promise<void> {
+  const missing: string[] = [];
+  for (let one = resolve(path); !existsSync(one) && one !== dirname(one); one = dirname(one)) missing.push(one);
+  await mkdir(path, { recursive: true, mode });
+  for (const folder of missing) await syncFolder(dirname(folder));
 }
 
 /** Removes the drafts that killed processes have left beside a file. */

@@ -1,7 +1,16 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { DiskFile } from "../../src/queue/replication/file/disk-file.js";
@@ -72,5 +81,42 @@ test("the lock of an earlier process with the same id does not block a restart",
   await disk.close();
   writeFileSync(`${file}.lock`, JSON.stringify({ ...lock, lockedAt: Date.now() - 1_000 * (process.uptime() + 1) }));
   await expect(disk.open()).resolves.toHaveLength(0);
+  await disk.close();
+});
+
+test("a file that was truncated to no bytes is reported, and a new one in new directories is not", async () => {
+  const { folder, file } = temporaryFile();
+  writeFileSync(file, "");
+  await using peer = await start();
+  const messages: string[] = [];
+  peer.on("storage", ({ message }) => messages.push(message));
+  await openQueue(peer, "mail", { file });
+  await openQueue(peer, "reports", { file: join(folder, "a", "b", "reports") });
+  await expect.poll(() => messages).toEqual([expect.stringContaining(`${file} had no bytes`)]);
+});
+
+test.each([
+  ["is renewed", true, true, false],
+  ["is no longer renewed", true, false, true],
+  ["was taken by release 0.5", undefined, false, false],
+])("whether a lock that %s becomes free", (_, isRenewed, renews, isFree) => {
+  const { file } = temporaryFile();
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => clock.mockRestore());
+  const disk = new DiskFile(file);
+  expect(disk.isFree()).toBe(true);
+  writeFileSync(`${file}.lock`, JSON.stringify({ pid: 1, host: "another-host", isRenewed }));
+  expect(disk.isFree()).toBe(false);
+  if (renews) utimesSync(`${file}.lock`, 1, 1);
+  clock.mockReturnValue(11_000);
+  expect(disk.isFree()).toBe(isFree);
+});
+
+test("an owner renews its lock", async () => {
+  const { file } = temporaryFile();
+  const disk = new DiskFile(file);
+  await disk.open();
+  utimesSync(`${file}.lock`, 1, 1);
+  await expect.poll(() => statSync(`${file}.lock`).mtimeMs, { timeout: 20_000 }).toBeGreaterThan(1_000);
   await disk.close();
 });

@@ -94,6 +94,7 @@ function replicaCommand(): Command {
     .argument("<queues...>", "names of the queues")
     .addOption(portOption())
     .option("--data-dir <folder>", "directory for this replica's files, created if needed (default: memory only)")
+    .option("--adopt-from <network>", "accept files that were written in this other network, after renaming it")
     .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
     .option("--max-jobs <count>", "limit for the stored jobs of each queue (default: 100000)", positive)
     .option("--max-bytes <count>", "limit for their size (default: 67108864)", positive)

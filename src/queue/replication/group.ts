@@ -82,6 +82,10 @@ export class Group {
     );
   }
 
+  get network(): string {
+    return this.#peer.network;
+  }
+
   get leader(): ReplicaMember | undefined {
     return this.replicas[0];
   }

@@ -5,15 +5,17 @@ const successors = {
   /** It reads its file. */
   opening: ["joining", "ended"],
   /** It waits until it knows the other members, because its rank must be above theirs. */
-  joining: ["serving", "draining", "ended"],
+  joining: ["serving", "draining", "displaced", "ended"],
   /** It is a member that stays. */
-  serving: ["leaving", "draining", "ended"],
+  serving: ["leaving", "draining", "displaced", "ended"],
   /** It is about to drain, but keeps the lead until its successors have a copy. The others see it as serving. */
-  leaving: ["draining", "ended"],
+  leaving: ["draining", "displaced", "ended"],
   /** It has announced that it leaves, and asks the leader whether it may. */
-  draining: ["released", "ended"],
+  draining: ["released", "displaced", "ended"],
   /** The jobs no longer depend on it. It keeps serving, and asks again before it ends. */
-  released: ["draining", "ended"],
+  released: ["draining", "displaced", "ended"],
+  /** Another process has its file. It is not a member until it has retaken the file. */
+  displaced: ["joining", "ended"],
   ended: [],
 } as const;
 

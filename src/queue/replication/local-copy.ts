@@ -1,7 +1,8 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
+import { doubted } from "../jobs/transitions.js";
+import type { ReplicaSettings } from "../options.js";
 import type { QueueRecord } from "../records.js";
-import type { QueueStorage } from "../types.js";
 import { Custody } from "./custody.js";
 import { Journal } from "./file/journal.js";
 import type { Group } from "./group.js";
@@ -24,8 +25,8 @@ export class LocalCopy {
    * @param progressed - is called when the journal has written something, or has failed
    * @param stepped - is called soon after the machine's clock was found to have jumped forward
    */
-  constructor(group: Group, storage: QueueStorage | undefined, progressed: () => void, stepped: () => void) {
-    const { queue: name, schedule, hooks, ownJobMaxBytes: jobMaxBytes } = group;
+  constructor(group: Group, { storage, adoptFrom }: ReplicaSettings, progressed: () => void, stepped: () => void) {
+    const { queue: name, network, schedule, hooks, ownJobMaxBytes: jobMaxBytes } = group;
     const report = (message: string): void => hooks.emit({ type: "storage", path: storage!.path, message });
     this.#group = group;
     this.clock = new QueueClock(
@@ -37,7 +38,18 @@ export class LocalCopy {
       }),
     );
     this.journal =
-      storage && new Journal(storage, { name, jobMaxBytes, store: this.store, schedule, progressed, report });
+      storage &&
+      new Journal(storage, {
+        name,
+        network,
+        adoptFrom,
+        jobMaxBytes,
+        store: this.store,
+        schedule,
+        progressed,
+        report,
+        absorb: (state) => this.#absorb(state),
+      });
   }
 
   /** The queue's clock. Followers set it by their leader's, so delays keep their length when the leader changes. */
@@ -48,6 +60,11 @@ export class LocalCopy {
   /** Whether it has a file that can be written. */
   get isOnDisk(): boolean {
     return this.journal !== undefined && this.journal.error === undefined;
+  }
+
+  /** Whether it has lost the lock of its file. Another process may then be running the same jobs. */
+  get isDisplaced(): boolean {
+    return this.journal !== undefined && this.journal.lock !== "held";
   }
 
   /** Reads the file. @throws HearsayError `storage` */
@@ -93,6 +110,17 @@ export class LocalCopy {
   flush(): () => boolean {
     this.journal?.flush();
     return this.barrier();
+  }
+
+  /** Merges by the same rules as a leader, because either side may be older than the other's completion records. */
+  #absorb(other: Store): void {
+    const { store } = this;
+    const doubtful = [
+      ...store.jobs().filter(({ record }) => record.addedAt <= other.horizon && !other.knows(record)),
+      ...other.jobs().filter(({ record }) => record.addedAt <= store.horizon && !store.knows(record)),
+    ];
+    for (const record of other.snapshot()) store.apply(record);
+    for (const { record } of doubtful) store.apply(doubted(store.get(record)!, this.now));
   }
 
   /** A skew in the file that is too high would start jobs early after a restart, so a lower one is always saved. */

@@ -51,6 +51,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   sizeError: string | undefined;
   /** Whether it knows of any job, as far as the leader has seen. Read-only outside. */
   hasCopy = false;
+  /** Whether it did when it was merged. Read-only outside. */
+  broughtCopy = false;
   /** The changes since its snapshot. Undefined for a standby. */
   #backlog: Queue<QueueRecord> | undefined;
   #backlogBytes = 0;
@@ -110,10 +112,14 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const held = this.#holding.some;
     held.clear();
     await this.#pull(held);
-    for (;;) {
+    // An empty file must say that it is a standby's, or it would pass for that of an empty queue.
+    for (let isMarked = !this.member.replica.hasFile; ; isMarked = true) {
       while (!this.hasCopy && this.duty !== "hold") {
-        await this.until(() => this.duty === "hold" || this.isGreeted);
-        if (this.isGreeted) await this.call("list", {}, this.#compareClocks);
+        await this.until(() => this.duty === "hold" || this.isGreeted || (!isMarked && this.#isDropped()));
+        if (!isMarked && this.#isDropped()) {
+          await this.#append([{ type: "clear" }]);
+          isMarked = true;
+        } else if (this.isGreeted) await this.call("list", {}, this.#compareClocks);
       }
       this.hasCopy = true;
       await this.#stream(held);
@@ -135,11 +141,12 @@ export class ReplicaLink extends Link<ReplicaMember> {
     await this.until(() => true);
     for (const job of copy.store.jobs())
       if (job.record.addedAt <= merge.horizon && !held.has(job)) this.#quarantine(job, merge);
-    this.term.write({ type: "horizon", at: merge.horizon });
+    if (this.hasCopy || merge.horizon > copy.store.horizon) this.term.write({ type: "horizon", at: merge.horizon });
     if (merge.staleJobs > 0) {
       const message = `${merge.staleJobs} jobs of the queue ${JSON.stringify(group.queue)} came from an outdated replica and may already have run, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
       group.hooks.emit({ type: "storage", path: "", message });
     }
+    this.broughtCopy ||= this.hasCopy;
     this.#hasJoinedBacklog ??= copy.store.size > 0;
     this.markReconciled();
   }

@@ -62,7 +62,7 @@ export class Replica implements OwnReplica {
     this.#totals = totals;
     this.copy = new LocalCopy(
       group,
-      settings.storage,
+      settings,
       () => this.#fileProgressed(),
       () => this.leader?.clockStepped(),
     );
@@ -161,7 +161,7 @@ export class Replica implements OwnReplica {
     // The caller of `open` gets its error.
     if (state === "opening") await this.#opening?.catch(() => {});
     await copy.close();
-    if (unsaved.length === 0 || copy.isOnDisk || schedule.isEnded) return;
+    if (unsaved.length === 0 || copy.isOnDisk || copy.journal?.lock === "taken" || schedule.isEnded) return;
     const why = copy.journal?.error?.message ?? "this replica has no file";
     const message = `${unsaved.length} ${unsaved.length === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)} could not be saved: no other replica has taken over, and ${why}`;
     const lost = { map: queue, keys: unsaved.map(({ record }) => idOf(record)) };
@@ -173,7 +173,10 @@ export class Replica implements OwnReplica {
     const before = this.state;
     this.state = transition(before, state);
     if (!isMember(state)) this.#resign();
-    else if (state === "serving" || (state === "draining" && before !== "released")) {
+    if (state === "displaced") {
+      this.#session = this.#release = undefined;
+      this.#group.announce({ replica: undefined });
+    } else if (state === "serving" || (state === "draining" && before !== "released")) {
       const { copies, storage } = this.#settings;
       const isDraining = state === "draining";
       this.#group.announce({ replica: { rank: this.#rank, copies, hasFile: storage !== undefined, isDraining } });
@@ -280,6 +283,9 @@ export class Replica implements OwnReplica {
   }
 
   #fileProgressed(): void {
+    const { state, copy } = this;
+    if (copy.isDisplaced && (isMember(state) || state === "joining")) this.#enter("displaced");
+    else if (!copy.isDisplaced && state === "displaced") void this.#join();
     if (this.copy.isOnDisk !== this.#wasOnDisk) void this.#group.greet();
     this.#wasOnDisk = this.copy.isOnDisk;
     this.#group.changes.notify();

@@ -9,6 +9,8 @@ import { holdMs, type Term } from "./term.js";
 
 /** What nobody waits for is batched for this long: completions, and everything for the spare copy. */
 const lazyFlushMs = 50;
+/** Replicas that start together have all joined after this time. */
+const holdersAwaitedMs = 10_000;
 
 /** The followers and standbys of a leader. Its fields are read-only outside. */
 export class Replication implements Followers {
@@ -19,11 +21,13 @@ export class Replication implements Followers {
   readonly #term: Term;
   /** The position after the last merge. A copy may be dropped only when others have all that came from it. */
   #mergedAt = 0;
+  #hasMergedCopy = false;
   #isMergeWritten = (): boolean => false;
   #cancelFlush: (() => void) | undefined;
 
   constructor(term: Term) {
     this.#term = term;
+    if (term.copy.store.isCleared) void this.#reportIfStillEmpty();
   }
 
   /** Whether the leader has merged the state of all replicas. */
@@ -103,6 +107,7 @@ export class Replication implements Followers {
 
   merged(): void {
     this.#mergedAt = this.position;
+    this.#hasMergedCopy ||= this.links.some((link) => link.broughtCopy);
     this.#isMergeWritten = this.#term.copy.flush();
     this.assignDuties();
   }
@@ -238,6 +243,15 @@ export class Replication implements Followers {
     return this.links
       .filter((link) => link.isHealthy)
       .filter((link, index) => index < needed || (link.isStaying && link.duty === "hold"));
+  }
+
+  /** After a power loss, standbys may return first. Their queue would look healthy and empty. */
+  async #reportIfStillEmpty(): Promise<void> {
+    const { changes, copy, group, settings } = this.#term;
+    await changes.until(() => false, holdersAwaitedMs);
+    if (changes.isEnded || this.#hasMergedCopy) return;
+    const message = `no running replica of the queue ${JSON.stringify(group.queue)} has its earlier jobs. This one had left them to other replicas, so start those with their files`;
+    if (copy.journal !== undefined) group.hooks.emit({ type: "storage", path: settings.storage!.path, message });
   }
 
   #isComplete(link: ReplicaLink): boolean {

@@ -44,6 +44,8 @@ export class Store {
   pause: PauseRecord = { type: "pause", version: 0, isPaused: false };
   /** An unknown job that was added up to this time may have been completed and forgotten. */
   horizon: number = neverForgotten;
+  /** Whether it was emptied because other replicas had the jobs, and has had no copy since. */
+  isCleared = false;
   /** The order of arrival of the next job. */
   arrivals = 0;
   readonly #producers = new Map<string, ProducerJobs>();
@@ -95,8 +97,10 @@ export class Store {
         this.pause = record;
         return true;
       case "horizon":
-        if (record.at <= this.horizon) return false;
-        this.horizon = record.at;
+        // It ends every snapshot.
+        if (record.at <= this.horizon && !this.isCleared) return false;
+        this.horizon = Math.max(this.horizon, record.at);
+        this.isCleared = false;
         return true;
       case "clear":
         this.#clear();
@@ -186,6 +190,7 @@ export class Store {
   #clear(): void {
     this.#producers.clear();
     this.#idle.clear();
+    this.isCleared = true;
     this.index = new JobIndex();
     this.size = this.bytes = this.#ranges = 0;
     this.markIncomplete();
@@ -204,6 +209,7 @@ export class Store {
   }
 
   #producerOf(name: string): ProducerJobs {
+    this.isCleared = false;
     if (!this.#producers.has(name))
       this.#producers.set(name, { name, jobs: new Map(), done: new RangeSet(), doneAt: 0 });
     return this.#producers.get(name)!;

@@ -1,12 +1,12 @@
 /** `hearsay queue replica`: stores the jobs of some queues until it is stopped, and then hands them over. */
 import { createHash } from "node:crypto";
-import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { journalOf } from "../../../observe/peer-journal.js";
 import { openQueue } from "../../../queue/index.js";
 import { checkName } from "../../../queue/options.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
+import { createFolder } from "../../../storage/whole-file.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { type ContactOptions, contactsText, readContacts } from "../../options/contacts.js";
@@ -23,6 +23,7 @@ const stemMax = 200;
 /** The options of `hearsay queue replica`. */
 export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
   readonly dataDir?: string;
+  readonly adoptFrom?: string;
   readonly copies?: number;
   readonly maxJobs?: number;
   readonly maxBytes?: number;
@@ -32,7 +33,7 @@ export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, Ht
 
 /** Resolves with the exit code. Rejects if the handover leaves jobs unsaved. */
 export async function runReplica(names: readonly string[], options: ReplicaCommandOptions): Promise<number> {
-  const { dataDir, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
+  const { dataDir, adoptFrom, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
   for (const name of names) checkName(name);
   const { output, departure } = takeTerminal(options, "server");
   const place = await endpointPlace(options);
@@ -63,7 +64,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
       await withProgress(
         output,
         `opening ${name}`,
-        openQueue(peer, name, { store: true, file, copies, maxJobs, maxBytes }),
+        openQueue(peer, name, { store: true, file, adoptFrom, copies, maxJobs, maxBytes }),
       );
       output.note(`Storing the queue ${name} in ${file ?? "memory"}`);
       output.event("storing", { queue: name, file: file ?? null });
@@ -83,7 +84,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
 
 async function createDirectory(path: string): Promise<void> {
   try {
-    await mkdir(path, { recursive: true, mode: 0o700 });
+    await createFolder(path, 0o700);
   } catch (error) {
     throw new Failure(`cannot create the data directory: ${(error as Error).message}`, exitFailed, error);
   }

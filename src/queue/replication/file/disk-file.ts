@@ -1,11 +1,11 @@
 /** A queue file on a real disk. */
 import { constants, existsSync, fstatSync, statSync } from "node:fs";
-import { copyFile, type FileHandle, link, mkdir, open, rename } from "node:fs/promises";
+import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { whenUnlocked } from "../../../net/file-locks.js";
-import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
-import type { QueueStorage } from "../../types.js";
-import { FileLock } from "./lock.js";
+import { createFolder, removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
+import { FileLock, LockWatch } from "./lock.js";
+import type { LockedStorage } from "./locked-storage.js";
 
 const readMaxBytes = 67_108_864;
 /**
@@ -15,27 +15,53 @@ const readMaxBytes = 67_108_864;
 const syncFlag =
   process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
 
-/** See {@link QueueStorage}. */
-export class DiskFile implements QueueStorage {
+/** See {@link LockedStorage}. */
+export class DiskFile implements LockedStorage {
   readonly path: string;
+  wasEmpty = false;
   readonly #target: string;
+  readonly #watch: LockWatch;
   #lock: FileLock | undefined;
   #file: FileHandle | undefined;
 
   constructor(path: string) {
     this.path = path;
     this.#target = targetOf(path);
+    this.#watch = new LockWatch(this.#target);
+  }
+
+  async peek(): Promise<Uint8Array | undefined> {
+    const target = this.#target;
+    if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
+    return await whenUnlocked(() => readAll(target));
+  }
+
+  isHeld(): boolean {
+    try {
+      return this.#lock?.isHeld === true;
+    } catch {
+      // The disk fails, which says nothing about the lock.
+      return true;
+    }
+  }
+
+  isFree(): boolean {
+    return this.#watch.isFree();
   }
 
   async open(): Promise<Uint8Array> {
     const target = this.#target;
     // A device or a pipe must be neither read nor replaced.
     if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new Error("it is not a regular file");
-    await mkdir(dirname(target), { recursive: true });
+    await this.close();
+    await createFolder(dirname(target));
+    this.wasEmpty = false;
     this.#lock = new FileLock(target);
     try {
       await removeDrafts(target);
-      return await whenUnlocked(() => readAll(target));
+      const content = await whenUnlocked(() => readAll(target));
+      this.wasEmpty = content.length === 0;
+      return content;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
       await this.close();

@@ -1,6 +1,7 @@
 /**
- * The bytes of a queue file: a preamble, a block with the queue's name, a snapshot, an empty block, and later changes.
- * Unlike in a map file, each block has its own checksum. So a commit takes one sync, and damage costs only its block.
+ * The bytes of a queue file: a preamble, a block with the queue's name, one with its network's, a snapshot, an empty
+ * block, and later changes. Unlike in a map file, each block has its own checksum. So a commit takes one sync, and damage
+ * costs only its block.
  */
 import { decodePage, encodePage } from "../../codec.js";
 import type { QueueRecord } from "../../records.js";
@@ -41,6 +42,21 @@ function sealed(block: Buffer, marker: Uint8Array): Buffer {
 export function headOf(name: string, marker: Uint8Array): Buffer {
   const block = sealed(Buffer.concat([Buffer.alloc(at.body), Buffer.from(name)]), marker);
   return Buffer.concat([Buffer.from(magic), Buffer.of(formatVersion, 0xff - formatVersion), block]);
+}
+
+/**
+ * The second block. Its body is a page that names a producer and has no records. Release 0.5 skips that, so it can
+ * still open the file after a rollback.
+ */
+export function networkBlockOf(network: string, marker: Uint8Array): Buffer {
+  const name = Buffer.from(network);
+  return sealed(Buffer.concat([Buffer.alloc(at.body), Buffer.of(0, name.length), name]), marker);
+}
+
+/** The network in which a file was written. Undefined if release 0.5 wrote it, or if that part is damaged. */
+export function networkOf(file: Buffer): string | undefined {
+  const body = bodyAt(file, endOfBlock(file, preambleBytes));
+  return body?.[0] === 0 && body[1] === body.length - 2 ? body.toString("utf8", 2) : undefined;
 }
 
 /** A block of records. */

@@ -1,15 +1,16 @@
 /** Keeps a replica's state in an append-only log, with group commit and compaction. */
 import { HearsayError } from "../../../api/errors.js";
-import type { Schedule } from "../../../api/schedule.js";
 import { Queue } from "../../../core/collections/queue.js";
 import { backoffMs } from "../../../core/timing/backoff.js";
 import { fileTrouble } from "../../../storage/file-trouble.js";
 import { asBuffer } from "../../codec.js";
 import { pageMaxBytes, sourceOf, takePage } from "../../pages.js";
-import { contentBytes, type QueueRecord } from "../../records.js";
+import type { QueueRecord } from "../../records.js";
 import type { QueueStorage } from "../../types.js";
-import type { Store } from "../store.js";
-import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "./format.js";
+import { Store } from "../store.js";
+import { blockOf, headOf, networkBlockOf, newMarker, readBlocks } from "./format.js";
+import { asLocked, type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import { type FileOwner, mustFit, mustOwn, validate } from "./validate.js";
 import { Watchdog } from "./watchdog.js";
 
 /** The file is compacted when it exceeds twice the state by this much. */
@@ -18,16 +19,17 @@ const slackBytes = 4_194_304;
 const writePagesMax = 8;
 const retryFirstMs = 1_000;
 const retryMaxMs = 10_000;
+/** Checking the lock takes a system call, so between writes it is trusted for this long. */
+const lockTrustMs = 100;
 
 /** What a journal needs of its replica. */
-export interface JournalOwner {
-  readonly name: string;
-  readonly jobMaxBytes: number;
+export interface JournalOwner extends FileOwner {
   readonly store: Store;
-  readonly schedule: Schedule;
   /** `position` or `error` has changed. */
   progressed(): void;
   report(message: string): void;
+  /** Takes in what another process has left in the file. */
+  absorb(state: Store): void;
 }
 
 /** The log of one replica. Its fields are read-only outside. */
@@ -37,9 +39,13 @@ export class Journal {
   appended = 0;
   /** Set from a failed write until the whole state is on disk again. */
   error: HearsayError | undefined;
+  /** `lost`: the lock is not this process's. `taken`: the last try to regain it has found another owner. */
+  lock: "held" | "lost" | "taken" = "held";
   /** The last `clock` record. */
   skewMs = 0;
   readonly #storage: QueueStorage;
+  readonly #locked: LockedStorage | undefined;
+  #lockCheckedAt = Number.NEGATIVE_INFINITY;
   readonly #watchdog: Watchdog;
   readonly #owner: JournalOwner;
   readonly #marker = newMarker();
@@ -55,15 +61,16 @@ export class Journal {
 
   constructor(storage: QueueStorage, owner: JournalOwner) {
     this.#storage = storage;
+    this.#locked = asLocked(storage);
     this.#watchdog = new Watchdog(storage, owner.schedule);
     this.#owner = owner;
   }
 
   /** Restores the state and rewrites the file. @throws HearsayError `storage` */
   async open(): Promise<void> {
-    const content = await this.#storage.open().catch((error) => Promise.reject(this.#failure("open", error)));
+    const content = await this.#take().catch((error) => Promise.reject(this.#failure("open", error)));
     try {
-      await this.#restore(asBuffer(content));
+      await this.#restore(content, this.#owner.store);
       await this.#rewrite().catch((error) => {
         // Working off the backlog may be what frees the disk.
         if (error?.code !== "ENOSPC" && error?.code !== "EDQUOT") throw error;
@@ -92,6 +99,15 @@ export class Journal {
     if (this.#hasWork) this.#writing ??= this.#writeAll();
   }
 
+  /** Fails if another process has taken the file. A write finds that out by itself. */
+  checkLock(): void {
+    if (this.#locked === undefined || this.lock !== "held" || this.#writing !== undefined) return;
+    const { now } = this.#owner.schedule;
+    if (now - this.#lockCheckedAt < lockTrustMs) return;
+    this.#lockCheckedAt = now;
+    if (!this.#locked.isHeld()) this.#fail(new Error(lockLostMessage));
+  }
+
   /** Writes what is left, with a last try after a failure, unless the process counts as killed. */
   async close(): Promise<void> {
     if (this.#state === "closed") return;
@@ -112,11 +128,32 @@ export class Journal {
     return this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
   }
 
-  async #restore(file: Buffer): Promise<void> {
-    const { name, jobMaxBytes, store, schedule, report } = this.#owner;
+  /** Taking the lock stops the process that has it, so a file that this one would refuse is refused before. */
+  async #take(): Promise<Buffer> {
+    const preview = await this.#locked?.peek();
+    if (preview !== undefined) await validate(asBuffer(preview), this.#owner);
+    return asBuffer(await this.#storage.open());
+  }
+
+  /** The other process may have added and finished jobs, so the file is read again before it is rewritten. */
+  async #retake(): Promise<void> {
+    this.lock = this.#locked!.isFree() ? "lost" : "taken";
+    if (this.lock === "taken") throw new Error(lockLostMessage);
+    const content = await this.#take();
+    const state = new Store();
+    try {
+      await this.#restore(content, state);
+    } catch (error) {
+      await this.#storage.close();
+      throw error;
+    }
+    this.#owner.absorb(state);
+  }
+
+  async #restore(file: Buffer, store: Store): Promise<void> {
+    const { schedule, report } = this.#owner;
     const { path } = this.#storage;
-    const why = whyForeign(file, name);
-    if (why !== undefined) throw new Error(why);
+    mustOwn(file, this.#owner);
     const blocks = readBlocks(file);
     let block = blocks.next();
     for (; !block.done; block = blocks.next()) {
@@ -126,9 +163,8 @@ export class Journal {
       }
       await schedule.slices.turnIfOver();
     }
-    const largest = store.jobs().reduce((most, { record }) => Math.max(most, contentBytes(record)), 0);
-    if (largest > jobMaxBytes)
-      throw new Error(`it has a job of ${largest} bytes: raise maxPayloadBytes by ${largest - jobMaxBytes} or more`);
+    mustFit(store, this.#owner);
+    if (this.#locked?.wasEmpty) report(`${path} had no bytes, so any jobs that it held must come from other replicas`);
     if (block.value === "torn") report(`${path} ends with an incomplete write, which was discarded`);
     if (block.value !== "damaged") return;
     store.markIncomplete();
@@ -170,6 +206,7 @@ export class Journal {
   }
 
   async #rewrite(): Promise<void> {
+    if (this.lock !== "held") await this.#retake();
     if (this.#recoveredJobs !== undefined) await this.#setAside();
     this.#fileBytes = await this.#watchdog.replace(this.#compacted());
     this.#state = "current";
@@ -177,14 +214,20 @@ export class Journal {
 
   /** Commits continue in the old file between two pages, so a large compaction does not hold up `add`. */
   async *#compacted(): AsyncIterable<Uint8Array> {
-    const { name, store } = this.#owner;
+    const { name, network, store } = this.#owner;
+    const { isCleared } = store;
     const snapshot = sourceOf(store.snapshot());
     const committed: Uint8Array[] = [];
-    yield Buffer.concat([headOf(name, this.#marker), blockOf([{ type: "clock", skewMs: this.skewMs }], this.#marker)]);
+    yield Buffer.concat([
+      headOf(name, this.#marker),
+      networkBlockOf(network, this.#marker),
+      blockOf([{ type: "clock", skewMs: this.skewMs }], this.#marker),
+    ]);
     while (snapshot.first !== undefined) {
       yield blockOf(takePage(snapshot, pageMaxBytes), this.#marker);
       if (this.#state === "current" && this.#pending.size > 0) committed.push(await this.#commit());
     }
+    if (isCleared) yield blockOf([{ type: "clear" }], this.#marker);
     yield Buffer.concat([blockOf([], this.#marker), ...committed]);
   }
 
@@ -194,11 +237,14 @@ export class Journal {
     this.#state = "waiting";
     this.#pending.takeAll();
     this.position = this.appended;
+    const wasHeld = this.lock === "held";
+    if (this.#locked?.isHeld() !== false) this.lock = "held";
+    else if (wasHeld) this.lock = "lost";
     if (this.#owner.schedule.isEnded) return;
-    if (this.#failures === 0) this.#owner.report(this.error.message);
-    this.#cancelRetry = this.#owner.schedule.after(backoffMs(this.#failures++, retryFirstMs, retryMaxMs), () =>
-      this.#retry(),
-    );
+    if (this.#failures++ === 0 || (wasHeld && this.lock !== "held")) this.#owner.report(this.error.message);
+    const pauseMs = this.lock === "held" ? backoffMs(this.#failures - 1, retryFirstMs, retryMaxMs) : retryFirstMs;
+    this.#cancelRetry?.();
+    this.#cancelRetry = this.#owner.schedule.after(pauseMs, () => this.#retry());
     this.#owner.progressed();
   }
 
@@ -210,6 +256,7 @@ export class Journal {
 
   #recover(): void {
     this.error = undefined;
+    this.lock = "held";
     this.#failures = 0;
     this.position = this.appended - this.#pending.size;
     this.#owner.report(`${this.#storage.path} can be written again`);

@@ -1,9 +1,17 @@
 /**
  * Gives one process the use of a file. Node.js has no `flock`, so a lock file names its owner. An owner that can't be
  * shown to run, as in another container, loses the lock, and notices that before it acknowledges another write.
+ *
+ * The owner renews the lock file's modification time, which shows across containers that it is alive.
  */
 import { closeSync, fstatSync, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
+import { stat, utimes } from "node:fs/promises";
 import { hostname, uptime } from "node:os";
+import { lockLostMessage } from "./locked-storage.js";
+
+const renewalMs = 2_000;
+/** A lock that has not been renewed for this long is abandoned. */
+const abandonedMs = 10_000;
 
 /** Tells a process from an earlier one with its id. Empty without Linux's /proc, and for a zombie. */
 function startOf(pid: number): string {
@@ -18,16 +26,41 @@ function startOf(pid: number): string {
 
 function runningOwnerOf(path: string): number | undefined {
   try {
-    const { pid, host, start, lockedAt } = JSON.parse(readFileSync(path, "utf8"));
+    const { pid, host, start, lockedAt, isRenewed } = JSON.parse(readFileSync(path, "utf8"));
     const ageS = (Date.now() - lockedAt) / 1_000;
     if (host !== hostname() || start !== startOf(pid)) return undefined;
     // A restarted container reuses its process ids, and a sandbox may hide their start times.
     if (pid === process.pid) return ageS < process.uptime() ? pid : undefined;
     if (process.platform === "linux" && Number(start) === 0) return undefined;
+    // Without a start time, as on Windows and macOS, only a renewal tells the owner from a process that reuses its id.
+    if (start === "" && isRenewed && Date.now() - statSync(path).mtimeMs > abandonedMs) return undefined;
     // Signal 0 only checks that the process exists.
     return ageS < uptime() && process.kill(pid, 0) ? pid : undefined;
   } catch {
     return undefined;
+  }
+}
+
+/** Watches a lock that another process has taken. It compares no clocks, because that process may be on another host. */
+export class LockWatch {
+  readonly #path: string;
+  #last: { readonly renewal: string; readonly seenAt: number } | undefined;
+
+  constructor(file: string) {
+    this.#path = `${file}.lock`;
+  }
+
+  /** Whether the lock is gone, or was abandoned since an earlier call. Release 0.5 renews no lock, so its locks stay. */
+  isFree(): boolean {
+    try {
+      const { ino, mtimeMs } = statSync(this.#path);
+      const renewal = `${ino} ${mtimeMs}`;
+      if (this.#last?.renewal !== renewal) this.#last = { renewal, seenAt: performance.now() };
+      if (performance.now() - this.#last.seenAt < abandonedMs) return false;
+      return JSON.parse(readFileSync(this.#path, "utf8")).isRenewed === true;
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code === "ENOENT";
+    }
   }
 }
 
@@ -37,6 +70,7 @@ export class FileLock {
   /** It stays open, so that no other file can get its inode. */
   readonly #descriptor: number;
   readonly #inode: bigint;
+  #renewal: NodeJS.Timeout | undefined;
 
   /** @throws Error if a running process has the file; the errors of Node.js */
   constructor(file: string) {
@@ -51,6 +85,7 @@ export class FileLock {
       host: hostname(),
       start: startOf(process.pid),
       lockedAt: Date.now(),
+      isRenewed: true,
     });
     rmSync(this.#path, { force: true });
     this.#descriptor = openSync(this.#path, "wx", 0o600);
@@ -60,20 +95,35 @@ export class FileLock {
     } catch {
       // On a full disk, an empty lock still shows a takeover.
     }
+    this.#renewLater();
   }
 
   /** @throws Error if the lock was lost */
   check(): void {
-    if (!this.#isHeld) throw new Error("another process has taken it over, or its lock file was deleted");
+    if (!this.isHeld) throw new Error(lockLostMessage);
   }
 
   release(): void {
-    const isHeld = this.#isHeld;
+    clearTimeout(this.#renewal);
+    this.#renewal = undefined;
+    const { isHeld } = this;
     closeSync(this.#descriptor);
     if (isHeld) rmSync(this.#path, { force: true });
   }
 
-  get #isHeld(): boolean {
+  get isHeld(): boolean {
     return statSync(this.#path, { bigint: true, throwIfNoEntry: false })?.ino === this.#inode;
+  }
+
+  #renewLater(): void {
+    this.#renewal = setTimeout(async () => {
+      try {
+        if ((await stat(this.#path, { bigint: true })).ino !== this.#inode) return;
+        await utimes(this.#path, new Date(), new Date());
+      } catch {
+        // The next write reports a lost lock or a failing disk.
+      }
+      if (this.#renewal !== undefined) this.#renewLater();
+    }, renewalMs).unref();
   }
 }
