@@ -1,5 +1,5 @@
 # Three replicas of the queue `mail`, each with its own volume. They store jobs and run none.
-# Your application opens the queue without `store`, so it needs no volume. See docs/operate/deploy.md.
+# Your application opens the queue without `store`, so it needs no volume. See docs/operate/queues.md.
 apiVersion: v1
 kind: Service
 metadata:
