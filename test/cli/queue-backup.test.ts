@@ -37,7 +37,7 @@ test("an import under another name is exported again with the same jobs, and its
   const file = join(folder, "again.jsonl");
   expect((await run("export", [file, "--json"])).lines()).toEqual([{ name: "renamed", file, jobs: 6 }]);
   expect([jobsOf(readFileSync(file, "utf8")), statSync(file).mode & 0o777]).toEqual([expected, 0o600]);
-  expect(readdirSync(folder).filter((name) => name.endsWith(".tmp"))).toEqual([]);
+  expect(readdirSync(folder).filter((name) => name.startsWith("again.jsonl."))).toEqual([]);
   expect((await run("export", [join(folder, "missing", "mail.jsonl")])).code).toBe(6);
 });
 

@@ -1,12 +1,14 @@
 /** `hearsay queue export`. */
-import { rmSync } from "node:fs";
-import { open, realpath, rename, stat } from "node:fs/promises";
+import { type FileHandle, open, rename, stat } from "node:fs/promises";
+import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/words.js";
 import { Transfer } from "../../../queue/backup/transfer.js";
 import { storedJobsOf } from "../../../queue/health/troubles.js";
+import type { Queue } from "../../../queue/types.js";
+import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
 import { exitFine, exitUnwritable } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
-import type { Output } from "../../terminal/output.js";
+import { type Output, withProgress } from "../../terminal/output.js";
 import type { VisitOptions } from "../../visit.js";
 import { headerLine, jobLine, trailerLine } from "./export-format.js";
 import { reporting } from "./progress.js";
@@ -15,8 +17,8 @@ import { visitQueue } from "./visit-queue.js";
 /** Writes all jobs to a file or to stdout. Resolves with the exit code. */
 export function runExport(name: string, given: string | undefined, options: VisitOptions): Promise<number> {
   const file = given === "-" ? undefined : given;
-  return visitQueue(name, options, async (_queue, output, peer) => {
-    const transfer = await Transfer.begin(peer, name, options.timeout);
+  const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
+    const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const { isPaused } = transfer.status;
     const total = storedJobsOf(transfer.status);
     let jobs = 0;
@@ -33,7 +35,8 @@ export function runExport(name: string, given: string | undefined, options: Visi
     output.note(`Exported ${counted(jobs, "job")} of ${name}${file === undefined ? "" : ` to ${file}`}`);
     if (file !== undefined) output.jsonLine({ name, file, jobs });
     return exitFine;
-  });
+  };
+  return visitQueue(name, options, work, "export");
 }
 
 async function print(lines: AsyncIterable<string>, output: Output): Promise<void> {
@@ -46,22 +49,18 @@ async function print(lines: AsyncIterable<string>, output: Output): Promise<void
 
 /** A failed export must not destroy the previous backup, so the file gets its name only when it is complete. */
 async function save(lines: AsyncIterable<string>, file: string): Promise<void> {
-  const target = await realpath(file).catch(() => file);
-  // A rename would replace a pipe or a device.
-  const isSpecial = (await stat(target).catch(() => undefined))?.isFile() === false;
-  const draft = isSpecial ? file : `${target}.${process.pid}.tmp`;
-  const discard = (): void => void (isSpecial || rmSync(draft, { force: true }));
+  const write = async (handle: FileHandle): Promise<void> => {
+    for await (const text of lines) await handle.writeFile(text);
+  };
   try {
-    const handle = await open(draft, "w", 0o600);
-    // Also after Ctrl-C.
-    process.once("exit", discard);
-    try {
-      for await (const text of lines) await handle.writeFile(text);
-      if (!isSpecial) await handle.sync();
-    } finally {
-      await handle.close();
+    // A rename would replace a pipe or a device.
+    if ((await stat(file).catch(() => undefined))?.isFile() === false) {
+      const handle = await open(file, "w");
+      return await write(handle).finally(() => handle.close());
     }
-    if (!isSpecial) await rename(draft, target);
+    const target = targetOf(file);
+    await removeDrafts(target);
+    await writeWhole(target, write, (draft) => rename(draft, target));
   } catch (error) {
     if (!("syscall" in Object(error))) throw error;
     throw new Failure(`cannot write ${file}: ${(error as Error).message.split(",")[0]}`, exitUnwritable, error);

@@ -2,12 +2,14 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
+import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/words.js";
 import { Transfer } from "../../../queue/backup/transfer.js";
 import type { WholeJob } from "../../../queue/backup/whole-job.js";
+import type { Queue } from "../../../queue/types.js";
 import { exitFine } from "../../exit-codes.js";
 import { type Failure, usageFailure } from "../../failure.js";
-import type { Output } from "../../terminal/output.js";
+import { type Output, withProgress } from "../../terminal/output.js";
 import type { VisitOptions } from "../../visit.js";
 import type { Header } from "./export-format.js";
 import { ExportReader } from "./export-reader.js";
@@ -32,8 +34,8 @@ export async function runImport(
     throw usageFailure("name the file of an export, or pipe one in; see hearsay queue import --help");
   const stats =
     file === undefined ? undefined : await stat(file).catch((error) => Promise.reject(unreadable(file, error)));
-  return visitQueue(name, options, async (_queue, output, peer) => {
-    const transfer = await Transfer.begin(peer, name, options.timeout);
+  const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
+    const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const rules = { source: file ?? "standard input", jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
     // Jobs may run as soon as they are added, so a file is checked first. A pipe can be read only once.
     const total = stats?.isFile() ? await check(new ExportReader(rules), file!, output) : undefined;
@@ -48,9 +50,10 @@ export async function runImport(
     try {
       await reporting(output, progress, transfer.write(jobs()));
     } catch (error) {
-      output.warning(
-        `the import stopped after adding ${counted(imported.added, "job")}. It is safe to repeat, and then adds only the rest`,
-      );
+      if (reader.jobs > 0)
+        output.warning(
+          `the import stopped after adding ${counted(imported.added, "job")}. It is safe to repeat, and then adds only the rest`,
+        );
       throw error;
     }
     const { added, present, finished } = imported;
@@ -63,7 +66,8 @@ export async function runImport(
       output.note(`${reader.header!.queue} was paused when it was exported, but ${name} is not paused`);
     output.jsonLine({ name, added, present, finished });
     return exitFine;
-  });
+  };
+  return visitQueue(name, options, work, "import");
 }
 
 /** Resolves with the number of jobs. */

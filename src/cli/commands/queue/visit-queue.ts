@@ -9,17 +9,23 @@ import { Failure } from "../../failure.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import { type VisitOptions, visiting } from "../../visit.js";
 
-/** Resolves with the exit code of the work. With `--json`, an error of the queue is also printed as a result. */
+/**
+ * Resolves with the exit code of the work. With `--json`, an error of the queue is also printed as a result.
+ *
+ * @param transfer - names long work that prints its own progress
+ */
 export function visitQueue(
   name: string,
   options: VisitOptions,
   work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
+  transfer?: "export" | "import",
 ): Promise<number> {
   checkName(name);
-  return visiting(options, "stopped before the queue had responded", async (peer, output) => {
+  const unfinished = transfer === undefined ? "the queue had responded" : `the ${transfer} was complete`;
+  return visiting(options, `stopped before ${unfinished}`, async (peer, output) => {
     try {
       const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output, peer));
-      return await withProgress(output, "waiting for the queue", working);
+      return await (transfer === undefined ? withProgress(output, "waiting for the queue", working) : working);
     } catch (error) {
       if (!(error instanceof HearsayError) || error.code === "closed") throw error;
       output.jsonLine({ error: error.code, message: error.message });
