@@ -57,7 +57,10 @@ export class TroubleWatch {
     const { queue, hooks, schedule } = this.#group;
     this.#cancelSample = undefined;
     // A drain reports what it waits for, and the rest of the application may be shutting down too.
-    if (this.#peer.isDraining) return this.#publish([]);
+    if (this.#peer.isDraining) {
+      this.#publish([]);
+      return;
+    }
     const status = this.#ownStatus();
     const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
     this.#publish(found ?? []);
