@@ -5,8 +5,13 @@
  * A job leaves any state when it is completed or removed, and is then no longer stored.
  */
 import { broken } from "../../core/invariant.js";
-import { idOf, isDoubtful } from "../records.js";
-import type { StoredJob } from "./job-index.js";
+import { idOf, isDoubtful, type JobRecord, type StateRecord } from "../records.js";
+
+/** A job has no state record until its first attempt. */
+interface JobRecords {
+  readonly record: JobRecord;
+  readonly state: StateRecord | undefined;
+}
 
 /**
  * - `waiting`: it starts when it is due and a worker is free. Until it is due, it is counted as delayed.
@@ -44,14 +49,14 @@ const transitions = {
 export type Transition = keyof typeof transitions;
 
 /** The state that a job is in. */
-export function stateOf({ state }: StoredJob): JobState {
+export function stateOf({ state }: JobRecords): JobState {
   if (state === undefined) return "waiting";
   if (isDoubtful(state)) return "doubtful";
   return state.phase === "running" && state.detail.endsWith(detachedSuffix) ? "detached" : state.phase;
 }
 
 /** The state to which a transition leads. @throws Error if the job's state does not allow it, which is a bug */
-export function stateAfter(job: StoredJob, transition: Transition): JobState {
+export function stateAfter(job: JobRecords, transition: Transition): JobState {
   const { from, to }: { from: readonly JobState[]; to: JobState } = transitions[transition];
   const state = stateOf(job);
   return from.includes(state) ? to : broken(`the ${state} job ${idOf(job.record)} allows the transition ${transition}`);

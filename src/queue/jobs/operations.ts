@@ -70,7 +70,7 @@ export class Operations {
   failedPage(cursor: FailedCursor | undefined, listsDoubtful: boolean): Change {
     const { store, now } = this.#term.copy;
     const failed = listsDoubtful ? store.index.doubtful : store.index.failed;
-    const until = cursor?.until ?? failed.last?.state!.at;
+    const until = cursor?.until ?? failed.last?.state?.at;
     function* all(): Iterable<QueueRecord> {
       for (const job of failed.from(({ state }) => cursor === undefined || compareFailures(state!, cursor) > 0)) {
         if (job.state!.at > until!) return;
