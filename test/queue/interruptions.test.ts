@@ -156,3 +156,28 @@ test("an attempt that fails while no replica runs still counts", async () => {
   await network.advance(5_000);
   expect([attempts, await failed()]).toMatchObject([1, [{ attempts: 1 }]]);
 });
+
+test.each([
+  ["one by one", 1, true],
+  ["one by one", 1, false],
+  ["all at once", 3, true],
+])("two deploys that replace replicas %s (%i, files: %s) keep long jobs running", async (_, together, hasFiles) => {
+  const { network, replica, add, counts, events } = await queueWorld();
+  const attempts: number[][] = [];
+  async function startPod(index: number) {
+    const pod = await replica(hasFiles ? { file: `pod-${index}` } : {});
+    attempts.push(workForever(pod));
+    return pod;
+  }
+  const pods = [await startPod(0), await startPod(1), await startPod(2)];
+  await add(numbers(10), once);
+  for (let first = 0; first < 6; first += together) {
+    await network.advance(5_000);
+    expect(await counts()).toEqual({ ...empty, running: 10 });
+    const indexes = numbers(together).map((offset) => (first + Number(offset)) % 3);
+    await network.until(Promise.allSettled(indexes.map((index) => pods[index]!.peer.drain())));
+    for (const index of indexes) pods[index] = await startPod(index);
+  }
+  await network.advance(5_000);
+  expect([await counts(), new Set(attempts.flat()), events]).toEqual([{ ...empty, running: 10 }, new Set([1]), []]);
+});
