@@ -151,12 +151,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "merge.wanted.push(record);",
     'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
   ),
-  "impatient-last-replica": queueBug(
-    "drain reports losses",
-    "replication/handover",
-    "this.#mayShutDown(this.isOnDisk)",
-    "this.#mayShutDown(true)",
-  ),
+  "impatient-last-replica": queueBug("drain reports losses", "replication/handover", "!group.mayBeJoined", "true"),
   "forgetful-survivor": queueBug(
     "no job lost",
     "replication/replica",
@@ -184,6 +179,12 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "doubt-as-failure": queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+  "foreign-file": queueBug(
+    "a file has one owner",
+    "replication/file/journal",
+    "networkBlockOf(network, this.#marker),",
+    "",
+  ),
   "followed-clock-step": queueBug(
     "no early start",
     "replication/queue-clock",

@@ -177,19 +177,13 @@ class RealCluster implements Cluster {
 
   /** The earlier releases that a process chooses from. Without any, it runs today's code. */
   #releasesFor(number: number, slot: number, volume: number): Programs["releases"] {
-    const { plan, processes } = this.history;
+    const { plan } = this.history;
     const { releases } = this.#programs;
     if (plan.queue === undefined) return number % 2 === 0 && !isLoneSurvivor(plan, slot) ? releases : [];
-    const { isBystander, store } = plan.slots[slot]!;
     // Release 0.5 neither recovers from a takeover of its file, nor knows the file of another network.
     if (plan.slots.some((one) => one.volume === volume)) return [];
-    if (isBystander) return releases;
-    // A rollback of a file needs the steps on the upgrade page.
-    const isUpgraded =
-      store === "file" && processes.some(({ spawned }) => spawned.volume === volume && !spawned.release);
-    return (number + plan.randomSeed) % 2 === 0 && !isUpgraded
-      ? releases.filter(({ version }) => hasQueues(version))
-      : [];
+    if (plan.slots[slot]!.isBystander) return releases;
+    return (number + plan.randomSeed) % 2 === 0 ? releases.filter(({ version }) => hasQueues(version)) : [];
   }
 
   #read(): void {

@@ -1,5 +1,5 @@
 /** When a queue's guarantees apply. All of it follows from the faults, and none from what the queue says about itself. */
-import { detectionMs, endedAbruptly, gossipMs, hadEnding, listedSince } from "../checks/conditions.js";
+import { areCurrent, detectionMs, endedAbruptly, gossipMs, hadEnding, listedSince } from "../checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { hadOutage, withoutOutages } from "./outages.js";
 import { isDamaged, isDeletedWith, volumeOf, volumesAt } from "./volumes.js";
@@ -132,8 +132,11 @@ export function mayHaveForgotten(history: History, from: LineOf, toMs: number): 
   );
   const isTolerated =
     !absent.some(endedAbruptly) || new Set(absent.map(({ slot }) => slot)).size < copiesOf(history).min;
-  // A skip loses no message, so it matters only to what was under way.
-  const withoutSkips = withoutOutages(history, ({ outage }) => outage.do === "skip");
+  // A skip loses no message, so it matters only to what was under way. In release 0.5, it lets old files repeat jobs.
+  const withoutSkips = withoutOutages(
+    history,
+    ({ outage }) => outage.do === "skip" && areCurrent(...history.processes),
+  );
   return (
     !isTolerated ||
     mayHaveDiverged(withoutSkips, from.at, toMs) ||

@@ -163,6 +163,26 @@ const returningFiles: Operation = (dice) => {
   return { queue: { copies }, slots, steps };
 };
 
+/** A second container starts on the volume of the first. Then the first leaves, or the rollout is abandoned. */
+const sharedVolume: Operation = (dice) => {
+  const [first, second] = drawReplicas(dice, 2, "file");
+  const [slot, endMs] = [dice.between(0, 1), 8_000 + dice.pick([1_000, 5_000])];
+  const steps: Step[] = [
+    add(6_000, 0, { times: 30, waitMs: 300 }),
+    add(6_000, 0, { times: 2, delayMs: 15_000 }),
+    add(7_950, 0, { times: 2 }),
+    add(8_500, dice.pick([0, 1]), { delayMs: 10_000 }),
+    ...(dice.oneIn(3) ? [{ atMs: endMs, slot, do: "crash", downMs: 1_000 } as const] : []),
+    { atMs: endMs, slot, do: "retire" },
+  ];
+  return {
+    seeds: dice.pick([0, 1]),
+    queue: { copies: 1 },
+    slots: [first!, { ...second!, startMs: 8_000, volume: 0 }],
+    steps,
+  };
+};
+
 /** Two replicas restart with each other's volumes. */
 const swappedVolumes: Operation = (dice) => {
   const slots = drawReplicas(dice, dice.pick([2, 3, 4]), "file");
@@ -171,6 +191,21 @@ const swappedVolumes: Operation = (dice) => {
     return { atMs: 7_000 + index * 6_000, slot, do: "swap", other: (slot + 1) % slots.length };
   });
   return { queue: { copies: dice.pick([1, 2, 2]) }, slots, steps: swaps };
+};
+
+/** A process mounts a volume from another network. */
+const foreignVolume: Operation = (dice) => {
+  const { count, copies } = drawSize(dice);
+  const slots: Slot[] = [
+    ...drawReplicas(dice, count, "file"),
+    { concurrency: 0, isBystander: true, isForeign: true },
+    { concurrency: 0, isBystander: true, volume: count, startMs: calmMs },
+  ];
+  const steps: Step[] = [
+    { atMs: 10_000, slot: count, do: "retire" },
+    add(calmMs - 1_000, 0, { times: 3, delayMs: 4_000 }),
+  ];
+  return { queue: { copies }, slots, steps };
 };
 
 /** The clock of one machine is wrong for some seconds, also while its process restarts. */
@@ -222,7 +257,9 @@ export const operations: Readonly<Record<string, Operation>> = {
   longJobs,
   fullStop,
   returningFiles,
+  sharedVolume,
   swappedVolumes,
+  foreignVolume,
   clockStep,
   computingWorker,
   fullDisk,

@@ -1,6 +1,6 @@
 /** A queue's file in the simulator. It holds the real format, behind a page cache that takes time to sync. */
-import type { QueueStorage } from "../../../queue/types.js";
-import type { Host } from "../host.js";
+import { type LockedStorage, lockLostMessage } from "../../../queue/replication/file/locked-storage.js";
+import type { VirtualHost } from "../virtual-host.js";
 import type { Disk } from "./disk.js";
 
 /** The file of one slot. It outlives that slot's processes. */
@@ -10,7 +10,7 @@ export class VirtualDisk implements Disk {
   readonly #syncMs: number;
   #chunks: Uint8Array[] = [];
   /** As between containers, the last process that has opened the file has its lock. */
-  #owner: Host | undefined;
+  #owner: VirtualHost | undefined;
 
   constructor(syncMs: number) {
     this.#syncMs = syncMs;
@@ -32,14 +32,18 @@ export class VirtualDisk implements Disk {
   }
 
   /** The access of one process. Each step waits on its timers, so none happens while it is frozen or after its death. */
-  storageFor(host: Host): QueueStorage {
+  storageFor(host: VirtualHost): LockedStorage {
     // A process that has lost the lock still appends to the file that it had open.
     let opened: Uint8Array[] = [];
     const checkLock = (): void => {
-      if (this.#owner !== host) throw new Error("another process has taken it over");
+      if (this.#owner !== host) throw new Error(lockLostMessage);
     };
     return {
       path: "jobs.queue",
+      wasEmpty: false,
+      peek: async () => this.#owner && this.content,
+      isHeld: () => this.#owner === host,
+      isFree: () => this.#owner?.hasExited ?? true,
       open: async () => {
         await host.sleep(1);
         this.#owner = host;
