@@ -83,6 +83,19 @@ test.each([
   expect(await failed()).toMatchObject([{ attempts: crashes, error: expect.stringContaining("crashed") }]);
 });
 
+test("a crash still counts if the next replica drains before it has given up on the worker", async () => {
+  const { network, replica, add, failed } = await queueWorld();
+  const restart = () => replica({ copies: 1, file: "mail" });
+  const crashing = await restart();
+  await add(["poison"], once);
+  crashing.work();
+  await network.advance(10_000);
+  await network.until((await restart()).peer.drain({ timeoutMs: 2_000 }));
+  await restart();
+  await network.advance(5_000);
+  expect(await failed()).toMatchObject([{ attempts: 1 }]);
+});
+
 async function twoReplicasAndWorker() {
   const world = await queueWorld();
   const startAll = async () => {

@@ -175,13 +175,18 @@ export class Scheduler implements Work {
     return false;
   }
 
-  /** This process's own worker needs no such care, because it reports to this replica until the very end. */
+  /**
+   * A worker that has already died must still count as a crash. So must this process's own worker, because it can
+   * report to this replica until the very end.
+   */
   #detachJobs(): void {
     if (this.#areJobsDetached) return;
     this.#areJobsDetached = true;
     const { copy, group } = this.#term;
-    for (const job of [...copy.store.index.running])
-      if (stateOf(job) === "running" && workerOf(job) !== group.self) this.#term.write(detached(job));
+    for (const job of [...copy.store.index.running]) {
+      const worker = workerOf(job)!;
+      if (stateOf(job) === "running" && worker !== group.self && !this.#isDead(worker)) this.#term.write(detached(job));
+    }
   }
 
   /** Whether a member's process has neither left gracefully nor is still running. */
