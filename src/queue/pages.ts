@@ -1,8 +1,11 @@
 /** Splits records into pages, each of which is one message or one block of a file. */
-import { type QueueRecord, recordBytes } from "./records.js";
+import { contentBytes, type QueueRecord, recordBytes } from "./records.js";
 
 /** At most 2,048 records, which take a few milliseconds to apply. */
 export const pageMaxBytes = 262_144;
+/** Upper bounds for the code, numbers and lengths of a key, and of any other record. */
+const keyBytes = 16;
+const numbersBytes = 48;
 
 /** Records that are consumed from the front, as in a `Queue`. */
 export interface RecordSource<Item extends QueueRecord = QueueRecord> {
@@ -22,12 +25,30 @@ export function sourceOf(records: Iterable<QueueRecord>): RecordSource {
   return source;
 }
 
+/**
+ * Like {@link takePage}, for copying a whole state. Each page costs a round trip, which is slow on a busy machine. So
+ * records count with a closer bound, which uses that a page repeats a producer's name only when it changes.
+ */
+export function takeBulkPage(source: RecordSource, maxBytes: number): QueueRecord[] {
+  let producer = "";
+  return takePage(source, maxBytes, (record) => {
+    if (!("producer" in record)) return recordBytes(record);
+    if (record.producer === producer) return record.type === "key" ? keyBytes : numbersBytes + contentBytes(record);
+    producer = record.producer;
+    return recordBytes(record);
+  });
+}
+
 /** Takes at least one record, if there is one. A job is never separated from the state that follows it. */
-export function takePage<Item extends QueueRecord>(source: RecordSource<Item>, maxBytes: number): Item[] {
+export function takePage<Item extends QueueRecord>(
+  source: RecordSource<Item>,
+  maxBytes: number,
+  bytesOf: (record: Item) => number = recordBytes,
+): Item[] {
   const page: Item[] = [];
   let bytes = 0;
   for (let next = source.first; next !== undefined; next = source.first) {
-    bytes += recordBytes(next);
+    bytes += bytesOf(next);
     if (bytes > maxBytes && page.length > 0 && !(next.type === "state" && page.at(-1)!.type === "job")) break;
     page.push(next);
     source.shift();

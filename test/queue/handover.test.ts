@@ -71,6 +71,19 @@ describe("a blue-green rollout", () => {
     expect(green.map(({ local }) => local().storedJobs)).toEqual([0, 0, 0]);
   });
 
+  test("saves the backlog in the time that one copy takes", async () => {
+    const { network, three, add, transfer, events } = await countingWorld();
+    const [blue, green] = [await three(), await three()];
+    await add(largeJobs(40), later);
+    await network.advance(500);
+    transfer.pageMs = 500;
+    const drains = blue.map(({ peer }) => peer.drain());
+    await network.until(() => green[0]!.local().storedJobs === 40);
+    expect(green[1]!.local().storedJobs).toBeLessThanOrEqual(4);
+    await network.until(Promise.all(drains));
+    expect(events).toEqual([]);
+  });
+
   test("accepts jobs while the old leader fills the new replicas", async () => {
     const { network, three, add, transfer } = await countingWorld();
     const [blue, green] = [await three(), await three()];
@@ -164,7 +177,7 @@ describe("the last replica without a file", () => {
     await add(["a"]);
     await network.until(dedicated.peer.drain());
     app.work();
-    await network.until(app.peer.drain().catch(() => {}));
+    await network.until(app.peer.drain());
     expect([runs, events]).toEqual([[], []]);
   });
 

@@ -8,6 +8,7 @@
  */
 import { type Reply, refusal } from "../messages.js";
 import type { Durability } from "./durability.js";
+import type { ReplicaLink } from "./replica-link.js";
 import type { Replication } from "./replication.js";
 import { holdMs, type Term, type Work } from "./term.js";
 
@@ -44,7 +45,12 @@ export class Handover {
 
   /** See {@link Term.isStranded}. */
   get isStranded(): boolean {
-    return this.#isSuccessorOverdue && this.isLast && !this.isOnDisk && !this.#term.copy.custody.isFiled;
+    return this.#isSuccessorOverdue && this.isLast && !this.#isSaved;
+  }
+
+  /** Whether the jobs are in a file, even if its replica has drained first. */
+  get #isSaved(): boolean {
+    return this.isOnDisk || this.#term.copy.custody.isFiled;
   }
 
   /** Whether a replica that stays has no copy, and might have to lead. */
@@ -54,13 +60,14 @@ export class Handover {
 
   /** An empty leader would hold up the queue until it had fetched the backlog. So this one sends it, and keeps serving. */
   async fillSuccessors(): Promise<void> {
-    const { changes } = this.#term;
+    const { changes, group, replica } = this.#term;
     await changes.until(() => !this.hasEmptySuccessors, togetherMs);
-    const isFilled = (): boolean =>
-      this.#replication.links.every(
-        (link) => !link.isStaying || link.duty !== "hold" || link.isSynced || link.sizeError !== undefined,
-      );
-    await changes.until(isFilled, this.#term.replica.patienceMs);
+    const isFilled = (link: ReplicaLink): boolean =>
+      !link.isStaying || link.duty !== "hold" || link.isSynced || link.sizeError !== undefined;
+    const replication = this.#replication;
+    await changes.until(() => replication.links.every(isFilled), replica.patienceMs);
+    // The next leader would get the rest no faster by fetching it, and all replicas would list their jobs first.
+    await changes.until(() => replication.links.every((link) => link.member !== group.replicas[1] || isFilled(link)));
   }
 
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */
@@ -91,10 +98,13 @@ export class Handover {
 
   async #releaseSelf(): Promise<Reply> {
     const { copy, group } = this.#term;
-    if (copy.store.size > 0 || copy.store.pause.isPaused) await (this.#successorWait ??= this.#awaitSuccessor());
-    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.isOnDisk)))
+    if (copy.store.size > 0 || copy.store.pause.isPaused) {
+      this.#successorWait ??= this.#awaitSuccessor();
+      await this.#successorWait;
+    }
+    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.#isSaved)))
       return { ok: true, isAtRisk: this.isOnDisk && this.#work.hasRunningJobs };
-    const isHopeless = this.#work.isReconciled && !this.isOnDisk && !group.mayBeJoined && !this.#work.hasDueJobs;
+    const isHopeless = this.#work.isReconciled && !this.#isSaved && !group.mayBeJoined && !this.#work.hasDueJobs;
     return isHopeless && !this.#term.changes.isEnded ? { ok: false, isHopeless } : refusal;
   }
 

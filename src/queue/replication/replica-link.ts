@@ -4,7 +4,7 @@ import type { StoredJob } from "../jobs/job-index.js";
 import { stateOf } from "../jobs/life-cycle.js";
 import { doubted, versionOf } from "../jobs/transitions.js";
 import type { Reply } from "../messages.js";
-import { sourceOf, takePage } from "../pages.js";
+import { sourceOf, takeBulkPage, takePage } from "../pages.js";
 import { type JobKey, type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
 import type { Holding } from "./custody.js";
 import { Link, SessionEnded } from "./link.js";
@@ -16,10 +16,13 @@ import type { Term } from "./term.js";
 const backlogSlackBytes = 524_288 * recordOverheadBytes;
 /** How long a new replica may be waiting for the old ones to leave. */
 const newcomerMs = 600_000;
+/** If the next leader takes longer than this for a page, other replicas no longer wait for it. */
+const heirStallMs = 2_000;
 
 /** What a link needs of the leader's replication. */
 interface Log {
   readonly position: number;
+  linkTo(name: string): ReplicaLink | undefined;
   hasEarlierSource(link: ReplicaLink): boolean;
 }
 
@@ -57,6 +60,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   #backlog: Queue<QueueRecord> | undefined;
   #backlogBytes = 0;
   #flushTo = 0;
+  /** When a page of its snapshot was last sent. */
+  #pageSentAt = Number.NEGATIVE_INFINITY;
   #hasJoinedBacklog: boolean | undefined;
   readonly #log: Log;
   readonly #holding: Holding;
@@ -236,8 +241,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const snapshot = sourceOf(copy.store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0)));
     const { arrivals } = copy.store;
     while (snapshot.first !== undefined) {
+      await this.#yieldToHeir();
       if (this.#isDropped()) return;
-      const page = takePage(snapshot, group.pageBytes);
+      const page = takeBulkPage(snapshot, group.pageBytes);
+      this.#pageSentAt = group.schedule.now;
       await this.#append(page);
       for (const record of page) {
         const job = record.type === "job" ? copy.store.get(record) : undefined;
@@ -254,11 +261,31 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const page = takePage(backlog, group.pageBytes);
       for (const record of page) this.#backlogBytes -= recordBytes(record);
       position += page.length;
+      const sentBelow = backlog.size === 0 ? copy.store.arrivals : undefined;
       await this.#append(page, position);
-      const last = page.findLast((record): record is JobRecord => record.type === "job" && !!copy.store.get(record));
-      if (last !== undefined) this.#holding.setBelow(copy.store.get(last)!.order + 1);
+      this.#holding.setBelow(sentBelow ?? this.#orderAfter(page));
     }
     throw new SessionEnded();
+  }
+
+  /** The order of arrival that follows the jobs of a page of changes. */
+  #orderAfter(page: readonly QueueRecord[]): number {
+    const { store } = this.term.copy;
+    const last = page.findLast((record): record is JobRecord => record.type === "job" && !!store.get(record));
+    return last === undefined ? this.#holding.below : store.get(last)!.order + 1;
+  }
+
+  /** A timeout spares one whole copy, but not two halves. So a leader that leaves fills the next leader first. */
+  async #yieldToHeir(): Promise<void> {
+    const { group, replica, changes } = this.term;
+    const heirOf = (): ReplicaLink | undefined =>
+      replica.state === "leaving" ? this.#log.linkTo(group.replicas[1]?.name ?? "") : undefined;
+    for (let heir = heirOf(); heir !== undefined && heir !== this && !heir.isSynced; heir = heirOf()) {
+      const [awaited, pageSentAt] = [heir, heir.#pageSentAt];
+      const leftMs = pageSentAt + heirStallMs - group.schedule.now;
+      if (leftMs <= 0) return;
+      await changes.until(() => awaited.isSynced || awaited.#pageSentAt !== pageSentAt, leftMs);
+    }
   }
 
   #isDropped(): boolean {

@@ -4,7 +4,7 @@ import type { StoredJob } from "../jobs/job-index.js";
 import { Leader } from "../leader.js";
 import { type ReplicaRequest, type Reply, refusal, type StreamPosition, type WithRecords } from "../messages.js";
 import type { ReplicaSettings } from "../options.js";
-import { type RecordSource, sourceOf, takePage } from "../pages.js";
+import { type RecordSource, sourceOf, takeBulkPage } from "../pages.js";
 import { idOf, type JobKey, type QueueRecord } from "../records.js";
 import type { ReplicaRole } from "../types.js";
 import type { Group } from "./group.js";
@@ -121,7 +121,7 @@ export class Replica implements OwnReplica {
       if (!this.#fitLeader(jobs)) return refusal;
       session.listing = sourceOf(jobs.flatMap(recordsOf));
     }
-    const page = takePage(session.listing, this.#group.pageBytes);
+    const page = takeBulkPage(session.listing, this.#group.pageBytes);
     return {
       ok: true,
       records: page,
