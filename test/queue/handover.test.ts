@@ -94,6 +94,8 @@ describe("a blue-green rollout", () => {
     await network.advance(1_000);
     await add(["new"], { ...later, waitMs: 1_000 });
     expect(green[0]!.local().storedJobs).toBeLessThan(40);
+    await network.until(() => green[0]!.local().role === "leader");
+    expect(green[0]!.local().storedJobs).toBe(41);
     await network.until(Promise.all(drains));
   });
 });

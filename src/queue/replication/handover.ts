@@ -62,8 +62,9 @@ export class Handover {
   async fillSuccessors(): Promise<void> {
     const { changes, group, replica } = this.#term;
     await changes.until(() => !this.hasEmptySuccessors, togetherMs);
+    // That includes the jobs that were added during its snapshot.
     const isFilled = (link: ReplicaLink): boolean =>
-      !link.isStaying || link.duty !== "hold" || link.isSynced || link.sizeError !== undefined;
+      !link.isStaying || link.duty !== "hold" || link.position >= link.catchUpTo || link.sizeError !== undefined;
     const replication = this.#replication;
     await changes.until(() => replication.links.every(isFilled), replica.patienceMs);
     // The next leader would get the rest no faster by fetching it, and all replicas would list their jobs first.
