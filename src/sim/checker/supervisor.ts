@@ -78,21 +78,41 @@ export class Supervisor {
         before &&
         !before.exited &&
         (keepsAddress(history.plan, slot) || before.slot.keepsIdentity || before.slot.store === "file");
-      const volume = this.#volumes[slot]!;
-      const awaitsVolume =
-        before &&
-        before.spawned.volume !== volume &&
-        history.processes.some((one) => one.spawned.volume === volume && !one.exited);
-      if (atMs > now || isBlocked || awaitsVolume) continue;
-      this.#starts.delete(slot);
-      if (before?.ending?.disk !== undefined) {
-        const [disk, dice] = [this.#cluster.diskOf(volume), new Dice(history.plan.randomSeed + before.number)];
-        disk.overwrite(contentAfter(before.ending.disk, disk, this.#backups.get(slot), dice));
-      }
-      this.#cluster.spawn(slot, volume);
-      this.#current.set(slot, history.processes.at(-1)!);
-      this.#applyOutages();
+      if (atMs <= now && !isBlocked && !this.#awaitsVolume(slot)) this.#start(slot);
     }
+  }
+
+  /** A slot that has swapped its volume, or that mounts one from another network, waits until that is unused. */
+  #awaitsVolume(slot: number): boolean {
+    const { plan, processes } = this.#cluster.history;
+    const volume = this.#volumes[slot]!;
+    const isSwapped = (this.#current.get(slot)?.spawned.volume ?? volume) !== volume;
+    return (
+      (isSwapped || plan.slots[volume]!.isForeign === true) &&
+      processes.some(({ spawned, exited }) => spawned.volume === volume && !exited)
+    );
+  }
+
+  #start(slot: number): void {
+    const cluster = this.#cluster;
+    const [before, volume] = [this.#current.get(slot), this.#volumes[slot]!];
+    this.#starts.delete(slot);
+    if (before?.ending?.disk !== undefined) {
+      const [disk, dice] = [cluster.diskOf(volume), new Dice(cluster.history.plan.randomSeed + before.number)];
+      disk.overwrite(contentAfter(before.ending.disk, disk, this.#backups.get(slot), dice));
+    }
+    cluster.spawn(slot, volume);
+    this.#current.set(slot, cluster.history.processes.at(-1)!);
+    this.#applyOutages();
+  }
+
+  #retire(slot: number): void {
+    // On a busy machine, the step may come due before the slot's first process has started.
+    if (!this.#current.has(slot) && this.#starts.has(slot)) this.#start(slot);
+    const process = this.#current.get(slot);
+    if (process !== undefined && process.ending === undefined) this.#end(process, "drain");
+    this.#current.delete(slot);
+    this.#starts.delete(slot);
   }
 
   #updateOutages(): void {
@@ -122,13 +142,11 @@ export class Supervisor {
       this.#applyOutages();
       return;
     }
-    const process = this.#current.get(step.slot);
     if (step.do === "retire") {
-      if (process !== undefined && process.ending === undefined) this.#end(process, "drain");
-      this.#current.delete(step.slot);
-      this.#starts.delete(step.slot);
+      this.#retire(step.slot);
       return;
     }
+    const process = this.#current.get(step.slot);
     if (process === undefined || process.ending !== undefined) return;
     if (step.do === "calls") cluster.tell(process.number, step);
     else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(this.#volumes[step.slot]!).content);

@@ -249,27 +249,28 @@ const fullDisk: Operation = (dice) => {
   return { queue: { copies: 2 }, slots: [...others, ...full, ...(dice.oneIn(2) ? [{ concurrency: 1 }] : [])], steps };
 };
 
-/** The families of plans, by name. */
-export const operations: Readonly<Record<string, Operation>> = {
+/** Replacements have the most variants, so they come most often. */
+const operations: readonly Operation[] = [
   replacement,
   lateReplacement,
   soleSurvivor,
   longJobs,
+  replacement,
   fullStop,
   returningFiles,
   sharedVolume,
+  replacement,
   swappedVolumes,
   foreignVolume,
   clockStep,
+  replacement,
   computingWorker,
   fullDisk,
-};
+];
 
-/** A plan of one family, sometimes with random faults or calls. Replacements have the most variants, so they come most often. */
-export function drawOperation(
-  dice: Dice,
-  operation: Operation = dice.oneIn(4) ? replacement : dice.pick(Object.values(operations)),
-): Omit<Plan, "randomSeed"> {
+/** A plan of the family whose turn it is, sometimes with random faults or calls. */
+export function drawOperation(dice: Dice, turn: number): Omit<Plan, "randomSeed"> {
+  const operation = operations[turn % operations.length]!;
   const plan = { latencyMaxMs: dice.pick([1, 1, 2, 5, 10, 40]), seeds: 1, contacts: 0, ...operation(dice) };
   const { slots, steps } = plan;
   const changes = steps.filter((step) => step.do !== "calls");

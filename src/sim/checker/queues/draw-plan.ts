@@ -7,8 +7,10 @@ import { drawOperation } from "./draw-operations.js";
 
 /** Like `drawPlan`, it leaves features out at random. */
 export function drawQueuePlan(randomSeed: number): Plan {
-  const choice = new Dice(randomSeed * 547 + 31);
-  const plan = choice.between(1, 5) <= 2 ? drawOperation(choice) : drawDeployment(new Dice(randomSeed * 541 + 29));
+  const dice = new Dice(randomSeed * 541 + 29);
+  // The last two of every five seeds take the next operations in turn, so a short range of seeds covers them all.
+  const place = (randomSeed % 5) - 3;
+  const plan = place < 0 ? drawDeployment(dice) : drawOperation(dice, 2 * Math.floor(randomSeed / 5) + place);
   return { randomSeed, ...plan, steps: plan.steps.toSorted((one, other) => one.atMs - other.atMs) };
 }
 

@@ -1,5 +1,5 @@
 /** Checks that accepted jobs are not lost. */
-import { hadEnding } from "../checks/conditions.js";
+import { detectionMs, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { drainMsOf, heirsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.js";
@@ -136,7 +136,9 @@ export function* drainFinishes(history: History): Iterable<Violation> {
     const hadLongJob = runs.some(
       ({ ended }) => (ended ?? closed).at + transitMs(history) >= ending.at + drainMsOf(process),
     );
-    if ((hadShortage && hadCalls) || hadLongJob) continue;
+    // A process that has just started needs some seconds to find the others, which a short timeout does not allow.
+    const wasJoining = closed.at - (process.ready ?? closed).at < detectionMs;
+    if ((hadShortage && hadCalls) || hadLongJob || (wasJoining && isBefore(ending, process.ready))) continue;
     yield violation("graceful shutdown", `the drain of peer ${number} failed without a cause`, ending, closed);
   }
 }
