@@ -100,6 +100,21 @@ describe("a blue-green rollout", () => {
   });
 });
 
+test("an empty leader fetches each job once, although three replicas offer it together", async () => {
+  const { network, replica, start, add, received, transfer, counts } = await countingWorld();
+  const files = numbers(3).map(() => new TestDisk());
+  const old = [];
+  for (const file of files) old.push(await start({ file }));
+  await add(largeJobs(40), later);
+  await network.advance(500);
+  for (const { peer } of old) network.crash(peer);
+  await network.advance(10_000);
+  const { peer } = await replica();
+  transfer.pageMs = 500;
+  for (const file of files) await start({ file });
+  expect([await counts(), received.get(peer.id)]).toEqual([{ ...empty, delayed: 40 }, 40]);
+});
+
 describe("a handover that times out", () => {
   test.each(["before", "after"])("reports only what a successor that started %s it lacks", async (when) => {
     const { network, replica, three, add, transfer, events } = await countingWorld();
