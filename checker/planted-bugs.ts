@@ -132,35 +132,70 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "alive means alive",
     edits: [{ file: "src/api/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" }],
   },
-  "ack-before-replication": queueBug(
-    "no job lost",
-    "leader/leader",
-    "await replication.commit()",
-    "replication.commit()",
-  ),
+  "ack-before-replication": queueBug("no job lost", "replication/replication", "await this.commit()", "this.commit()"),
   "ack-before-sync": queueBug(
     "no job lost",
-    "file/journal",
+    "replication/file/journal",
     "await this.#watchdog.append(bytes);",
     "this.#watchdog.append(bytes).catch((error) => this.#fail(error));",
   ),
   "no-handover": queueBug(
     "drain reports losses",
-    "replica",
+    "replication/replica",
     "async handOver(deadline: number): Promise<void> {",
     "async handOver(deadline: number): Promise<void> { return;",
   ),
   "leader-overwrites": queueBug(
     "no job lost",
-    "leader/replica-link",
+    "replication/replica-link",
     "merge.wanted.push(record);",
     'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
   ),
-  "no-poison-guard": queueBug("no job lost", "leader/scheduler", "link.member.name !== reserved", "true"),
-  "unreported-attempts": queueBug("no job repeated", "worker", 'unsent.push(resultOf(state, "running"));', ";"),
-  "silent-drain": queueBug("drain reports losses", "replica", "|| isHeldElsewhere", "|| true"),
-  "short-delay": queueBug("no early start", "leader/leader", "now + record.dueAt", "now + (record.dueAt >> 1)"),
-  "extra-attempt": queueBug("attempts count", "leader/transitions", "made >= attempts", "made > attempts"),
-  "forgotten-pause": queueBug("commands take effect", "store", "yield pause;", ""),
-  "orphaned-job": queueBug("queue finishes", "leader/scheduler", "this.#fail(job, crash);", ";"),
+  "impatient-last-replica": queueBug("drain reports losses", "replication/handover", "!group.mayBeJoined", "true"),
+  "forgetful-survivor": queueBug(
+    "no job lost",
+    "replication/replica",
+    "membersChanged(hasNewLeader: boolean): void {",
+    `membersChanged(hasNewLeader: boolean): void {
+      const { length } = this.#group.replicas;
+      this.most = Math.max(this.most ?? 0, length);
+      if (this.#group.replicas.some(({ replica }) => replica.isDraining)) this.most = 0;
+      if (length === 1 && this.most > this.#settings.copies) this.most = +!this.copy.apply({ type: "clear" });`,
+  ),
+  "counted-interruption": queueBug(
+    "attempts count",
+    "jobs/worker",
+    'this.#finish(attempt, "returned");',
+    'this.#finish(attempt, "error", "its worker was closed");',
+  ),
+  "repeated-handover": {
+    violates: "each job is sent once",
+    workload: "queues",
+    // An empty replica takes the lead, and fetches the backlog from all others at once.
+    edits: [
+      { file: "src/queue/replication/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
+      { file: "src/queue/replication/replication.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
+      { file: "src/queue/replication/replication.ts", from: "this.linkTo(name)?.isAwaited", to: "false" },
+    ],
+  },
+  "doubt-as-failure": queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+  "foreign-file": queueBug(
+    "a file has one owner",
+    "replication/file/journal",
+    "networkBlockOf(network, this.#marker),",
+    "",
+  ),
+  "followed-clock-step": queueBug(
+    "no early start",
+    "replication/queue-clock",
+    "if (stepMs < stepMinMs) return now;",
+    "return now;",
+  ),
+  "no-poison-guard": queueBug("no job lost", "jobs/scheduler", "link.member.name !== reserved", "true"),
+  "unreported-attempts": queueBug("no job repeated", "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
+  "silent-drain": queueBug("drain reports losses", "replication/replica", "unsaved.length === 0 ||", "true ||"),
+  "short-delay": queueBug("no early start", "jobs/operations", "now + record.dueAt", "now + (record.dueAt >> 1)"),
+  "extra-attempt": queueBug("attempts count", "jobs/transitions", "made >= attempts", "made > attempts"),
+  "forgotten-pause": queueBug("commands take effect", "replication/store", "yield pause;", ""),
+  "orphaned-job": queueBug("queue finishes", "jobs/scheduler", "this.#fail(job, crash);", ";"),
 };

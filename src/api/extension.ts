@@ -1,11 +1,13 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
 import type { PeerId } from "../core/identity.js";
 import type { PeerState } from "../core/record.js";
+import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./calls/call-events.js";
 import type { QuestionHandler } from "./calls/question.js";
 import type { PeerInbox, StorageEvent } from "./inbox.js";
 import type { Interceptors } from "./interceptors.js";
 import type { Bytes } from "./payload.js";
+import type { QueueTroubleEvent } from "./queue-trouble-event.js";
 import type { Schedule } from "./schedule.js";
 
 /** The property of a peer that has its hooks. In the global registry, because a module may be in another bundle. */
@@ -14,12 +16,18 @@ export const extensionKey: unique symbol = Symbol.for("hearsay.extension");
 /** The hooks of one peer. They are not public. */
 export class ExtensionHooks {
   readonly maxPayloadBytes: number;
+  /** Whether the peer was given seeds or peers to join through. */
+  readonly hasContacts: boolean;
   /** Timers and time slices, which also work in virtual time. */
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
   readonly #inbox: PeerInbox;
 
-  constructor(inbox: PeerInbox, maxPayloadBytes: number) {
+  constructor(
+    inbox: PeerInbox,
+    { maxPayloadBytes, hasContacts = false }: { maxPayloadBytes: number; hasContacts?: boolean },
+  ) {
+    this.hasContacts = hasContacts;
     this.maxPayloadBytes = maxPayloadBytes;
     this.schedule = inbox.schedule;
     this.interceptors = inbox.interceptors;
@@ -34,6 +42,11 @@ export class ExtensionHooks {
   /** One entry of the directory. */
   peer(id: string): PeerState | undefined {
     return this.schedule.runner.call((core) => core.peer(id as PeerId));
+  }
+
+  /** Whether any peer has called `Peer.work` for this topic. */
+  hasTopicWorker(topic: string): boolean {
+    return this.#inbox.slips.isOffered("works", topic);
   }
 
   /** Like `Peer.answer`, but hidden from interceptors and from the topic table. */
@@ -51,7 +64,7 @@ export class ExtensionHooks {
   }
 
   /** Emits an event of the peer. Without a listener, `storage` becomes a warning. */
-  emit(event: StorageEvent | HandlerErrorEvent): void {
+  emit(event: StorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
     if (event.type === "storage") this.#inbox.tellLoss(event);
     else this.#inbox.events.emit(event.type, event, undefined);
   }

@@ -100,11 +100,17 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     },
   },
   unsent: { warning: ({ message }) => printable(message) },
+  "attempt-failed": { warning: ({ message }) => printable(message) },
   "handler-error": {
     // On one line, because users' text must not pass for lines of the log.
     warning: ({ message, error }) => printable([message, ...framesOf(error)].join(" ")),
   },
   "no-worker": { warning: ({ message }) => printable(message), notice: ({ message }) => message },
+  "queue-trouble": {
+    line: ({ isResolved, message }) => (isResolved ? printable(message) : undefined),
+    warning: ({ isResolved, message }) => (isResolved ? undefined : printable(message)),
+    notice: ({ message }) => message,
+  },
   "turned-away": {
     warning: ({ remote, message }) => `turned away ${remote}: ${printable(message)}`,
     notice: ({ remote, message }) => `${remote}: ${message}`,

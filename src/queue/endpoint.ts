@@ -2,15 +2,28 @@
 import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import { Client } from "./client.js";
-import { Group, type GroupListener } from "./group.js";
-import type { Totals } from "./leader/term.js";
+import { TroubleWatch } from "./health/trouble-watch.js";
+import { Client } from "./jobs/client.js";
+import { JobStarter, type LocalReplica } from "./jobs/job-starter.js";
+import { Worker } from "./jobs/worker.js";
 import { registryOf } from "./local-queues.js";
 import { type Reply, type Request, refusal } from "./messages.js";
 import type { ReplicaSettings } from "./options.js";
-import { Replica } from "./replica.js";
+import { idOf } from "./records.js";
+import { Group, type GroupListener } from "./replication/group.js";
+import { Replica } from "./replication/replica.js";
+import type { Totals } from "./replication/term.js";
 import type { JobHandler, LocalQueue } from "./types.js";
-import { Worker } from "./worker.js";
+
+/** The queues of a peer share its event loop, and so one starter. */
+const starters = new WeakMap<Peer, JobStarter>();
+
+/** A call of `work` whose caller has not stopped it. A shutdown interrupts it, and may resume it. */
+interface WorkCall {
+  readonly owner: object;
+  readonly start: () => () => void;
+  stop: () => void;
+}
 
 /** It ends with its last handle, or with the peer. */
 export class Endpoint implements GroupListener {
@@ -20,8 +33,10 @@ export class Endpoint implements GroupListener {
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0 };
+  readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #replica: Replica | undefined;
+  #workCall: WorkCall | undefined;
   #handles = 0;
 
   /** The endpoint for one more handle, which must call {@link release}. */
@@ -33,6 +48,14 @@ export class Endpoint implements GroupListener {
     return endpoint;
   }
 
+  static #starterOf(peer: Peer, { schedule }: ExtensionHooks): JobStarter {
+    const { byName } = registryOf<Endpoint>(peer);
+    const replicas = (): LocalReplica[] =>
+      [...byName.values()].flatMap((one) => (one.#replica ? (one.#replica.copy.journal ?? { isWriting: false }) : []));
+    if (!starters.has(peer)) starters.set(peer, new JobStarter(schedule, replicas));
+    return starters.get(peer)!;
+  }
+
   private constructor(peer: Peer, hooks: ExtensionHooks, queue: string) {
     const registry = registryOf(peer);
     const { epoch, isObserver } = hooks.peer(peer.id)!;
@@ -41,11 +64,13 @@ export class Endpoint implements GroupListener {
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self }, this);
     this.client = new Client(this.group, (at) => this.#replica?.reaches(at) ?? false);
-    this.worker = new Worker(this.group);
+    this.worker = new Worker(this.group, Endpoint.#starterOf(peer, hooks));
+    this.#troubles = new TroubleWatch(peer, this.group, () => this.#replica?.leader?.status());
     this.#cleanUps = [
+      () => this.#troubles.end(),
       () => registry.byName.delete(queue),
       peer.onDrain(() => this.#drain()),
-      hooks.onClose(() => this.#end()),
+      hooks.onClose(() => this.#close()),
       hooks.schedule.whenEnded(() => void this.#end()),
     ];
   }
@@ -83,9 +108,16 @@ export class Endpoint implements GroupListener {
   }
 
   /** @returns a function that stops the worker */
-  startWorker(handler: JobHandler, slots: number): () => void {
+  startWorker(owner: object, handler: JobHandler, slots: number): () => void {
     if (this.#isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
-    return this.#peer.isDraining ? () => {} : this.worker.start(handler, slots);
+    if (this.#peer.isDraining) return () => {};
+    const start = (): (() => void) => this.worker.start(handler, slots);
+    const call: WorkCall = { owner, start, stop: start() };
+    this.#workCall = call;
+    return () => {
+      if (this.#workCall === call) this.#workCall = undefined;
+      call.stop();
+    };
   }
 
   /** Makes a drain that has already begun wait for a call. */
@@ -114,6 +146,16 @@ export class Endpoint implements GroupListener {
   membersChanged(hasNewLeader: boolean): void {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
+    this.#troubles.changed();
+  }
+
+  statusChanged(): void {
+    this.#troubles.changed();
+  }
+
+  /** The IDs of the jobs in this process's memory. The checker reads them to learn who holds a copy. */
+  storedIds(): string[] {
+    return this.#replica?.copy.store.jobs().map(({ record }) => idOf(record)) ?? [];
   }
 
   snapshot(): LocalQueue {
@@ -142,16 +184,44 @@ export class Endpoint implements GroupListener {
     works: boolean;
     deadline: number;
   }): Promise<void> {
+    const call = owner === undefined || this.#workCall?.owner === owner ? this.#workCall : undefined;
+    call?.stop();
     // The handover begins at once, because a slow job may use up all the time.
-    await Promise.all([replica?.handOver(deadline), works && this.worker.finished()]);
+    await Promise.all([replica && this.#handOver(replica, deadline, call), works && this.worker.finished()]);
     await this.group.changes.until(() => !this.client.isBusy(owner));
     // The replicas that took over may have gone meanwhile.
-    await replica?.handOver(deadline);
+    if (replica !== undefined) await this.#handOver(replica, deadline, call);
+  }
+
+  /** While nobody takes the jobs over and no file keeps them, this process's worker runs as many of them as it can. */
+  async #handOver(replica: Replica, deadline: number, call: WorkCall | undefined): Promise<void> {
+    const { changes } = this.group;
+    let isOver = false;
+    const handover = replica.handOver(deadline).finally(() => {
+      isOver = true;
+      changes.notify();
+    });
+    const isNeeded = (): boolean => !isOver && replica.leader?.isStranded === true && call === this.#workCall;
+    const mayResume = (): boolean => isNeeded() && !this.worker.isActive;
+    while (call !== undefined && (await changes.until(() => isOver || mayResume())) && !isOver) {
+      if (!mayResume()) continue;
+      call.stop = call.start();
+      await changes.until(() => !isNeeded());
+      call.stop();
+      await this.worker.finished();
+    }
+    await handover;
   }
 
   #drain(): Promise<void> {
-    this.worker.stop();
     return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
+  }
+
+  /** The worker goes first, because it needs the group, and perhaps this very replica, to hand its jobs back. */
+  async #close(): Promise<void> {
+    this.#workCall = undefined;
+    if (this.worker.hasOpenWork) await this.worker.leave();
+    await this.#end();
   }
 
   async #end(): Promise<void> {
@@ -161,6 +231,10 @@ export class Endpoint implements GroupListener {
     this.group.end();
     this.client.abort();
     this.worker.abort();
-    await ending;
+    try {
+      this.worker.reportUnsaved();
+    } finally {
+      await ending;
+    }
   }
 }

@@ -1,7 +1,9 @@
 /** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
+import { getHeapStatistics } from "node:v8";
 import type { Peer } from "../api/peer.js";
-import { DiskFile } from "./file/disk-file.js";
+import { heapBudget } from "./jobs/heap-budget.js";
 import { openQueue as open } from "./open-queue.js";
+import { DiskFile } from "./replication/file/disk-file.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 export { localQueues } from "./local-queues.js";
@@ -9,6 +11,7 @@ export { listQueues } from "./open-queue.js";
 export type {
   AddOptions,
   FailedJob,
+  FailedOptions,
   Job,
   JobHandler,
   LocalQueue,
@@ -42,5 +45,6 @@ export function openQueue<Value = unknown>(
   name: string,
   options: QueueOptions = {},
 ): Promise<Queue<Value>> {
+  heapBudget.setHeapLimit(getHeapStatistics().heap_size_limit);
   return open(peer, name, options, (path) => new DiskFile(path));
 }

@@ -21,7 +21,10 @@ export type LeaderRequest =
   /** `version`: the failed state that is to be retried. Without it, the leader only replies with that version. */
   | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly version?: number }
   | { readonly op: "pause" | "resume" | "status" }
-  | { readonly op: "failed"; readonly cursor: FailedCursor | undefined }
+  | { readonly op: "failed"; readonly cursor: FailedCursor | undefined; readonly doubtful?: boolean }
+  /** `after`: the last job of the previous page. */
+  | { readonly op: "export"; readonly after: JobKey | undefined }
+  | { readonly op: "import" }
   | { readonly op: "hello" | "release"; readonly member: string }
   | { readonly op: "report"; readonly member: string; readonly session: string };
 
@@ -30,6 +33,8 @@ export interface ReplicaRequest {
   readonly op: "open" | "list" | "fetch" | "append";
   /** Of `append`, after the snapshot: the leader's position at the end of these records. */
   readonly position?: number | undefined;
+  /** During a merge: the first job in the replica's listing that the leader lacks. */
+  readonly lacksFrom?: JobKey | undefined;
   readonly session: string;
   readonly now: number;
 }
@@ -55,6 +60,15 @@ export interface WithRecords {
 /** Any request. */
 export type Request = (LeaderRequest | ReplicaRequest | WorkerRequest) & WithRecords;
 
+/** What an import has done with its jobs. */
+export interface ImportCounts {
+  added: number;
+  /** The queue had them already. */
+  present: number;
+  /** The queue remembers that they were completed or removed. */
+  finished: number;
+}
+
 /** Any reply. */
 export interface Reply extends WithRecords {
   /** If false, the sender tries again, with a new session or another leader. */
@@ -69,18 +83,29 @@ export interface Reply extends WithRecords {
   readonly awaits?: StreamPosition;
   /** Of `retry`: what the next request must name. */
   readonly version?: number;
-  /** Of `release`: whether running jobs could crash all the replicas that stay. */
+  /** Of `release`: whether running jobs could crash all the replicas that stay, or find none to take their results. */
   readonly isAtRisk?: boolean;
+  /** Of the leader's own `release`: no replica can come, and no job is left to run. */
+  readonly isHopeless?: boolean;
   /** Whether another page follows. */
   readonly hasMore?: boolean;
   /** The queue's clock. A replica that knows of no job leaves it out. */
   readonly now?: number | undefined;
+  /** Of a replica whose machine's clock has jumped forward: the time if that jump was real. */
+  readonly claimedNow?: number | undefined;
   /** Of `failed`: see {@link FailedCursor}. */
   readonly until?: number | undefined;
   /** Of a worker: its concurrency, or 0 if it has stopped. */
   readonly slots?: number;
   readonly status?: QueueStatus;
+  /** Of `status`: whether the leader knows `export` and `import`. One of release 0.5 refuses them without a reason. */
+  readonly canTransfer?: boolean;
+  /** Of `import`. With a `reason`, the remaining jobs did not fit. */
+  readonly imported?: Readonly<ImportCounts>;
 }
+
+/** What an operation contributes to its reply. */
+export type Change = Omit<Reply, "ok">;
 
 /** The reply to a request that has had no effect. */
 export const refusal: Reply = { ok: false };

@@ -24,17 +24,26 @@ export interface ReplicaSettings {
   readonly maxJobs: number;
   readonly maxBytes: number;
   readonly storage: QueueStorage | undefined;
+  readonly adoptFrom: string | undefined;
 }
 
 /** The names of the options of each call. */
 export const optionsOf = {
-  open: { store: true, copies: true, file: true, maxJobs: true, maxBytes: true } satisfies OptionNames<QueueOptions>,
+  open: {
+    store: true,
+    copies: true,
+    file: true,
+    adoptFrom: true,
+    maxJobs: true,
+    maxBytes: true,
+  } satisfies OptionNames<QueueOptions>,
   call: { waitMs: true, signal: true } satisfies OptionNames<QueueCallOptions>,
   add: {
     delayMs: true,
     priority: true,
     dedupeKey: true,
     attempts: true,
+    maxCrashes: true,
     backoff: true,
     timeoutMs: true,
     headers: true,
@@ -53,10 +62,10 @@ function integer(name: string, value: number | undefined, least: number, most: n
   throw badOption(name, `an integer from ${least} to ${most}`, value);
 }
 
-function duration(name: string, value: number | undefined): number | undefined {
-  if (value === undefined) return undefined;
-  if (typeof value === "number" && value >= 0 && value <= durationMaxMs) return Math.ceil(value);
-  throw badOption(name, "a number of milliseconds from 0 to 100 years", value);
+/** A delay that is computed from a due date is negative once that date has passed, and the job is then due at once. */
+function delayOf({ delayMs = 0 }: AddOptions): number {
+  if (typeof delayMs === "number" && delayMs <= durationMaxMs) return Math.max(0, Math.ceil(delayMs));
+  throw badOption("delayMs", "a number of milliseconds up to 100 years", delayMs);
 }
 
 function timeout(name: string, value: number): number {
@@ -86,21 +95,25 @@ export function replicaSettingsOf(
   fileAt: (path: string) => QueueStorage,
 ): ReplicaSettings | undefined {
   checkNames(options, optionsOf.open);
-  const { file, store = file !== undefined, copies = 2, maxJobs = 100_000, maxBytes = 67_108_864 } = options;
+  const { file, adoptFrom, store = file !== undefined, copies = 2, maxJobs = 100_000, maxBytes = 67_108_864 } = options;
   checkedCount("copies", copies);
   integer("maxJobs", maxJobs, 1, jobsMax);
   integer("maxBytes", maxBytes, 1, bytesMax);
   if (file !== undefined && (typeof file === "string" ? file === "" : typeof file?.append !== "function"))
     throw badOption("file", "the path of a file", file);
+  if (adoptFrom !== undefined && (typeof adoptFrom !== "string" || adoptFrom === ""))
+    throw badOption("adoptFrom", "the name of a network", adoptFrom);
   if (choice("store", store, [true, false]))
-    return { copies, maxJobs, maxBytes, storage: typeof file === "string" ? fileAt(file) : file };
+    return { copies, maxJobs, maxBytes, adoptFrom, storage: typeof file === "string" ? fileAt(file) : file };
   if (file !== undefined) throw new HearsayError("bad-option", "only a replica has a file: pass store: true");
   return undefined;
 }
 
-function settingsTextOf({ attempts, backoff, timeoutMs = Number.POSITIVE_INFINITY, headers }: AddOptions): string {
+function settingsTextOf(options: AddOptions): string {
+  const { attempts, maxCrashes, backoff, timeoutMs = Number.POSITIVE_INFINITY, headers } = options;
   const settings: JobSettings = {
     attempts: integer("attempts", attempts, 1, attemptsMax),
+    maxCrashes: integer("maxCrashes", maxCrashes, 1, attemptsMax),
     backoff: backoff === undefined ? undefined : checkedBackoff(backoff, defaultBackoff),
     timeoutMs: Number.isFinite(timeout("timeoutMs", timeoutMs)) ? timeoutMs : undefined,
     headers: noteOf({ headers }, () => 0)?.headers,
@@ -137,7 +150,7 @@ export function jobOf(producer: string, payload: unknown, options: AddOptions, m
     producer,
     seq: 0,
     addedAt: 0,
-    dueAt: duration("delayMs", options.delayMs) ?? 0,
+    dueAt: delayOf(options),
     priority: integer("priority", options.priority, -(2 ** 31), 2 ** 31 - 1) ?? 0,
     dedupeKey: dedupeKeyOf(options),
     settings: settingsTextOf(options),

@@ -14,6 +14,8 @@ export interface QueueOptions {
   readonly copies?: number | undefined;
   /** Keeps this replica's jobs across restarts. Each replica of each queue needs its own. Default: memory only. */
   readonly file?: string | QueueStorage | undefined;
+  /** Accepts a file that was written in the network of this name, after a rename. Default: only this network's. */
+  readonly adoptFrom?: string | undefined;
   /** Limit for stored jobs, including failed ones. Default: 100,000. */
   readonly maxJobs?: number | undefined;
   /** Limit for their payloads, headers, keys and errors, in bytes. Default: 64 MiB. */
@@ -28,16 +30,24 @@ export interface QueueCallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options of {@link Queue.failed}. */
+export interface FailedOptions extends QueueCallOptions {
+  /** Lists the doubtful jobs instead, which come from an outdated file and may already have run. Default: false. */
+  readonly doubtful?: boolean | undefined;
+}
+
 /** Options of {@link Queue.add}. */
 export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers"> {
-  /** The job starts no earlier than this many milliseconds after the leader has received it. Default: 0. */
+  /** The job starts no earlier than this many milliseconds after the leader has received it. Default, and if negative: 0. */
   readonly delayMs?: number | undefined;
   /** A 32-bit integer. Among due jobs, the lowest number starts first. Default: 0. */
   readonly priority?: number | undefined;
   /** While a job with this key is waiting, delayed or running, `add` returns its id and adds nothing. */
   readonly dedupeKey?: string | undefined;
-  /** How often the job may start before it is listed as failed. Default: 20. */
+  /** The job is listed as failed after this many failed attempts. An interrupted one does not count. Default: 20. */
   readonly attempts?: number | undefined;
+  /** It is also listed as failed when this many of its workers have crashed or become unreachable. Default: 5. */
+  readonly maxCrashes?: number | undefined;
   /** Exponential backoff between attempts, with jitter. Default: from 1,000 up to 60,000 ms. */
   readonly backoff?: BackoffOptions | undefined;
   /** Timeout of each attempt, in milliseconds. Default: none. */
@@ -48,7 +58,7 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
 export interface Job<Value = unknown> extends ReceivedMessage<Value> {
   /** The id that `add` has returned. It is the same in every attempt. */
   readonly id: string;
-  /** 1 at first, and again after `retry`. */
+  /** 1 at first, and again after `retry`. An attempt that a shutdown has interrupted is repeated with its number. */
   readonly attempt: number;
   /** Fires when the attempt times out, the job is removed, or the peer closes. */
   readonly signal: AbortSignal;
@@ -112,6 +122,8 @@ export interface QueueStatus {
   readonly leader: string;
   readonly isPaused: boolean;
   readonly counts: QueueCounts;
+  /** Jobs from an outdated file that may already have run. `counts` omits them. Undefined if the leader runs 0.5. */
+  readonly doubtfulJobs?: number | undefined;
   /** How long the oldest waiting job has been due, in milliseconds. 0 if none is waiting. */
   readonly oldestWaitingMs: number;
   /** What the leader's process has counted while it led. Another leader has other totals. */
@@ -175,8 +187,8 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
    */
   work(handler: JobHandler<Value>, options?: { readonly concurrency?: number | undefined }): () => void;
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
-  failed(options?: QueueCallOptions): AsyncGenerator<FailedJob<Value>, void, void>;
-  /** Gives a failed job all its attempts again. @returns false if there is no such failed job */
+  failed(options?: FailedOptions): AsyncGenerator<FailedJob<Value>, void, void>;
+  /** Gives a failed or doubtful job all its attempts again. @returns false if there is no such failed job */
   retry(id: string, options?: QueueCallOptions): Promise<boolean>;
   /** Deletes a job in any state. If it is running, its signal fires. @returns false if there is no such job */
   remove(id: string, options?: QueueCallOptions): Promise<boolean>;
@@ -189,7 +201,7 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   /**
    * Finishes this handle's calls and jobs, and hands its replica over, as `peer.drain()` does. The peer stays open.
    *
-   * @throws HearsayError as a rejection: `storage` if jobs could not be saved; `timeout` if work was unfinished
+   * @throws HearsayError as a rejection: `storage` if jobs or results could not be saved; `timeout` if work was unfinished
    */
   close(options?: Pick<QueueCallOptions, "waitMs">): Promise<void>;
 }

@@ -27,6 +27,7 @@ export function queueCommand(): Command {
     addCommand(),
     namedCommand("failed", "list the failed jobs with their last errors, oldest first")
       .option("--limit <count>", "print at most this many jobs (default: all)", positive)
+      .option("--doubtful", "list the jobs from outdated files instead, which may already have run")
       .action(lazyAction(async () => (await inspect()).runFailed)),
     jobsCommand("retry", "give failed jobs all their attempts again"),
     jobsCommand("remove", "delete jobs in any state"),
@@ -36,6 +37,14 @@ export function queueCommand(): Command {
     namedCommand("resume", "resume a paused queue").action(
       lazyAction(async () => (await change()).runPause.bind(undefined, "resume")),
     ),
+    namedCommand("export", "write all jobs as JSON Lines, for a backup or a rename")
+      .argument("[file]", "file to write, or - for standard output (default: -)")
+      .action(lazyAction(async () => (await import("./queue/run-export.js")).runExport)),
+    namedCommand("import", "add the jobs of an export; repeating it adds no job twice")
+      .argument("[file]", "file to read, or - for standard input (default: -)")
+      .option("--new-ids", "give the jobs new ids, to restore jobs that this queue has completed or removed")
+      .option("--allow-incomplete", "accept an export that is cut off, or from which jobs were deleted")
+      .action(lazyAction(async () => (await import("./queue/run-import.js")).runImport)),
     replicaCommand(),
   ];
   const queue = new Command("queue")
@@ -74,6 +83,7 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
   return namedCommand(name, summary)
     .argument("[ids...]", "ids of the jobs")
     .option("--all-failed", `${name} all failed jobs`)
+    .option("--all-doubtful", `${name} all jobs from outdated files, which may already have run`)
     .action(lazyAction(async () => (await change()).runJobs.bind(undefined, name)));
 }
 
@@ -84,6 +94,7 @@ function replicaCommand(): Command {
     .argument("<queues...>", "names of the queues")
     .addOption(portOption())
     .option("--data-dir <folder>", "directory for this replica's files, created if needed (default: memory only)")
+    .option("--adopt-from <network>", "accept files that were written in this other network, after renaming it")
     .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
     .option("--max-jobs <count>", "limit for the stored jobs of each queue (default: 100000)", positive)
     .option("--max-bytes <count>", "limit for their size (default: 67108864)", positive)
@@ -108,4 +119,6 @@ Examples:
   hearsay queue add mail '{"to":"ann"}' --delay 10m
   hearsay queue failed mail --json | jq .error
   hearsay queue retry mail --all-failed
+  hearsay queue export mail mail.jsonl
+  hearsay queue import newsletter mail.jsonl
   hearsay queue replica mail reports --data-dir /var/lib/hearsay`;

@@ -23,12 +23,15 @@ export class Supervisor {
   /** Outages that wait for their relapse, and when they ended. */
   readonly #remissions = new Map<Outage, number>();
   readonly #backups = new Map<number, Uint8Array>();
+  /** The volume that each slot's next process mounts. */
+  readonly #volumes: number[];
 
   constructor(cluster: Cluster) {
     const { steps, slots } = cluster.history.plan;
     this.#cluster = cluster;
     this.#steps = steps.toSorted((one, other) => one.atMs - other.atMs);
     this.#starts = new Map(slots.map(({ startMs = 0 }, slot) => [slot, startMs]));
+    this.#volumes = slots.map(({ volume }, slot) => volume ?? slot);
   }
 
   /** Whether no slot waits for a process. */
@@ -75,16 +78,41 @@ export class Supervisor {
         before &&
         !before.exited &&
         (keepsAddress(history.plan, slot) || before.slot.keepsIdentity || before.slot.store === "file");
-      if (atMs > now || isBlocked) continue;
-      this.#starts.delete(slot);
-      if (before?.ending?.disk !== undefined) {
-        const [disk, dice] = [this.#cluster.diskOf(slot), new Dice(history.plan.randomSeed + before.number)];
-        disk.overwrite(contentAfter(before.ending.disk, disk, this.#backups.get(slot), dice));
-      }
-      this.#cluster.spawn(slot);
-      this.#current.set(slot, history.processes.at(-1)!);
-      this.#applyOutages();
+      if (atMs <= now && !isBlocked && !this.#awaitsVolume(slot)) this.#start(slot);
     }
+  }
+
+  /** A slot that has swapped its volume, or that mounts one from another network, waits until that is unused. */
+  #awaitsVolume(slot: number): boolean {
+    const { plan, processes } = this.#cluster.history;
+    const volume = this.#volumes[slot]!;
+    const isSwapped = (this.#current.get(slot)?.spawned.volume ?? volume) !== volume;
+    return (
+      (isSwapped || plan.slots[volume]!.isForeign === true) &&
+      processes.some(({ spawned, exited }) => spawned.volume === volume && !exited)
+    );
+  }
+
+  #start(slot: number): void {
+    const cluster = this.#cluster;
+    const [before, volume] = [this.#current.get(slot), this.#volumes[slot]!];
+    this.#starts.delete(slot);
+    if (before?.ending?.disk !== undefined) {
+      const [disk, dice] = [cluster.diskOf(volume), new Dice(cluster.history.plan.randomSeed + before.number)];
+      disk.overwrite(contentAfter(before.ending.disk, disk, this.#backups.get(slot), dice));
+    }
+    cluster.spawn(slot, volume);
+    this.#current.set(slot, cluster.history.processes.at(-1)!);
+    this.#applyOutages();
+  }
+
+  #retire(slot: number): void {
+    // On a busy machine, the step may come due before the slot's first process has started.
+    if (!this.#current.has(slot) && this.#starts.has(slot)) this.#start(slot);
+    const process = this.#current.get(slot);
+    if (process !== undefined && process.ending === undefined) this.#end(process, "drain");
+    this.#current.delete(slot);
+    this.#starts.delete(slot);
   }
 
   #updateOutages(): void {
@@ -114,14 +142,25 @@ export class Supervisor {
       this.#applyOutages();
       return;
     }
+    if (step.do === "retire") {
+      this.#retire(step.slot);
+      return;
+    }
     const process = this.#current.get(step.slot);
     if (process === undefined || process.ending !== undefined) return;
     if (step.do === "calls") cluster.tell(process.number, step);
-    else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(step.slot).content);
+    else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(this.#volumes[step.slot]!).content);
+    else if (step.do === "swap") this.#swap(step.slot, step.other);
     else {
       this.#end(process, step.do, step.disk);
       this.#starts.set(step.slot, cluster.now + step.downMs);
     }
+  }
+
+  #swap(one: number, other: number): void {
+    const volumes = this.#volumes;
+    [volumes[one], volumes[other]] = [volumes[other]!, volumes[one]!];
+    for (const slot of [one, other]) this.#do({ atMs: this.#cluster.now, slot, do: "drain", downMs: 0 });
   }
 
   #end({ number }: ProcessRecord, how: Ending, disk?: DiskFault): void {

@@ -3,11 +3,14 @@ import { detectionMs, endedAbruptly, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
 import { retriesOf } from "./client.js";
-import { mayHaveDiverged, mayHaveForgotten, skewMs, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
+import { earlinessMs } from "./clocks.js";
+import { mayHaveDiverged, mayHaveForgotten, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
 import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.js";
 
 /** The least that jitter leaves of a backoff. */
 const jitterMin = 0.75;
+/** The documented default of the option. */
+const maxCrashes = 5;
 
 /** Consecutive runs of a job, where the leader that started the second must have known of the first. */
 function* informedPairs(history: History): Iterable<readonly [JobRecord, HandlerRun, HandlerRun]> {
@@ -53,16 +56,15 @@ export function* noJobRepeated(history: History): Iterable<Violation> {
 
 /** No job starts before its delay or its backoff is over. */
 export function* noEarlyStart(history: History): Iterable<Violation> {
-  const toleranceMs = skewMs(history);
   for (const { call, began } of history.runs.values()) {
-    if (began.at + toleranceMs < call.called.at + (call.plan.delayMs ?? 0))
+    if (began.at + earlinessMs(history, call.called.at, began.at) < call.called.at + (call.plan.delayMs ?? 0))
       yield violation("no early start", `job ${began.job} started during its delay`, call.called, began);
   }
   for (const [job, run, next] of informedPairs(history)) {
     if (run.ended?.event !== "threw" || mayBeRetried(job, run, next)) continue;
     const { initialMs, maxMs } = retriesOf(run.call.plan).backoff;
     if (
-      next.began.at + toleranceMs <
+      next.began.at + earlinessMs(history, run.ended.at, next.began.at) <
       run.ended.at + jitterMin * Math.min(maxMs, initialMs * 2 ** (run.began.attempt! - 1))
     )
       yield violation("no early start", `${job.name} started during its backoff`, run.ended, next.began);
@@ -117,7 +119,14 @@ export function* failedListIsTrue(history: History): Iterable<Violation> {
     const wrong = (text: string): Violation =>
       violation("attempts count", `${name} is listed as failed ${text}`, called, last?.began ?? called);
     if (audit.failed!.filter(({ job }) => job === id).length > 1) yield wrong("twice");
-    if (!plan.refuses && failed.attempts !== retriesOf(plan).attempts) yield wrong(`after ${failed.attempts} attempts`);
+    if (failed.isDoubtful) {
+      if (!history.outages.some(({ outage }) => outage.do === "skip"))
+        yield wrong("and doubtful, although no record has expired");
+      continue;
+    }
+    const hasUsedCrashes = failed.error.includes("crashed") && failed.attempts >= maxCrashes;
+    if (!plan.refuses && !hasUsedCrashes && failed.attempts !== retriesOf(plan).attempts)
+      yield wrong(`after ${failed.attempts} attempts`);
     if (wasDisturbed(history, called.at, audit.at - 1)) continue;
     if (last?.ended?.event !== "threw" || !isLastAttempt(last)) yield wrong("although its last attempt has not failed");
     else if (plan.timeoutMs === undefined && failed.error !== `error of run ${last.began.run}`)

@@ -1,0 +1,131 @@
+/** The records with which a leader moves a job through the transitions of `life-cycle.ts`. */
+import { retryDelayMs } from "../../api/retry-backoff.js";
+import type { Random } from "../../core/random.js";
+import {
+  type DoneRecord,
+  defaultAttempts,
+  defaultBackoff,
+  defaultMaxCrashes,
+  doubtfulError,
+  durationMaxMs,
+  type JobKey,
+  type JobRecord,
+  type StateRecord,
+  settingsOf,
+} from "../records.js";
+import { dueAtOf, type StoredJob } from "./job-index.js";
+import { detachedSuffix, stateAfter, stateOf, type Transition } from "./life-cycle.js";
+
+/** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
+const retryVersions = 2 ** 24;
+
+function next(job: StoredJob, transition: Transition, change: Partial<StateRecord>): StateRecord {
+  const { record, state } = job;
+  const to = stateAfter(job, transition);
+  return {
+    type: "state",
+    producer: record.producer,
+    seq: record.seq,
+    version: change.version ?? versionOf(job) + 1,
+    phase: to === "detached" ? "running" : to === "doubtful" ? "failed" : to,
+    attempts: change.attempts ?? state?.attempts ?? 0,
+    crashes: change.crashes ?? state?.crashes ?? 0,
+    at: change.at ?? dueAtOf(job),
+    detail: change.detail ?? "",
+  };
+}
+
+/** 0 before the first attempt. */
+export function versionOf({ state }: StoredJob): number {
+  return state?.version ?? 0;
+}
+
+/** The name of the worker that runs the job, if it is running. */
+export function workerOf(job: StoredJob): string | undefined {
+  if (job.state?.phase !== "running") return undefined;
+  return stateOf(job) === "detached" ? job.state.detail.slice(0, -detachedSuffix.length) : job.state.detail;
+}
+
+/** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
+export function started(job: StoredJob, worker: string): StateRecord {
+  return next(job, "start", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker });
+}
+
+/** A worker has reported an attempt that this leader did not know of, or had given up. */
+export function adopted(
+  job: StoredJob,
+  worker: string,
+  attempt: Pick<StateRecord, "version" | "attempts">,
+): StateRecord {
+  const version = Math.max(versionOf(job) + 1, attempt.version);
+  return next(job, "adopt", {
+    version,
+    attempts: Math.max(job.state?.attempts ?? 0, attempt.attempts),
+    detail: worker,
+  });
+}
+
+/** A later leader that finds the worker gone must not take that for a crash. */
+export function detached(job: StoredJob): StateRecord {
+  return next(job, "detach", { detail: job.state!.detail + detachedSuffix });
+}
+
+/** The attempt has never reached a handler, or a shutdown has interrupted it. The job keeps its place in the queue. */
+export function returned(job: StoredJob): StateRecord {
+  return next(job, "handBack", { attempts: job.state!.attempts - 1 });
+}
+
+/** How an attempt has failed. */
+export interface Failure {
+  readonly kind: "error" | "fatal" | "crash";
+  readonly error: string;
+}
+
+/** Whether the job is listed as failed if the attempt that began with this state fails in this way. */
+export function isLastAttempt(
+  record: JobRecord,
+  { attempts: made, crashes }: StateRecord,
+  kind: Failure["kind"],
+): boolean {
+  const { attempts = defaultAttempts, maxCrashes = defaultMaxCrashes } = settingsOf(record);
+  return kind === "fatal" || made >= attempts || (kind === "crash" && crashes + 1 >= maxCrashes);
+}
+
+/** The running attempt has failed. */
+export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: number, random: Random): StateRecord {
+  const { backoff = defaultBackoff } = settingsOf(job.record);
+  const made = job.state!.attempts;
+  const crashes = job.state!.crashes + Number(kind === "crash");
+  if (isLastAttempt(job.record, job.state!, kind)) return next(job, "fail", { at: now, crashes, detail: error });
+  const pauseMs = Math.min(retryDelayMs(backoff, made, random), durationMaxMs);
+  return next(job, "backOff", { at: now + pauseMs, crashes });
+}
+
+/** The job is listed as failed. */
+export function failed(job: StoredJob, error: string, now: number): StateRecord {
+  return next(job, "fail", { at: now, detail: error });
+}
+
+/**
+ * The job may have finished long ago. Further outdated files may return with any of its earlier states, so the version
+ * follows the clock: it outranks one manual retry for each minute that has passed.
+ */
+export function doubted(job: StoredJob, now: number): StateRecord {
+  const version = Math.max(versionOf(job) + retryVersions, Math.floor(now / 60_000) * retryVersions);
+  return next(job, "doubt", { version, at: now, detail: doubtfulError });
+}
+
+/** A failed job gets all its attempts again. */
+export function retried(job: StoredJob, now: number): StateRecord {
+  return next(job, "retry", { version: versionOf(job) + retryVersions, attempts: 0, crashes: 0, at: now });
+}
+
+/** Whether the job has been retried since its state had this version. */
+export function isRetriedSince(job: StoredJob, version: number): boolean {
+  return versionOf(job) >= version + retryVersions;
+}
+
+/** The job is completed or removed. */
+export function done({ producer, seq }: JobKey, now: number): DoneRecord {
+  return { type: "done", producer, seq, last: seq, at: now };
+}

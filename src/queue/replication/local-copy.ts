@@ -1,0 +1,134 @@
+/** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
+
+import { doubted } from "../jobs/transitions.js";
+import type { ReplicaSettings } from "../options.js";
+import type { QueueRecord } from "../records.js";
+import { Custody } from "./custody.js";
+import { Journal } from "./file/journal.js";
+import type { Group } from "./group.js";
+import { QueueClock } from "./queue-clock.js";
+import { Store } from "./store.js";
+
+/** A smaller lead of the clock over its record in the file is not worth a write. */
+const skewStepMs = 100;
+
+/** The copy of one replica. */
+export class LocalCopy {
+  readonly store = new Store();
+  readonly custody = new Custody(this.store);
+  readonly clock: QueueClock;
+  readonly journal: Journal | undefined;
+  readonly #group: Group;
+  #isOpen = false;
+
+  /**
+   * @param progressed - is called when the journal has written something, or has failed
+   * @param stepped - is called soon after the machine's clock was found to have jumped forward
+   */
+  constructor(group: Group, { storage, adoptFrom }: ReplicaSettings, progressed: () => void, stepped: () => void) {
+    const { queue: name, network, schedule, hooks, ownJobMaxBytes: jobMaxBytes } = group;
+    const report = (message: string): void => hooks.emit({ type: "storage", path: storage!.path, message });
+    this.#group = group;
+    this.clock = new QueueClock(
+      schedule,
+      schedule.once(() => {
+        this.#saveSkew(Number.POSITIVE_INFINITY);
+        this.flush();
+        stepped();
+      }),
+    );
+    this.journal =
+      storage &&
+      new Journal(storage, {
+        name,
+        network,
+        adoptFrom,
+        jobMaxBytes,
+        store: this.store,
+        schedule,
+        progressed,
+        report,
+        absorb: (state) => this.#absorb(state),
+      });
+  }
+
+  /** The queue's clock. Followers set it by their leader's, so delays keep their length when the leader changes. */
+  get now(): number {
+    return this.clock.now;
+  }
+
+  /** Whether it has a file that can be written. */
+  get isOnDisk(): boolean {
+    return this.journal !== undefined && this.journal.error === undefined;
+  }
+
+  /** Whether it has lost the lock of its file. Another process may then be running the same jobs. */
+  get isDisplaced(): boolean {
+    return this.journal !== undefined && this.journal.lock !== "held";
+  }
+
+  /** Reads the file. @throws HearsayError `storage` */
+  async open(): Promise<void> {
+    await this.journal?.open();
+    const byMachine = this.#group.schedule.clockMs() + (this.journal?.skewMs ?? 0);
+    // The machine's clock may be behind. That lead is not saved, since the clock may be right at the next start.
+    this.clock.set(
+      this.store
+        .jobs()
+        .reduce((now, { record }) => Math.max(now, record.addedAt), Math.max(byMachine, this.store.horizon + 1)),
+    );
+    this.#isOpen = true;
+  }
+
+  /** Sets the clock by that of another replica. */
+  setClock(now: number): void {
+    this.clock.set(now);
+    this.#saveSkew(skewStepMs);
+  }
+
+  /** Writes what is left, and closes the file. */
+  async close(): Promise<void> {
+    this.#saveSkew(Number.POSITIVE_INFINITY);
+    await this.journal?.close();
+  }
+
+  /** @returns false if the record is outdated */
+  apply(record: QueueRecord): boolean {
+    if (!this.store.apply(record)) return false;
+    this.journal?.append(record);
+    return true;
+  }
+
+  /** A predicate: whether the changes so far are written, or have failed. */
+  barrier(): () => boolean {
+    const { journal } = this;
+    const appended = journal?.appended ?? 0;
+    return () => (journal?.position ?? 0) >= appended;
+  }
+
+  /** Starts to write the file. @returns a {@link barrier} */
+  flush(): () => boolean {
+    this.journal?.flush();
+    return this.barrier();
+  }
+
+  /** Merges by the same rules as a leader, because either side may be older than the other's completion records. */
+  #absorb(other: Store): void {
+    const { store } = this;
+    const doubtful = [
+      ...store.jobs().filter(({ record }) => record.addedAt <= other.horizon && !other.knows(record)),
+      ...other.jobs().filter(({ record }) => record.addedAt <= store.horizon && !store.knows(record)),
+    ];
+    for (const record of other.snapshot()) store.apply(record);
+    for (const { record } of doubtful) store.apply(doubted(store.get(record)!, this.now));
+  }
+
+  /** A skew in the file that is too high would start jobs early after a restart, so a lower one is always saved. */
+  #saveSkew(riseMinMs: number): void {
+    const { journal } = this;
+    if (journal === undefined || !this.#isOpen) return;
+    const skewMs = Math.floor(this.now - this.#group.schedule.clockMs());
+    const riseMs = skewMs - journal.skewMs;
+    if (riseMs < 0 || riseMs >= riseMinMs) journal.append({ type: "clock", skewMs });
+  }
+}

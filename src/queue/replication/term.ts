@@ -1,0 +1,57 @@
+/** What the parts of a leader share, from its election until it resigns. */
+import type { Condition } from "../condition.js";
+import type { ReplicaSettings } from "../options.js";
+import type { QueueRecord } from "../records.js";
+import type { QueueTotals } from "../types.js";
+import type { Group } from "./group.js";
+import type { ReplicaState } from "./life-cycle.js";
+import type { LocalCopy } from "./local-copy.js";
+
+/** How long a request waits for the leader to become ready, before its sender is told to try again. */
+export const holdMs = 1_000;
+
+/** The counters of a process, which outlive its terms. */
+export type Totals = { -readonly [Name in keyof QueueTotals]: number };
+
+/** What a handover must know about the workers. */
+export interface Work {
+  /** Whether all replicas and workers have told what they know. */
+  readonly isReconciled: boolean;
+  /** Whether a worker that shuts down still has jobs. The last replica is the only one that can take their results. */
+  readonly awaitsResults: boolean;
+  /** Whether any worker has jobs. One that does not shut down yet may do so before another replica starts. */
+  readonly hasRunningJobs: boolean;
+  /** Whether jobs run, or are due and have a worker. */
+  readonly hasDueJobs: boolean;
+}
+
+/** What a term must know about its own replica. */
+export interface OwnReplica {
+  readonly state: ReplicaState;
+  /** How long it can still wait for something that only makes its handover better: until half of its timeout. */
+  readonly patienceMs: number;
+}
+
+/** One period of leadership. */
+export interface Term {
+  readonly group: Group;
+  readonly copy: LocalCopy;
+  readonly settings: ReplicaSettings;
+  readonly totals: Totals;
+  readonly replica: OwnReplica;
+  /**
+   * Whether the jobs will end with this process unless a replica starts in time. Then they run without regard to
+   * `copies`, since that is their best chance.
+   */
+  readonly isStranded: boolean;
+  /** It ends with the term. */
+  readonly changes: Condition;
+  /** Applies a record, and queues it for the file and the followers. @returns false if it is outdated */
+  write(record: QueueRecord): boolean;
+  /** Whether a member runs jobs, any of which may crash it. */
+  isBusy(member: string): boolean;
+  /** Soon starts the jobs that can start, and notifies {@link changes}. */
+  changed(): void;
+  /** Like {@link changed}, after a member has told what it did under other leaders. */
+  merged(): void;
+}

@@ -1,0 +1,40 @@
+/** The clocks of a plan's machines, and how early they can make a job. */
+import { areCurrent } from "../checks/conditions.js";
+import type { History } from "../history.js";
+import type { Outage } from "../plan.js";
+import { steadyReplicas, transitMs } from "./conditions.js";
+
+/** How far the clock of a slot's machine is ahead of the run's while these outages are in effect. */
+export function clockAheadMsOf({ plan, outages }: History, slot: number, current: readonly Outage[]): number {
+  let aheadMs = plan.slots[slot]!.clockAheadMs ?? 0;
+  for (const { outage } of outages) if (outage.do === "skip") aheadMs += outage.byMs;
+  for (const outage of current) if (outage.do === "clock" && outage.slot === slot) aheadMs += outage.byMs;
+  return aheadMs;
+}
+
+/** The largest difference between the correct clocks of two possible leaders, plus rounding. */
+export function skewMs({ plan }: History): number {
+  const clocks = plan.slots.flatMap(({ store, clockAheadMs = 0 }) => (store ? clockAheadMs : []));
+  return Math.max(...clocks) - Math.min(...clocks) + 2;
+}
+
+/**
+ * How much a wait between two times may fall short. A lone replica can't tell a step forward from a sleep, so its steps
+ * count. But one that started with its clock behind has made up for that, and must not count the correction as well.
+ */
+export function earlinessMs(history: History, fromMs: number, toMs: number): number {
+  let totalMs = skewMs(history);
+  for (const { at, outage } of history.outages) {
+    if (!("byMs" in outage)) continue;
+    const endMs = at + outage.forMs;
+    if (at > toMs || endMs + transitMs(history) < fromMs) continue;
+    if (outage.do === "clock" && history.plan.slots[outage.slot]!.store === undefined) continue;
+    const hasWitness = steadyReplicas(history, at, endMs).some(({ spawned }) => spawned.slot !== outage.slot);
+    const hasRestarted = history.processes.some(
+      ({ spawned }) => spawned.slot === outage.slot && at <= spawned.at && spawned.at < endMs,
+    );
+    const isNoticed = outage.do === "clock" && (hasWitness || (hasRestarted && outage.byMs < 0 && fromMs < at));
+    if (!isNoticed || !areCurrent(...history.processes)) totalMs += Math.abs(outage.byMs);
+  }
+  return totalMs;
+}
