@@ -69,6 +69,7 @@ async function work(): Promise<void> {
       options.plan === undefined
         ? workloads[bug?.workload ?? options.workload](randomSeed)
         : JSON.parse(readFileSync(options.plan, "utf8"));
+    if (bug?.needs?.(plan) === false) continue;
     const { violations, calls, excusedCalls = 0, exhausted, jobs } = await simulator.run(plan, options.trace);
     allJobs = sumOfJobs(allJobs, jobs);
     total.calls += calls;

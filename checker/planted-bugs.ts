@@ -1,5 +1,6 @@
 /** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
 import type { Guarantee } from "../src/sim/checker/checks/violation.js";
+import type { Call, Plan } from "../src/sim/checker/plan.js";
 import type { Workload } from "./workloads.js";
 
 /** A change to the sources, and the guarantee that it violates. */
@@ -7,11 +8,17 @@ export interface PlantedBug {
   readonly violates: Guarantee;
   /** The plans that find it. Default: `peers`. */
   readonly workload?: Workload;
+  /** What a plan must have to show it. The search skips other plans, which would only cost time. */
+  readonly needs?: (plan: Plan) => boolean;
   readonly edits: readonly { readonly file: string; readonly from: string; readonly to: string }[];
 }
 
 function queueBug(violates: Guarantee, file: string, from: string, to: string): PlantedBug {
   return { violates, workload: "queues", edits: [{ file: `src/queue/${file}.ts`, from, to }] };
+}
+
+function callsOf({ steps }: Plan): Call[] {
+  return steps.flatMap((step) => (step.do === "calls" ? step.stages.flat() : []));
 }
 
 /** The bugs, by their names for `--plant`. */
@@ -57,6 +64,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     edits: [{ file: "src/core/straight/published-topics.ts", from: "pending.set(topic, tally)", to: "void tally" }],
   },
   "leaked-stream": {
+    needs: (plan) =>
+      callsOf(plan).some(({ kind }) => kind === "stream") && plan.steps.some((step) => "relapses" in step),
     violates: "nothing left over",
     edits: [
       {
@@ -87,6 +96,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "narrow-bystander": {
+    needs: ({ slots }) => slots.some(({ isBystander }) => isBystander),
     violates: "progress",
     edits: [
       {
@@ -108,6 +118,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "slow-last-replica": {
+    needs: ({ seeds, slots }) => seeds > 0 && slots.length > 2,
     violates: "failures are noticed",
     edits: [
       {
@@ -118,17 +129,19 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "alone-during-pause": {
+    needs: ({ slots }) => slots.length === 2 && slots.some(({ maxPauseMs }) => maxPauseMs !== undefined),
     violates: "result or stated error",
     edits: [
       {
         file: "src/core/broadcast/publisher.ts",
-        from: "(request.allowAlone || !this.#parts.listsOthers())",
+        from: "(request.allowAlone || !this.#parts.hasSilentSuspect())",
         to: "true",
       },
       { file: "src/core/membership/overlay.ts", from: " && !this.#ask.listsOthers?.()", to: "" },
     ],
   },
   "double-stall": {
+    needs: (plan) => callsOf(plan).some(({ computeMs = 0 }) => computeMs >= 2_000),
     violates: "alive means alive",
     edits: [{ file: "src/api/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" }],
   },
