@@ -34,6 +34,9 @@ const endpoint = [
 /** What says where and how a call has failed. Its words are judged together, since they recur in unrelated addresses. */
 const diagnosis = `(?<![\\w.-])(?:(${endpoint})(?::\\d{1,5})?|${networkCode}|(?:HTTP|status(?: code)?) [1-5]\\d\\d)(?![\\p{L}\\p{N}_@-])`;
 const diagnosesAndWords = new RegExp(`(${diagnosis})|${words.source}`, "gu");
+/** The hosts of mail addresses and URLs. */
+const addressHosts = /(?<=@|:\/\/)[a-z\d.-]+/gi;
+const ipAddress = /^[\d.]+$/;
 const urlPassword = /(?<=:\/\/[^\s/:@]*:)[^\s/]+(?=@)/g;
 const jsonEscapes = /\\(?:u([\da-f]{4})|[bfnrt])/gi;
 const decoder = new TextDecoder();
@@ -59,16 +62,23 @@ export function redactPayload(message: string, payload: Uint8Array | string): st
   // A long word may be a truncated value, such as the start of a token.
   const isQuoted = (word: string): boolean => quoted.has(word) || (word.length >= 8 && raw.includes(word));
   const isKept = (word: string): boolean => keptWords.has(word.toLowerCase());
-  // smtp.example.org is no quote of ann@example.org, but acme.example.org is one of the value "acme".
+  const hideQuoted = (word: string): string => (isQuoted(word) && !isKept(word) ? placeholder : word);
   const isValue = (word: string): boolean => !isKept(word) && (raw.trim() === word || raw.includes(`"${word}"`));
+  const addressWords = new Set(raw.match(addressHosts)?.join(" ").match(words));
+  // smtp.example.org is no quote of ann@example.org, and neighboring IP addresses share most of their numbers. All
+  // other words of a host are judged like any word, because names and tokens are often put into hosts.
+  const redactHost = (host: string): string => {
+    if ([raw, unescaped].some((text) => patternOf(host).test(text))) return placeholder;
+    const domainStart = host.search(/[^.]+\.[^.]+$|$/);
+    return host.replace(words, (word, offset: number) => {
+      const isShared = ipAddress.test(host) || (offset >= domainStart && addressWords.has(word));
+      return isShared && !isValue(word) ? word : hideQuoted(word);
+    });
+  };
   const redact = (match: string, diagnosis: string | undefined, host: string | undefined): string => {
-    if (diagnosis === undefined) return isQuoted(match) && !isKept(match) ? placeholder : match;
+    if (diagnosis === undefined) return hideQuoted(match);
     if (host === undefined) return match;
-    const isHostQuoted = [raw, unescaped].some((text) => patternOf(host).test(text));
-    const shown = isHostQuoted
-      ? placeholder
-      : host.replace(/[^.]{3,}/g, (word) => (isValue(word) ? placeholder : word));
-    return shown + match.slice(host.length);
+    return redactHost(host) + match.slice(host.length).replace(words, hideQuoted);
   };
   return message
     .replace(urlPassword, "***")
