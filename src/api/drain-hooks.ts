@@ -34,6 +34,8 @@ interface Entry {
 export class DrainHooks {
   /** What hooks have thrown. */
   readonly errors: unknown[] = [];
+  /** Read-only outside. */
+  hasBegun = false;
   /** When the drain times out. Read-only outside. */
   deadline: number = Number.POSITIVE_INFINITY;
   /** Whether the drain has stopped waiting, and is closing the peer. */
@@ -101,6 +103,7 @@ export class DrainHooks {
 
   /** Calls all hooks, also those that are added later. */
   begin(timeoutMs: number): void {
+    this.hasBegun = true;
     this.deadline = this.#schedule.now + timeoutMs;
     const controller = new AbortController();
     this.#signal = controller.signal;

@@ -34,6 +34,11 @@ export class ExtensionHooks {
     this.#inbox = inbox;
   }
 
+  /** Unlike `Peer.isDraining`, this stays false if the peer closes without a drain. */
+  get hasDrainBegun(): boolean {
+    return this.#inbox.drainHooks.hasBegun;
+  }
+
   /** When the peer's drain times out, by `schedule.now`. Infinity until it begins. */
   get drainDeadline(): number {
     return this.#inbox.drainHooks.deadline;

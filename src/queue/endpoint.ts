@@ -217,10 +217,10 @@ export class Endpoint implements GroupListener {
     return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
   }
 
-  /** The worker goes first, because it needs the group, and perhaps this very replica, to hand its jobs back. */
+  /** The worker goes first, because it needs the group, and perhaps this very replica, to report its jobs. */
   async #close(): Promise<void> {
     this.#workCall = undefined;
-    if (this.worker.hasOpenWork) await this.worker.leave();
+    if (this.worker.hasOpenWork) await this.worker.leave({ isGraceful: this.group.hooks.hasDrainBegun });
     await this.#end();
   }
 

@@ -9,7 +9,7 @@ type Process = { peer: Peer; queue: Queue };
 const once = { attempts: 1, maxCrashes: 1, backoff: { initialMs: 3_600_000 } };
 const shutdowns = {
   "a drain": ({ peer }: Process) => peer.drain({ timeoutMs: 4_000 }),
-  "closing the peer": ({ peer }: Process) => peer.close(),
+  "closing a draining peer": ({ peer }: Process) => Promise.all([peer.drain(), peer.close()]),
   "closing the queue": ({ queue }: Process) => queue.close({ waitMs: 4_000 }),
 };
 
@@ -81,6 +81,28 @@ test.each([
   }
   expect(runs).toHaveLength(crashes);
   expect(await failed()).toMatchObject([{ attempts: crashes, error: expect.stringContaining("crashed") }]);
+});
+
+test.each([
+  ["a separate worker", 2, undefined],
+  ["a lone replica", 0, { copies: 1, file: "mail" }],
+  ["one of several replicas", 1, { file: "mail" }],
+])("a job fails if it always makes %s close its peer", async (_, others, options) => {
+  const { network, replica, start, add, failed } = await queueWorld();
+  const restart = () => (options === undefined ? start() : replica(options));
+  let process = await restart();
+  for (let other = 0; other < others; other++) await replica({ file: `other-${other}` });
+  await add(["poison"], { maxCrashes: 3, backoff: { initialMs: 0 } });
+  const attempts: number[] = [];
+  for (let round = 0; round < 5; round++) {
+    const started = workForever(process);
+    await network.advance(5_000);
+    await network.until(process.peer.close());
+    attempts.push(...started);
+    process = await restart();
+  }
+  expect(attempts).toEqual([1, 2, 3]);
+  expect(await failed()).toMatchObject([{ attempts: 3, error: expect.stringContaining("closed without a drain") }]);
 });
 
 test("a crash still counts if the next replica drains before it has given up on the worker", async () => {

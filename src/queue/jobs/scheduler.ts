@@ -12,6 +12,7 @@ import { stateOf } from "./life-cycle.js";
 import {
   adopted,
   attemptFailed,
+  closedWorkerError,
   detached,
   done,
   type Failure,
@@ -239,7 +240,8 @@ export class Scheduler implements Work {
       // Workers repeat results for each new leader, so this one may have been applied before.
       if (versionOf(job) > result.version || !term.write(adopted(job, worker, result))) return;
     }
-    if (outcome === "error" || outcome === "fatal") this.#fail(job, { kind: outcome, error });
+    if (outcome === "error" || outcome === "fatal")
+      this.#fail(job, { kind: error === closedWorkerError ? "crash" : outcome, error });
     else term.write(returned(job));
   };
 

@@ -70,10 +70,16 @@ export function detached(job: StoredJob): StateRecord {
   return next(job, "detach", { detail: job.state!.detail + detachedSuffix });
 }
 
-/** The attempt has never reached a handler, or a shutdown has interrupted it. The job keeps its place in the queue. */
+/** The attempt has never reached a handler, or a graceful stop has interrupted it. The job keeps its place in the queue. */
 export function returned(job: StoredJob): StateRecord {
   return next(job, "handBack", { attempts: job.state!.attempts - 1 });
 }
+
+/**
+ * The error with which a worker reports the attempts that `peer.close()` has aborted without a drain. A leader counts
+ * them as crashes. They have no outcome of their own, because a leader of release 0.5 would not know it.
+ */
+export const closedWorkerError = "its worker crashed or was closed without a drain";
 
 /** How an attempt has failed. */
 export interface Failure {

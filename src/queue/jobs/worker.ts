@@ -21,7 +21,7 @@ import type { JobHandler } from "../types.js";
 import { failureEventOf } from "./failure-event.js";
 import type { JobStarter } from "./job-starter.js";
 import { RunningJob } from "./jobs.js";
-import { isLastAttempt } from "./transitions.js";
+import { closedWorkerError, isLastAttempt } from "./transitions.js";
 
 const errorCharactersMax = 1_000;
 /** How long a draining worker with unreported results waits for a replica, if there is none. */
@@ -127,13 +127,15 @@ export class Worker {
   }
 
   /**
-   * Aborts the running jobs, and hands them back. A handler may return early when its signal fires, so what it does
-   * from now on is ignored.
+   * Aborts the running jobs. A handler may return early when its signal fires, so what it does from now on is ignored.
+   * Only a graceful stop hands them back. Programs close their peer after a fatal error, and a job that causes one
+   * each time would otherwise never fail.
    */
-  abort(): void {
+  abort({ isGraceful } = { isGraceful: true }): void {
     const error = closedError();
     for (const attempt of [...this.#attempts.values()]) {
-      this.#finish(attempt, "returned");
+      if (isGraceful) this.#finish(attempt, "returned");
+      else this.#finish(attempt, "error", closedWorkerError);
       attempt.job.abort(error);
     }
   }
@@ -143,11 +145,11 @@ export class Worker {
     return this.running > 0 || this.#unreported.size > 0;
   }
 
-  /** Stops, hands the running jobs back, and waits briefly until the leader has all results. */
-  async leave(): Promise<void> {
+  /** Stops, aborts the running jobs, and waits briefly until the leader has all results. */
+  async leave({ isGraceful } = { isGraceful: true }): Promise<void> {
     const group = this.#group;
     this.stop();
-    this.abort();
+    this.abort({ isGraceful });
     const session = this.#session;
     // The loop of reports needs time to pass, which a test network may not allow during a close.
     if (session !== undefined && group.leader?.name === group.self)
@@ -159,7 +161,9 @@ export class Worker {
   /** At the end of the queue. @throws HearsayError `storage` if finished attempts have reached no leader */
   reportUnsaved(): void {
     const { queue, hooks, schedule } = this.#group;
-    const jobIds = [...this.#unreported].filter(({ outcome }) => outcome !== "returned").map(idOf);
+    const jobIds = [...this.#unreported]
+      .filter(({ outcome, error }) => outcome !== "returned" && error !== closedWorkerError)
+      .map(idOf);
     if (jobIds.length === 0 || schedule.isEnded) return;
     const names = jobIds.slice(0, namedJobsMax).join(", ") + (jobIds.length > namedJobsMax ? " and others" : "");
     const what = jobIds.length === 1 ? "the result of 1 job" : `the results of ${jobIds.length} jobs`;
