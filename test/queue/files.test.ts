@@ -249,3 +249,42 @@ test("the file of another queue or of a later release is refused, and stays as i
     expect(file.content).toBe(content);
   }
 });
+
+test.each(["leads", "follows"])("an emptied file that %s keeps an outdated one from repeating jobs", async (role) => {
+  const { network, replica, start, add, runs, counts } = await queueWorld();
+  const pair = [new TestDisk(), new TestDisk()];
+  const [first, outdated] = [await replica({ file: pair[0] }), await replica({ file: pair[1] })];
+  const second = await replica({ file: new TestDisk() });
+  await add(["x", "y"]);
+  await network.advance(500);
+  network.crash(outdated.peer);
+  await network.advance(20_000);
+  const third = await replica({ file: new TestDisk() });
+  (await start()).work();
+  await network.advance(2_000);
+  for (const { peer } of [first, second, third]) await network.until(peer.drain());
+  for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
+  await network.advance(15_000);
+  expect([runs, await counts()]).toEqual([["x", "y"], empty]);
+});
+
+test.each(["leads", "follows"])("an old emptied file that %s is no copy, and makes no job doubtful", async (role) => {
+  const { network, client, replica, add, events, doubtful, counts } = await queueWorld();
+  const files = numbers(3).map(() => new TestDisk());
+  const all = [];
+  for (const file of files) all.push(await replica({ file }));
+  await network.until(all[0]!.queue.add("delayed", { delayMs: 1e9 }));
+  const [id] = await add(["removed"]);
+  await network.until(client.remove(id!));
+  await network.advance(500);
+  for (const { peer } of all) await network.until(peer.drain());
+  const laterMs = 25 * 3_600_000;
+  const pair = [files[0]!, new TestDisk()];
+  const early = [];
+  for (const file of role === "leads" ? pair : pair.reverse()) early.push(await replica({ file }, laterMs));
+  await network.advance(15_000);
+  expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(role === "leads" ? 1 : 0);
+  await network.until(early[0]!.queue.add("new"));
+  await replica({ file: files[2] }, laterMs);
+  expect([await doubtful(), await counts()]).toEqual([[], { ...empty, waiting: 1, delayed: 1 }]);
+});

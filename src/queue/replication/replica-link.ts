@@ -52,9 +52,9 @@ export class ReplicaLink extends Link<ReplicaMember> {
   fileError: string | undefined;
   /** Set while a job is too large for it. Read-only outside. */
   sizeError: string | undefined;
-  /** Whether it knows of any job, as far as the leader has seen. Read-only outside. */
+  /** Whether its store is not blank, as far as the leader has seen. Read-only outside. */
   hasCopy = false;
-  /** Whether it did when it was merged. Read-only outside. */
+  /** Whether that was so when it was merged. Read-only outside. */
   broughtCopy = false;
   /** The changes since its snapshot. Undefined for a standby. */
   #backlog: Queue<QueueRecord> | undefined;

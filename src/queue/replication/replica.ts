@@ -109,6 +109,7 @@ export class Replica implements OwnReplica {
     const { store } = this.copy;
     if (!isMember(this.state)) return refusal;
     if (op === "open") {
+      store.renewIfCleared(this.copy.now);
       const listing = sourceOf(store.snapshot(summaryOf));
       this.#session = { name, listing, listed: store.jobs(), merged: 0, isFollowing: false, position: -1 };
     }

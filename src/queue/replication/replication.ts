@@ -27,6 +27,7 @@ export class Replication implements Followers {
 
   constructor(term: Term) {
     this.#term = term;
+    term.copy.store.renewIfCleared(term.copy.now);
     if (term.copy.store.isCleared) void this.#reportIfStillEmpty();
   }
 

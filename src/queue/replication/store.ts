@@ -53,9 +53,9 @@ export class Store {
   readonly #idle = new Set<ProducerJobs>();
   #ranges = 0;
 
-  /** Whether it knows of no job, not even a completed one. */
+  /** Whether it is no copy of a queue with a past: it was emptied, or knows of no job, not even a completed one. */
   get isBlank(): boolean {
-    return this.#producers.size === 0;
+    return this.isCleared || this.#producers.size === 0;
   }
 
   /** Roughly the encoded size of a snapshot, and never less than half of it. */
@@ -115,6 +115,14 @@ export class Store {
     this.horizon = neverForgotten;
   }
 
+  /**
+   * If the completion records of an emptied replica expired before the others have returned, the horizon would make
+   * their jobs doubtful. So the age of those records counts from when a leader gets them.
+   */
+  renewIfCleared(now: number): void {
+    if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
+  }
+
   /** The whole state, read lazily. Records that are applied after this call must follow it. */
   snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf): Iterable<QueueRecord> {
     const { pause, horizon } = this;
@@ -145,6 +153,7 @@ export class Store {
 
   #add(record: JobRecord): boolean {
     if (this.knows(record)) return false;
+    this.isCleared = false;
     const producer = this.#producerOf(record.producer);
     const job: StoredJob = { record, state: undefined, order: this.arrivals++, list: undefined, place: 0 };
     if (producer.jobs.size === 0) this.#idle.delete(producer);
@@ -187,12 +196,16 @@ export class Store {
     return this.#producers.delete(name);
   }
 
+  /** An outdated file may return together with this one, so the completion records stay. */
   #clear(): void {
-    this.#producers.clear();
-    this.#idle.clear();
+    for (const producer of this.#producers.values()) {
+      producer.jobs.clear();
+      if (producer.done.size > 0) this.#idle.add(producer);
+      else this.#producers.delete(producer.name);
+    }
     this.isCleared = true;
     this.index = new JobIndex();
-    this.size = this.bytes = this.#ranges = 0;
+    this.size = this.bytes = 0;
     this.markIncomplete();
   }
 
@@ -209,7 +222,6 @@ export class Store {
   }
 
   #producerOf(name: string): ProducerJobs {
-    this.isCleared = false;
     if (!this.#producers.has(name))
       this.#producers.set(name, { name, jobs: new Map(), done: new RangeSet(), doneAt: 0 });
     return this.#producers.get(name)!;
