@@ -1,10 +1,11 @@
 /** Exports and imports of queues that keep running. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { AnswerError } from "../../src/index.js";
 import { Transfer } from "../../src/queue/backup/transfer.js";
 import type { WholeJob } from "../../src/queue/backup/whole-job.js";
 import { Leader } from "../../src/queue/leader.js";
-import { idOf } from "../../src/queue/records.js";
-import { empty, numbers, queueWorld } from "./world.js";
+import { doubtfulError, idOf } from "../../src/queue/records.js";
+import { empty, numbers, queueWorld, TestDisk } from "./world.js";
 
 /** About ten of these fill a page. */
 const large = (count: number) => numbers(count).map((number) => number.padEnd(25_000));
@@ -111,4 +112,23 @@ test("a leader of release 0.5 is named as the cause, without a timeout", async (
   onTestFinished(() => old.mockRestore());
   expect(status.leader).toBe(leader.peer.id);
   await expect(exported()).rejects.toThrow("runs release 0.5");
+});
+
+test("an outdated file does not revive a job that was imported as doubtful", async () => {
+  const source = await transferWorld();
+  const file = new TestDisk();
+  await source.replica({ file });
+  const [id] = await source.add(["old"], { attempts: 1 });
+  const stop = (await source.start()).queue.work(() => Promise.reject(new AnswerError("no")));
+  await source.network.advance(500);
+  stop();
+  const [{ record, state }] = (await source.exported()) as [WholeJob];
+  await source.network.until(source.client.retry(id!));
+  await source.network.advance(500);
+  const { network, imported, replica, start, runs, doubtful } = await transferWorld();
+  await imported([{ record, state: { ...state!, phase: "failed", detail: doubtfulError } }]);
+  await replica({ file });
+  (await start()).work();
+  await network.advance(5_000);
+  expect([runs, await doubtful()]).toEqual([[], ["old"]]);
 });

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { AnswerError } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
+import { doubtfulError, type StateRecord } from "../../src/queue/records.js";
 import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/replication/file/format.js";
 import { empty, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
@@ -287,4 +288,32 @@ test.each(["leads", "follows"])("an old emptied file that %s is no copy, and mak
   await network.until(early[0]!.queue.add("new"));
   await replica({ file: files[2] }, laterMs);
   expect([await doubtful(), await counts()]).toEqual([[], { ...empty, waiting: 1, delayed: 1 }]);
+});
+
+test.each([
+  ["an earlier attempt", "leads", 2, -1_000, []],
+  ["an earlier attempt", "follows", 2, -1_000, []],
+  ["an earlier retry", "follows", 2 ** 24 + 2, -1_000, []],
+  ["a later retry", "leads", 2 ** 24 + 1, 1_000, ["old"]],
+  ["a later retry", "follows", 2 ** 24 + 1, 1_000, ["old"]],
+])("a doubt of release 0.5 yields only to a later retry: a file with %s %s", async (_, role, version, afterMs, ran) => {
+  const { network, replica, start, runs, doubtful } = await queueWorld();
+  const key = { producer: "aaaa-1-1", seq: 1 };
+  const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
+  function fileWith(state: Pick<StateRecord, "version" | "phase" | "at" | "detail">) {
+    const marker = newMarker();
+    const records = [
+      { type: "job", ...key, addedAt, dueAt: addedAt, priority: 0, dedupeKey: "", settings: "", payload: "old" },
+      { type: "state", ...key, attempts: 1, crashes: 0, ...state },
+    ] as const;
+    return diskWith(Buffer.concat([headOf("mail", marker), blockOf(records, marker), blockOf([], marker)]));
+  }
+  const pair = [
+    fileWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" }),
+    fileWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError }),
+  ];
+  for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
+  (await start()).work();
+  await network.advance(5_000);
+  expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
 });

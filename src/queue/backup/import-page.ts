@@ -1,6 +1,7 @@
 /** Adds exported jobs at the leader. They keep their IDs, so a page that is sent again adds nothing. */
+import { doubtVersionAt } from "../jobs/transitions.js";
 import type { Change } from "../messages.js";
-import { contentBytes, type QueueRecord, type StateRecord } from "../records.js";
+import { contentBytes, isDoubtful, type QueueRecord, type StateRecord } from "../records.js";
 import type { Term } from "../replication/term.js";
 import { jobsOf, type WholeJob } from "./whole-job.js";
 
@@ -36,7 +37,7 @@ function stateOnImport({ record: { producer, seq, dueAt }, state }: WholeJob, no
   // No worker of this queue runs the job, and an interrupted attempt does not count.
   if (state?.phase === "running")
     return { ...state, version: 1, phase: "waiting", attempts: Math.max(0, state.attempts - 1), detail: "" };
-  if (state !== undefined) return { ...state, version: 1 };
+  if (state !== undefined) return { ...state, version: isDoubtful(state) ? doubtVersionAt(now) : 1 };
   if (dueAt >= now) return undefined;
   // A job record can't be due before it was added, and an overdue job must keep its place in the line.
   return { type: "state", producer, seq, version: 1, phase: "waiting", attempts: 0, crashes: 0, at: dueAt, detail: "" };

@@ -8,6 +8,7 @@ import {
   defaultMaxCrashes,
   doubtfulError,
   durationMaxMs,
+  isDoubtful,
   type JobKey,
   type JobRecord,
   type StateRecord,
@@ -113,11 +114,23 @@ export function failed(job: StoredJob, error: string, now: number): StateRecord 
 }
 
 /**
- * The job may have finished long ago. Further outdated files may return with any of its earlier states, so the version
- * follows the clock: it outranks one manual retry for each minute that has passed.
+ * Outdated files may return with any earlier state of a doubtful job, so its version follows the clock: it outranks one
+ * manual retry for each minute that has passed.
  */
+export function doubtVersionAt(now: number): number {
+  return Math.floor(now / 60_000) * retryVersions;
+}
+
+/** Whether a state from before a doubt would outrank it. Release 0.5 gives a doubtful job only the next version. */
+export function wouldRevive(state: StateRecord | undefined, doubt: StateRecord | undefined): boolean {
+  if (state === undefined || doubt === undefined || isDoubtful(state) || !isDoubtful(doubt)) return false;
+  const isRetry = state.version >= doubt.version + retryVersions && state.at >= doubt.at;
+  return doubt.version < doubtVersionAt(doubt.at) && state.version >= doubt.version && !isRetry;
+}
+
+/** The job may have finished long ago. */
 export function doubted(job: StoredJob, now: number): StateRecord {
-  const version = Math.max(versionOf(job) + retryVersions, Math.floor(now / 60_000) * retryVersions);
+  const version = Math.max(versionOf(job) + retryVersions, doubtVersionAt(now));
   return next(job, "doubt", { version, at: now, detail: doubtfulError });
 }
 

@@ -2,7 +2,7 @@
 import { Queue } from "../../core/collections/queue.js";
 import type { StoredJob } from "../jobs/job-index.js";
 import { stateOf } from "../jobs/life-cycle.js";
-import { doubted, versionOf } from "../jobs/transitions.js";
+import { doubted, versionOf, wouldRevive } from "../jobs/transitions.js";
 import type { Reply } from "../messages.js";
 import { sourceOf, takeBulkPage, takePage } from "../pages.js";
 import { type JobKey, type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
@@ -209,7 +209,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const job = store.get(record);
       if (job === undefined) return;
       merge.held.add(job);
-      if (record.type === "state" && record.version > versionOf(job)) this.term.write(record);
+      if (record.type !== "state") return;
+      const staysDoubtful = wouldRevive(record, job.state) || wouldRevive(job.state, record);
+      if (record.version > versionOf(job)) this.term.write(record);
+      if (staysDoubtful) this.term.write(doubted(job, this.term.copy.now));
     }
   }
 
