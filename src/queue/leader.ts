@@ -37,7 +37,7 @@ export class Leader implements Term {
     this.totals = totals;
     this.changes = new Condition(group.schedule);
     this.#replication = new Replication(this);
-    this.#scheduler = new Scheduler(this, this.#replication, () => this.handover.isLast && this.handover.isOnDisk);
+    this.#scheduler = new Scheduler(this, this.#replication, () => this.handover.isLast && this.handover.isSaved);
     this.#operations = new Operations(this, this.#scheduler);
     this.handover = new Handover(this, this.#replication, this.#scheduler);
     this.changed = group.schedule.once(() => {

@@ -198,6 +198,19 @@ describe("the last replica without a file", () => {
     expect([runs, events]).toEqual([[], []]);
   });
 
+  test("starts no job at a separate worker once its follower has left with the jobs in a file", async () => {
+    const { network, replica, start, add, runs } = await queueWorld();
+    const file = new TestDisk();
+    const all = [await replica({ copies: 1 }), await replica({ copies: 1, file })];
+    await add(numbers(40));
+    (await start()).work(300, 2);
+    await network.advance(100);
+    await network.until(Promise.all(all.map(({ peer }) => peer.drain())));
+    await replica({ copies: 1, file });
+    await network.advance(20_000);
+    expect(runs.sort()).toEqual(numbers(40).sort());
+  });
+
   test("waits for no successor if it has no contacts and has never met a peer", async () => {
     const network = await createTestNetwork({ peers: 1 });
     const [peer] = network.peers as [Peer];

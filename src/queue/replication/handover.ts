@@ -45,11 +45,11 @@ export class Handover {
 
   /** See {@link Term.isStranded}. */
   get isStranded(): boolean {
-    return this.#isSuccessorOverdue && this.isLast && !this.#isSaved;
+    return this.#isSuccessorOverdue && this.isLast && !this.isSaved;
   }
 
   /** Whether the jobs are in a file, even if its replica has drained first. */
-  get #isSaved(): boolean {
+  get isSaved(): boolean {
     return this.isOnDisk || this.#term.copy.custody.isFiled;
   }
 
@@ -103,9 +103,9 @@ export class Handover {
       this.#successorWait ??= this.#awaitSuccessor();
       await this.#successorWait;
     }
-    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.#isSaved)))
+    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.isSaved)))
       return { ok: true, isAtRisk: this.isOnDisk && this.#work.hasRunningJobs };
-    const isHopeless = this.#work.isReconciled && !this.#isSaved && !group.mayBeJoined && !this.#work.hasDueJobs;
+    const isHopeless = this.#work.isReconciled && !this.isSaved && !group.mayBeJoined && !this.#work.hasDueJobs;
     return isHopeless && !this.#term.changes.isEnded ? { ok: false, isHopeless } : refusal;
   }
 
