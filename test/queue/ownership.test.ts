@@ -142,3 +142,14 @@ test.each([
   await network.advance(15_000);
   expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
 });
+
+test("replicas of a queue that never had a job emit no warning when they drain in turn and restart", async () => {
+  const { network, replica, events } = await queueWorld();
+  const files = numbers(3).map(() => new TestDisk());
+  const all = [];
+  for (const file of files) all.push(await replica({ file }));
+  for (const { peer } of all) await network.until(peer.drain());
+  for (const file of files) await replica({ file });
+  await network.advance(15_000);
+  expect(events).toEqual([]);
+});

@@ -261,11 +261,12 @@ export class Replication implements Followers {
 
   /**
    * The file of a replica that leaves may return when its jobs have long been finished and forgotten. So it is emptied
-   * once `copies` replicas that stay have all its jobs in their own files.
+   * once `copies` replicas that stay have all its jobs in their own files. If the queue has never had a job, the file
+   * stays as it is, or its replica would later warn of jobs that it has left to others.
    */
   #isFileObsolete({ member, position, isReconciled }: ReplicaLink): boolean {
     const { copy, replica, settings } = this.#term;
-    if (!member.replica.hasFile || !isReconciled) return false;
+    if (!member.replica.hasFile || !isReconciled || copy.store.isBlank) return false;
     const isOwnKept = replica.state === "serving" && copy.isOnDisk && this.#isMergeWritten();
     const others = this.#count(
       (link) => link.isStaying && link.isOnDisk && this.#isComplete(link) && link.position >= position,
