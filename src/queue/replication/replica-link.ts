@@ -2,7 +2,7 @@
 import { Queue } from "../../core/collections/queue.js";
 import type { StoredJob } from "../jobs/job-index.js";
 import { stateOf } from "../jobs/life-cycle.js";
-import { doubted, versionOf } from "../jobs/transitions.js";
+import { doubted, versionOf, wouldRevive } from "../jobs/transitions.js";
 import type { Reply } from "../messages.js";
 import { sourceOf, takeBulkPage, takePage } from "../pages.js";
 import { type JobKey, type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
@@ -52,9 +52,9 @@ export class ReplicaLink extends Link<ReplicaMember> {
   fileError: string | undefined;
   /** Set while a job is too large for it. Read-only outside. */
   sizeError: string | undefined;
-  /** Whether it knows of any job, as far as the leader has seen. Read-only outside. */
+  /** Whether its store is not blank, as far as the leader has seen. Read-only outside. */
   hasCopy = false;
-  /** Whether it did when it was merged. Read-only outside. */
+  /** Whether that was so when it was merged. Read-only outside. */
   broughtCopy = false;
   /** The changes since its snapshot. Undefined for a standby. */
   #backlog: Queue<QueueRecord> | undefined;
@@ -209,7 +209,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const job = store.get(record);
       if (job === undefined) return;
       merge.held.add(job);
-      if (record.type === "state" && record.version > versionOf(job)) this.term.write(record);
+      if (record.type !== "state") return;
+      const staysDoubtful = wouldRevive(record, job.state) || wouldRevive(job.state, record);
+      if (record.version > versionOf(job)) this.term.write(record);
+      if (staysDoubtful) this.term.write(doubted(job, this.term.copy.now));
     }
   }
 
