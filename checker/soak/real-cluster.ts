@@ -40,7 +40,9 @@ export async function runInProcesses(plan: Plan, programs: Programs): Promise<Ch
   const onLoopback = (step: Step): Step[] => {
     if (!("forMs" in step)) return [step];
     if (plan.queue !== undefined && [...firewallFaults, "full-disk", "clock", "skip"].includes(step.do)) return [step];
-    return ["freeze", "suspend", "partition"].includes(step.do) ? [{ ...step, do: "freeze" }] : [];
+    // The checks take an outage that names `others` for a fault of paths, during which its process keeps running.
+    const { others: _others, ...rest } = { others: undefined, ...step };
+    return ["freeze", "suspend", "partition"].includes(step.do) ? [{ ...rest, do: "freeze" }] : [];
   };
   const slots = plan.slots.map((slot) => ({ ...slot, isBehindNat: false }));
   const ports = await freePorts(slots.length + plan.seeds);
