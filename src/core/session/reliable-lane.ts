@@ -89,6 +89,9 @@ export const questionAckDelayMs = 50;
 /** The ack of a reply waits for the next question, but briefly: a closing responder waits for that ack. */
 const replyAckDelayMs = 5;
 
+/** Less than this fills no window. On a saturated machine every ack is late, and timing them all would add to its load. */
+const burstMinBytes = 4_096;
+
 /** See `windowMinBytes`. It is longer than a round trip over a satellite, or the window could not grow there. */
 const rateMs = 1_000;
 
@@ -156,6 +159,9 @@ export class ReliableLane {
   #arrivedAt = never;
   /** Whether it covers a slice, whose sender measures the link by it. */
   #coversSlice = false;
+  /** The payload that has come since the last pause, and the time of its last frame. */
+  #burstBytes = 0;
+  #receivedAt = -never;
 
   constructor(remote: RemoteProcess, context: LaneContext) {
     this.#remote = remote;
@@ -289,6 +295,8 @@ export class ReliableLane {
     this.#ackRoute = route;
     this.#arrivedAt = Math.min(this.#arrivedAt, now - this.#context.links.stalledMs);
     this.#coversSlice ||= taken !== frame;
+    this.#burstBytes = batch.payloadBytes + (now - this.#receivedAt > stallResolutionMs ? 0 : this.#burstBytes);
+    this.#receivedAt = now;
     this.acked(now, frame.heard);
     this.resume(now);
     if (isRefused) this.#refuse(now, batch);
@@ -359,7 +367,8 @@ export class ReliableLane {
   /** Sends the owed ack with its delay, if the sender could take that delay for a slow link. @returns whether it has */
   #sendTimedAck(now: number): boolean {
     const [link, delayMs] = [this.#ackRoute, now - this.#arrivedAt];
-    if (!this.#coversSlice && delayMs <= questionAckDelayMs + stallResolutionMs) return false;
+    const isLateBurst = this.#burstBytes >= burstMinBytes && delayMs > questionAckDelayMs + stallResolutionMs;
+    if (!this.#coversSlice && !isLateBurst) return false;
     // A relay would take the ack for its own.
     if (!hasAckDelay(link) || link.hello.self.id !== this.#remote.process.id) return false;
     this.#context.links.sendStraight(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
