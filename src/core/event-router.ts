@@ -158,7 +158,7 @@ export class EventRouter {
         break;
       case "doubted":
         parts.flapDamping.silent(now, event.neighbor);
-        parts.suspicion.neighborFailed(now);
+        if (this.#mayBeIsolated) parts.suspicion.neighborFailed(now);
         parts.checker.check(now, event.neighbor.contact.id);
         break;
       case "confirmed-silent":
@@ -285,7 +285,7 @@ export class EventRouter {
         break;
       case "unheard":
         // With a long `probeIntervalMs`, healthy neighbors are quiet for as long.
-        if (parts.neighbors.length > 1 && !parts.keepalive.isIsolated) break;
+        if (!this.#mayBeIsolated) break;
         parts.suspicion.connectivity.seedsAsked(now);
         parts.registration.probe(now);
         break;
@@ -489,7 +489,7 @@ export class EventRouter {
     parts.directory.neighborDown(now, neighbor, how === "parted");
     if (reason === "unresponsive" && record !== undefined) parts.suspicion.accuse(now, record, "unresponsive");
     else if (how !== "parted") parts.checker.check(now, neighbor.contact.id, hasSpoken);
-    if (how !== "parted") parts.suspicion.neighborFailed(now);
+    if (how !== "parted" && this.#mayBeIsolated) parts.suspicion.neighborFailed(now);
     if (parts.neighbors.length === 0) parts.registration.lastNeighborLost(now);
     this.#callRelayIfAlone(now);
     if (record?.epoch === neighbor.epoch) this.#checkLastMember(now);
@@ -536,6 +536,11 @@ export class EventRouter {
     const { directory } = this.#parts;
     const mayPause = maxPauseMsOf(record) > 0;
     return !mayPause && directory.table.accusationsOf(record.id).some(saysUnresponsive);
+  }
+
+  /** Only then are the seeds of use as witnesses. In a saturated fleet, a wakeup for each late neighbor would add load. */
+  get #mayBeIsolated(): boolean {
+    return this.#parts.neighbors.length <= 1 || this.#parts.keepalive.isIsolated;
   }
 
   /** The directory has changed, or differs from that of another peer. */

@@ -16,7 +16,7 @@ function runChecker(...words: string[]) {
   });
 }
 
-test.each(Object.entries(plantedBugs))(
+test.concurrent.each(Object.entries(plantedBugs))(
   "random plans find the planted bug %s",
   { timeout: 900_000 },
   async (name, bug) => {
