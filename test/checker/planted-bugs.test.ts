@@ -1,11 +1,14 @@
 /** A checker that could not fail would prove nothing. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { bundle } from "../../checker/bundle.js";
 import { plantedBugs } from "../../checker/planted-bugs.js";
 import { Simulator } from "../../checker/simulator.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+
+// One after the other, the searches would outlast all other tests. More at once would starve those.
+vi.setConfig({ maxConcurrency: 2 });
 
 function runChecker(...words: string[]) {
   return new Promise((resolve) => {
