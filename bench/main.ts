@@ -370,6 +370,7 @@ program
   .option("--warm-up-seconds <n>", "seconds at full speed before the first round", integer(1, 60), 3)
   .option("--jobs <n>", "the backlog for handover and memory", integer(1_000, 1_000_000), 100_000)
   .option("--dir <dir>", "where both systems write their files; use a disk, not tmpfs", tmpdir())
+  .option("--baseline <dir>", "a built checkout or package, which takes turns with this one", buildFolder)
   .option("--no-rivals", "leave out BullMQ, whose package would be installed first")
   .option("--json", "print one JSON object for each figure")
   .option("--profile <dir>", "write a CPU profile of each process to this folder")

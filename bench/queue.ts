@@ -14,14 +14,14 @@ import {
   steadyRate,
   throughput,
 } from "./queue/measurements.js";
-import { type QueueRow, row } from "./queue/rows.js";
+import { type QueueRow, row, type Values } from "./queue/rows.js";
 
 /** What can be measured separately. */
 export const queueParts = ["throughput", "bulk", "latency", "files", "killed", "frozen", "handover", "memory"] as const;
 type Part = (typeof queueParts)[number];
 
 /** Options of the benchmark. */
-export interface QueueBenchOptions extends Pick<ClusterOptions, "dir" | "profile" | "progress"> {
+export interface QueueBenchOptions extends Pick<ClusterOptions, "baseline" | "dir" | "profile" | "progress"> {
   readonly rows: readonly Part[];
   /** Rates, latencies and pauses are medians of this many rounds. */
   readonly rounds: number;
@@ -34,7 +34,6 @@ export interface QueueBenchOptions extends Pick<ClusterOptions, "dir" | "profile
 }
 
 interface Plan extends QueueBenchOptions {
-  /** Hearsay comes first. */
   readonly systems: readonly ClusterOptions["system"][];
 }
 
@@ -42,7 +41,10 @@ interface Plan extends QueueBenchOptions {
 export async function benchQueue(options: QueueBenchOptions): Promise<QueueRow[]> {
   const missing = options.rivals ? missingProgram("redis") : "--no-rivals";
   if (missing !== undefined) options.progress(`bullmq is left out: ${missing}`);
-  const plan: Plan = { ...options, systems: missing === undefined ? ["hearsay", "bullmq"] : ["hearsay"] };
+  const systems: ClusterOptions["system"][] = ["hearsay"];
+  if (options.baseline !== undefined) systems.push("baseline");
+  if (missing === undefined) systems.push("bullmq");
+  const plan: Plan = { ...options, systems };
   const rows: QueueRow[] = [];
   for (const part of options.rows) {
     options.progress(part);
@@ -79,10 +81,18 @@ const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
     ];
   },
   async killed(plan) {
-    return [row("pause after the leader is killed, s", [await medianPause(plan, "SIGKILL")], ["hearsay", "≤", 1.5])];
+    return [
+      row("pause after the leader is killed, s", { hearsay: await medianPause(plan, "SIGKILL") }, [
+        "hearsay",
+        "≤",
+        1.5,
+      ]),
+    ];
   },
   async frozen(plan) {
-    return [row("pause after the leader is frozen, s", [await medianPause(plan, "SIGSTOP")], ["hearsay", "≤", 5])];
+    return [
+      row("pause after the leader is frozen, s", { hearsay: await medianPause(plan, "SIGSTOP") }, ["hearsay", "≤", 5]),
+    ];
   },
   async handover(plan) {
     const secondsFor = (jobs: number): Promise<number> =>
@@ -90,15 +100,15 @@ const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
     const quarter = await secondsFor(Math.ceil(plan.jobs / 4));
     const whole = await secondsFor(plan.jobs);
     return [
-      row(`handover of ${plan.jobs.toLocaleString("en")} jobs, s`, [whole], ["hearsay", "≤", 10]),
+      row(`handover of ${plan.jobs.toLocaleString("en")} jobs, s`, { hearsay: whole }, ["hearsay", "≤", 10]),
       // Linear growth gives at most 4, apart from noise, and quadratic growth up to 16.
-      row("handover, relative to a quarter of the jobs", [whole / quarter], ["hearsay", "≤", 5]),
+      row("handover, relative to a quarter of the jobs", { hearsay: whole / quarter }, ["hearsay", "≤", 5]),
     ];
   },
   async memory(plan) {
-    const bytes: number[] = [];
+    const bytes: Values = {};
     for (const system of plan.systems) {
-      bytes.push(await withCluster({ ...plan, system }, (cluster) => memoryPerJob(cluster, plan.jobs)));
+      bytes[system] = await withCluster({ ...plan, system }, (cluster) => memoryPerJob(cluster, plan.jobs));
     }
     return [row("memory per waiting job and copy, beyond its payload, bytes", bytes, ["hearsay", "≤", 500])];
   },
@@ -108,8 +118,12 @@ const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
 async function compare(
   plan: Plan & Pick<ClusterOptions, "hasFiles">,
   measure: (cluster: Cluster) => Promise<number[]>,
-): Promise<number[][]> {
-  const runs = plan.systems.map((system) => ({ cluster: new Cluster({ ...plan, system }), rounds: [] as number[][] }));
+): Promise<Values[]> {
+  const runs = plan.systems.map((system) => ({
+    system,
+    cluster: new Cluster({ ...plan, system }),
+    rounds: [] as number[][],
+  }));
   try {
     for (const { cluster } of runs) {
       await startService(cluster);
@@ -118,7 +132,9 @@ async function compare(
     for (let round = 0; round < plan.rounds; round++) {
       for (const { cluster, rounds } of runs) rounds.push(await measure(cluster));
     }
-    return runs[0]!.rounds[0]!.map((_, i) => runs.map(({ rounds }) => median(rounds.map((figures) => figures[i]!))));
+    return runs[0]!.rounds[0]!.map((_, i) =>
+      Object.fromEntries(runs.map(({ system, rounds }) => [system, median(rounds.map((figures) => figures[i]!))])),
+    );
   } finally {
     await Promise.all(runs.map(({ cluster }) => cluster.end()));
   }

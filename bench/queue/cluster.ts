@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ended } from "../ending.js";
-import { prepare } from "../everyday/systems.js";
+import { baselineSetup, prepare } from "../everyday/systems.js";
 import { freePorts } from "../everyday/turn.js";
 import { usageOf } from "../everyday/usage.js";
 import { order } from "../request.js";
@@ -15,12 +15,14 @@ const program = fileURLToPath(new URL("./member.mjs", import.meta.url));
 
 /** How a cluster runs. */
 export interface ClusterOptions {
-  readonly system: "hearsay" | "bullmq";
+  readonly system: "hearsay" | "baseline" | "bullmq";
+  /** The folder of another build of Hearsay, which runs as `baseline`. */
+  readonly baseline?: string;
   /** Whether each job is synced to disk before `add` resolves. */
   readonly hasFiles?: boolean;
   /** Where the temporary files go. */
   readonly dir: string;
-  /** A folder for CPU profiles. */
+  /** A folder for CPU profiles, which gets a subfolder for each system. */
   readonly profile?: string;
   readonly progress: (line: string) => void;
 }
@@ -39,13 +41,19 @@ export class Cluster {
 
   /** Starts and connects the processes. */
   async start(size: number): Promise<void> {
-    const { system, hasFiles, profile, progress } = this.#options;
-    const { options, server } = await prepare(system === "bullmq" ? "redis" : system, this.#folder, progress);
+    const { system, baseline, hasFiles, profile, progress } = this.#options;
+    const { options, server } =
+      system === "baseline"
+        ? baselineSetup(baseline!)
+        : await prepare(system === "bullmq" ? "redis" : system, this.#folder, progress);
     const ports = await freePorts(size);
     const [command, ...args] = server?.(ports[0]!) ?? [];
     const persistence = hasFiles ? ["--appendonly", "yes", "--appendfsync", "always"] : [];
     if (command !== undefined) this.#server = spawn(command, [...args, ...persistence], { stdio: "ignore" });
-    const execArgv = ["--expose-gc", ...(profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`])];
+    const execArgv = [
+      "--expose-gc",
+      ...(profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${join(profile, system)}`]),
+    ];
     for (let place = 0; place < size; place++) {
       this.members.push(fork(program, { execArgv }));
       await order(this.members[place]!, { system, options, ports, place, payloadBytes });

@@ -1,8 +1,9 @@
 // A process of the queue benchmark that uses `hearsay/queue`.
-import { createPeer, json } from "hearsay";
-import { openQueue } from "hearsay/queue";
 
 export async function connect({ options, ports, place }) {
+  const library = new URL(options.library, import.meta.url);
+  const { createPeer, json } = await import(library);
+  const { openQueue } = await import(new URL("queue/index.js", library));
   const listen = { host: "127.0.0.1", port: ports[place] };
   const peers = ports.slice(0, place).map((port) => `127.0.0.1:${port}`);
   const peer = await createPeer({ listen, peers, seeds: [], network: "bench", ...options.peer });
