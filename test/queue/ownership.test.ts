@@ -1,6 +1,7 @@
 /** A file belongs to one queue of one network, and to one process at a time. */
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
+import { doubtfulError, type QueueRecord, type StateRecord } from "../../src/queue/records.js";
 import {
   blockOf,
   headOf,
@@ -41,6 +42,11 @@ class Volume {
     };
     return mount;
   }
+}
+
+function contentOf(records: readonly QueueRecord[]): Buffer<ArrayBuffer> {
+  const marker = newMarker();
+  return Buffer.concat([headOf("mail", marker), blockOf(records, marker), blockOf([], marker)]);
 }
 
 function fileOf(network: string) {
@@ -152,4 +158,31 @@ test("replicas of a queue that never had a job emit no warning when they drain i
   for (const file of files) await replica({ file });
   await network.advance(15_000);
   expect(events).toEqual([]);
+});
+
+test.each([
+  ["an earlier attempt", "file", 2, -1_000, []],
+  ["an earlier attempt", "memory", 2, -1_000, []],
+  ["a later retry", "file", 2 ** 24 + 1, 1_000, ["old"]],
+  ["a later retry", "memory", 2 ** 24 + 1, 1_000, ["old"]],
+])("a retaken lock merges a doubt of release 0.5 with %s in the %s", async (_, place, version, afterMs, ran) => {
+  const volume = new Volume();
+  const { network, replica, runs, doubtful } = await queueWorld();
+  const key = { producer: "aaaa-1-1", seq: 1 };
+  const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
+  const contentWith = (state: Pick<StateRecord, "version" | "phase" | "at" | "detail">) =>
+    contentOf([
+      { type: "job", ...key, addedAt, dueAt: addedAt, priority: 0, dedupeKey: "", settings: "", payload: "old" },
+      { type: "state", ...key, attempts: 1, crashes: 0, ...state },
+    ]);
+  const waiting = contentWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" });
+  const doubt = contentWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError });
+  volume.disk.content = place === "file" ? doubt : waiting;
+  const { work } = await replica({ copies: 1, file: volume.mount() });
+  await network.advance(1_000);
+  volume.owner = undefined;
+  volume.disk.content = place === "file" ? waiting : doubt;
+  work();
+  await network.advance(5_000);
+  expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
 });

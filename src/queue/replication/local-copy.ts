@@ -6,6 +6,7 @@ import type { QueueRecord } from "../records.js";
 import { Custody } from "./custody.js";
 import { Journal } from "./file/journal.js";
 import type { Group } from "./group.js";
+import { mergeState } from "./merge-state.js";
 import { QueueClock } from "./queue-clock.js";
 import { Store } from "./store.js";
 
@@ -119,7 +120,11 @@ export class LocalCopy {
       ...store.jobs().filter(({ record }) => record.addedAt <= other.horizon && !other.knows(record)),
       ...other.jobs().filter(({ record }) => record.addedAt <= store.horizon && !store.knows(record)),
     ];
-    for (const record of other.snapshot()) store.apply(record);
+    for (const record of other.snapshot()) {
+      if (record.type !== "state") store.apply(record);
+      else if (store.get(record) !== undefined)
+        mergeState(store.get(record)!, record, this, (state) => store.apply(state));
+    }
     for (const { record } of doubtful) store.apply(doubted(store.get(record)!, this.now));
   }
 

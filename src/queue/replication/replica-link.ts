@@ -2,13 +2,14 @@
 import { Queue } from "../../core/collections/queue.js";
 import type { StoredJob } from "../jobs/job-index.js";
 import { stateOf } from "../jobs/life-cycle.js";
-import { doubted, versionOf, wouldRevive } from "../jobs/transitions.js";
+import { doubted } from "../jobs/transitions.js";
 import type { Reply } from "../messages.js";
 import { sourceOf, takeBulkPage, takePage } from "../pages.js";
 import { type JobKey, type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
 import type { Holding } from "./custody.js";
 import { Link, SessionEnded } from "./link.js";
 import { fits, type ReplicaMember, whyTooLarge } from "./members.js";
+import { mergeState } from "./merge-state.js";
 import { recordsOf } from "./store.js";
 import type { Term } from "./term.js";
 
@@ -209,10 +210,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const job = store.get(record);
       if (job === undefined) return;
       merge.held.add(job);
-      if (record.type !== "state") return;
-      const staysDoubtful = wouldRevive(record, job.state) || wouldRevive(job.state, record);
-      if (record.version > versionOf(job)) this.term.write(record);
-      if (staysDoubtful) this.term.write(doubted(job, this.term.copy.now));
+      if (record.type === "state") mergeState(job, record, this.term.copy, (state) => this.term.write(state));
     }
   }
 

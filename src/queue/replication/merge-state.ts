@@ -1,0 +1,21 @@
+/** Merges two states of one job, whether the other one comes from a replica or from a file. */
+import type { StoredJob } from "../jobs/job-index.js";
+import { doubted, versionOf, wouldRevive } from "../jobs/transitions.js";
+import type { StateRecord } from "../records.js";
+
+/**
+ * The higher version wins. But a state from before a doubt of release 0.5 can outrank that doubt and
+ * repeat a finished job, so such a job is made doubtful again.
+ *
+ * @param write - applies a record to the job's store
+ */
+export function mergeState(
+  job: StoredJob,
+  other: StateRecord,
+  clock: { readonly now: number },
+  write: (state: StateRecord) => void,
+): void {
+  const staysDoubtful = wouldRevive(other, job.state) || wouldRevive(job.state, other);
+  if (other.version > versionOf(job)) write(other);
+  if (staysDoubtful) write(doubted(job, clock.now));
+}
