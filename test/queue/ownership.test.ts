@@ -186,3 +186,29 @@ test.each([
   await network.advance(5_000);
   expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
 });
+
+test.each([
+  ["joined last", [], 0],
+  ["joined last", ["a"], 1],
+  ["had followed", [], 0],
+  ["had followed", ["a"], 1],
+])("a standby that %s returns alone after the jobs %j, and emits %i warnings", async (past, jobs, warnings) => {
+  const { network, replica, add, events } = await queueWorld();
+  const file = new TestDisk();
+  const followerFile = new TestDisk();
+  const all = [await replica({ copies: 1, file: new TestDisk() })];
+  followerFile.isFull = past === "had followed";
+  all.push(await replica({ copies: 1, file: followerFile }));
+  const standby = await replica({ copies: 1, file });
+  expect(standby.local().role).toBe(followerFile.isFull ? "follower" : "standby");
+  followerFile.isFull = false;
+  await network.advance(5_000);
+  expect(standby.local().role).toBe("standby");
+  await add(jobs);
+  await network.advance(500);
+  for (const { peer } of [...all, standby]) network.crash(peer);
+  await network.advance(10_000);
+  await replica({ copies: 1, file });
+  await network.advance(15_000);
+  expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
+});

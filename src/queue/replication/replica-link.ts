@@ -119,22 +119,39 @@ export class ReplicaLink extends Link<ReplicaMember> {
     held.clear();
     await this.#pull(held);
     // An empty file must say that it is a standby's, or it would pass for that of an empty queue.
-    for (let isMarked = !this.member.replica.hasFile; ; isMarked = true) {
+    let isMarked = false;
+    const needsMark = (): boolean => !isMarked && this.member.replica.hasFile && this.#isDropped() && this.#hasHadJobs;
+    for (;;) {
       while (!this.hasCopy && this.duty !== "hold") {
-        await this.until(() => this.duty === "hold" || this.isGreeted || (!isMarked && this.#isDropped()));
-        if (!isMarked && this.#isDropped()) {
-          await this.#append([{ type: "clear" }]);
-          isMarked = true;
-        } else if (this.isGreeted) await this.call("list", {}, this.#compareClocks);
+        await this.until(() => this.duty === "hold" || this.isGreeted || needsMark());
+        if (needsMark()) isMarked = await this.#clear();
+        else if (this.isGreeted) await this.call("list", {}, this.#compareClocks);
       }
       this.hasCopy = true;
       await this.#stream(held);
       this.reset();
       this.#holding.setBelow(0);
-      await this.#append([{ type: "clear" }]);
+      isMarked = await this.#clear();
       this.hasCopy = false;
       this.term.changed();
     }
+  }
+
+  get #hasHadJobs(): boolean {
+    const { isBlank, isCleared } = this.term.copy.store;
+    return !isBlank || isCleared;
+  }
+
+  /**
+   * Makes the replica a standby. If it returns alone, the mark in its file makes it warn of jobs that it has left to
+   * others. That would be false before the queue's first job, so until then a horizon removes the mark.
+   *
+   * @returns whether the mark stays
+   */
+  async #clear(): Promise<boolean> {
+    const isMarked = this.#hasHadJobs;
+    await this.#append(isMarked ? [{ type: "clear" }] : [{ type: "clear" }, { type: "horizon", at: -1 }]);
+    return isMarked;
   }
 
   async #pull(held: Set<StoredJob>): Promise<void> {
