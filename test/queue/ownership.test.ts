@@ -212,3 +212,20 @@ test.each([
   await network.advance(15_000);
   expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
 });
+
+test("the follower of an emptied leader does not pass for a copy after a restart", async () => {
+  const { network, replica, events } = await queueWorld();
+  const files = [new TestDisk(), new TestDisk()];
+  files[0]!.content = contentOf([
+    { type: "done", producer: "aaaa-1-1", seq: 1, last: 1, at: network.now },
+    { type: "clear" },
+  ]);
+  for (const warnings of [1, 2]) {
+    const all = [];
+    for (const file of files) all.push(await replica({ file }));
+    await network.advance(15_000);
+    expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
+    for (const { peer } of all) network.crash(peer);
+    await network.advance(10_000);
+  }
+});

@@ -256,7 +256,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const backlog = new Queue<QueueRecord>();
     this.#backlog = backlog;
     let { position } = this.#log;
-    const snapshot = sourceOf(copy.store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0)));
+    const snapshot = sourceOf(this.#snapshot(held));
     const { arrivals } = copy.store;
     while (snapshot.first !== undefined) {
       await this.#yieldToHeir();
@@ -284,6 +284,17 @@ export class ReplicaLink extends Link<ReplicaMember> {
       this.#holding.setBelow(sentBelow ?? this.#orderAfter(page));
     }
     throw new SessionEnded();
+  }
+
+  /**
+   * The follower of an emptied leader would pass for a copy, and silence the warning that jobs are missing. So it gets
+   * the mark instead of a horizon. The mark can't come first, because that means that the replica is a standby.
+   */
+  #snapshot(held: ReadonlySet<StoredJob>): Iterable<QueueRecord> {
+    const { store } = this.term.copy;
+    const records = store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0));
+    if (!store.isCleared) return records;
+    return [store.pause, { type: "clear" }, ...[...records].filter(({ type }) => type !== "horizon")];
   }
 
   /** The order of arrival that follows the jobs of a page of changes. */
