@@ -70,9 +70,13 @@ export function redactPayload(message: string, payload: Uint8Array | string): st
   const redactHost = (host: string): string => {
     if ([raw, unescaped].some((text) => patternOf(host).test(text))) return placeholder;
     const domainStart = host.search(/[^.]+\.[^.]+$|$/);
-    return host.replace(words, (word, offset: number) => {
-      const isShared = ipAddress.test(host) || (offset >= domainStart && addressWords.has(word));
-      return isShared && !isValue(word) ? word : hideQuoted(word);
+    return host.replace(/[^.]{3,}/g, (part, offset: number) => {
+      // The words of a value such as "jo-li" are too short to be found, so each label is first compared as a whole.
+      if (isValue(part)) return placeholder;
+      return part.replace(words, (word) => {
+        const isShared = ipAddress.test(host) || (offset >= domainStart && addressWords.has(word));
+        return isShared && !isValue(word) ? word : hideQuoted(word);
+      });
     });
   };
   const redact = (match: string, diagnosis: string | undefined, host: string | undefined): string => {

@@ -31,6 +31,8 @@ test.each([
   ["blocked 192.168.100.7", mail, "blocked [payload]"],
   ["ECONNREFUSED hooks.acme.com:443", '{"url":"https://Hooks.Acme.com/t0ken"}', "ECONNREFUSED [payload]:443"],
   ["ENOTFOUND acme-ltd.example.org", '{"tenant":"acme-ltd"}', "ENOTFOUND [payload].example.org"],
+  ["ENOTFOUND jo-li.example.org", '{"tenant":"jo-li"}', "ENOTFOUND [payload].example.org"],
+  ["ENOTFOUND mx.acme-ltd.com", '{"tenant":"acme-ltd","to":"ann@acme-ltd.com"}', "ENOTFOUND mx.[payload].com"],
   ["POST https://9f8e7d6c.m.example.net", '{"token":"Bearer 9f8e7d6c"}', "POST https://[payload].m.example.net"],
   ["ENOTFOUND janedoe.example.com", "user=janedoe&x=1", "ENOTFOUND [payload].example.com"],
   ["ENOTFOUND janedoe.com", "user=janedoe&x=1", "ENOTFOUND [payload].com"],
