@@ -17,7 +17,17 @@ import {
 import { type QueueRow, row, type Values } from "./queue/rows.js";
 
 /** What can be measured separately. */
-export const queueParts = ["throughput", "bulk", "latency", "files", "killed", "frozen", "handover", "memory"] as const;
+export const queueParts = [
+  "throughput",
+  "bulk",
+  "latency",
+  "files",
+  "killed",
+  "frozen",
+  "handover",
+  "memory",
+  "bullmq",
+] as const;
 type Part = (typeof queueParts)[number];
 
 /** Options of the benchmark. */
@@ -112,7 +122,24 @@ const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
     }
     return [row("memory per waiting job and copy, beyond its payload, bytes", bytes, ["hearsay", "≤", 500])];
   },
+  async bullmq(plan) {
+    return [
+      row("BullMQ's API: jobs per second", await backendRates(plan), ["ratio", "≥", 1.5]),
+      row(
+        "BullMQ's API, keeping 1,000 completed jobs: jobs per second",
+        await backendRates({ ...plan, retainedJobs: 1_000 }),
+        ["ratio", "≥", 1.2],
+      ),
+    ];
+  },
 };
+
+/** BullMQ's throughput on Hearsay and on Redis. The baseline is left out, because it may have no such backend. */
+async function backendRates(plan: Plan & Pick<ClusterOptions, "retainedJobs">): Promise<Values> {
+  const systems = ["bullmq-on-hearsay", ...plan.systems.filter((system) => system === "bullmq")] as const;
+  const [rates] = await compare({ ...plan, systems }, async (cluster) => [await throughput(cluster, plan.seconds)]);
+  return { ...rates, hearsay: rates!["bullmq-on-hearsay"]! };
+}
 
 /** The systems take turns, because a machine's speed drifts. @returns for each figure, the median of each system */
 async function compare(

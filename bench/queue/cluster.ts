@@ -15,11 +15,13 @@ const program = fileURLToPath(new URL("./member.mjs", import.meta.url));
 
 /** How a cluster runs. */
 export interface ClusterOptions {
-  readonly system: "hearsay" | "baseline" | "bullmq";
+  readonly system: "hearsay" | "baseline" | "bullmq" | "bullmq-on-hearsay";
   /** The folder of another build of Hearsay, which runs as `baseline`. */
   readonly baseline?: string;
   /** Whether each job is synced to disk before `add` resolves. */
   readonly hasFiles?: boolean;
+  /** How many completed jobs BullMQ keeps. Default: none. */
+  readonly retainedJobs?: number;
   /** Where the temporary files go. */
   readonly dir: string;
   /** A folder for CPU profiles, which gets a subfolder for each system. */
@@ -41,11 +43,11 @@ export class Cluster {
 
   /** Starts and connects the processes. */
   async start(size: number): Promise<void> {
-    const { system, baseline, hasFiles, profile, progress } = this.#options;
+    const { system, baseline, hasFiles, retainedJobs, profile, progress } = this.#options;
     const { options, server } =
       system === "baseline"
         ? baselineSetup(baseline!)
-        : await prepare(system === "bullmq" ? "redis" : system, this.#folder, progress);
+        : await prepare(system === "bullmq" ? "redis" : "hearsay", this.#folder, progress);
     const ports = await freePorts(size);
     const [command, ...args] = server?.(ports[0]!) ?? [];
     const persistence = hasFiles ? ["--appendonly", "yes", "--appendfsync", "always"] : [];
@@ -56,7 +58,7 @@ export class Cluster {
     ];
     for (let place = 0; place < size; place++) {
       this.members.push(fork(program, { execArgv }));
-      await order(this.members[place]!, { system, options, ports, place, payloadBytes });
+      await order(this.members[place]!, { system, options, ports, place, payloadBytes, retainedJobs });
     }
   }
 

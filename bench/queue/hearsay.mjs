@@ -1,17 +1,23 @@
 // A process of the queue benchmark that uses `hearsay/queue`.
 
-export async function connect({ options, ports, place }) {
-  const library = new URL(options.library, import.meta.url);
-  const { createPeer, json } = await import(library);
-  const { openQueue } = await import(new URL("queue/index.js", library));
+/** Far above any backlog of the benchmark, because Redis has no limit here. */
+export const limits = { maxJobs: 5_000_000, maxBytes: 2 ** 30 };
+
+export function peerOptionsOf({ options, ports, place }) {
   const listen = { host: "127.0.0.1", port: ports[place] };
   const peers = ports.slice(0, place).map((port) => `127.0.0.1:${port}`);
-  const peer = await createPeer({ listen, peers, seeds: [], network: "bench", ...options.peer });
+  return { listen, peers, seeds: [], network: "bench", ...options.peer };
+}
+
+export async function connect(setup) {
+  const library = new URL(setup.options.library, import.meta.url);
+  const { createPeer, json } = await import(library);
+  const { openQueue } = await import(new URL("queue/index.js", library));
+  const peer = await createPeer(peerOptionsOf(setup));
   let queue;
   return {
     async open({ store, file }) {
-      // Far above any backlog of the benchmark, because Redis has no limit here.
-      queue = await openQueue(peer, "bench", store ? { store, file, maxJobs: 5_000_000, maxBytes: 2 ** 30 } : {});
+      queue = await openQueue(peer, "bench", store ? { store, file, ...limits } : {});
     },
     add: (data) => queue.add(json(data)),
     addBulk: (list) => Promise.all(list.map((data) => queue.add(json(data)))),

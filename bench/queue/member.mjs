@@ -1,4 +1,4 @@
-// One application process of the queue benchmark. It runs the commands of `cluster.ts`, the same for both systems.
+// One application process of the queue benchmark. It runs the commands of `cluster.ts`, the same for all systems.
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -9,7 +9,8 @@ const machineMs = () => Number(process.hrtime.bigint()) / 1e6;
 
 process.once("disconnect", () => process.exit());
 const [setup] = await once(process, "message");
-const { connect } = await import(setup.system === "bullmq" ? "../rivals/queue-bullmq.mjs" : "./hearsay.mjs");
+const clients = { bullmq: "../rivals/queue-bullmq.mjs", "bullmq-on-hearsay": "./bullmq-on-hearsay.mjs" };
+const { connect } = await import(clients[setup.system] ?? "./hearsay.mjs");
 const client = await connect(setup);
 const data = { text: "x".repeat(setup.payloadBytes - '{"text":""}'.length) };
 const starts = [];
