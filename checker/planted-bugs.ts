@@ -207,8 +207,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "no-poison-guard": queueBug("no job lost", "jobs/scheduler", "link.member.name !== reserved", "true"),
   "unreported-attempts": queueBug("no job repeated", "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
   "silent-drain": queueBug("drain reports losses", "replication/replica", "unsaved.length === 0 ||", "true ||"),
-  "short-delay": queueBug("no early start", "jobs/operations", "now + record.dueAt", "now + (record.dueAt >> 1)"),
+  "short-delay": queueBug("no early start", "jobs/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
   "extra-attempt": queueBug("attempts count", "jobs/transitions", "made >= attempts", "made > attempts"),
   "forgotten-pause": queueBug("commands take effect", "replication/store", "yield pause;", ""),
-  "orphaned-job": queueBug("queue finishes", "jobs/scheduler", "this.#fail(job, crash);", ";"),
+  "orphaned-job": queueBug("queue finishes", "jobs/scheduler", "this.outcomes.fail(job, crash);", ";"),
 };

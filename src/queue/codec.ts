@@ -1,7 +1,17 @@
 /** Encodes pages of records. Files contain these bytes, so the codes and fields must never change. */
 import { ByteReader } from "../wire/native/byte-reader.js";
 import { putVarint } from "../wire/native/byte-writer.js";
-import { outcomes, phases, type QueueRecord, recordBytes } from "./records.js";
+import {
+  dedupeRoles,
+  type JobRecord,
+  outcomes,
+  phases,
+  placements,
+  type QueueRecord,
+  recordBytes,
+  type StateExtension,
+  type StateRecord,
+} from "./records.js";
 
 /** `producer` names the producer of the records that follow it in the page. */
 const codes = {
@@ -18,6 +28,11 @@ const codes = {
   cancel: 10,
   settled: 11,
   result: 12,
+  extendedJob: 13,
+  extendedState: 14,
+  attribute: 15,
+  entry: 16,
+  event: 17,
 } as const;
 
 class PageWriter {
@@ -88,7 +103,11 @@ export function encodePage(records: readonly QueueRecord[], headBytes: number): 
       producer = record.producer;
       to.uint(codes.producer).string(producer);
     }
-    writeFields(to.uint(codes[record.type]), record);
+    if (record.type === "job" && record.key !== undefined)
+      writeFields(to.uint(codes.extendedJob), record).string(record.key);
+    else if (record.type === "state" && record.extension !== undefined)
+      writeExtension(writeFields(to.uint(codes.extendedState), record), record.extension);
+    else writeFields(to.uint(codes[record.type]), record);
   }
   return to.bytes.subarray(0, to.at);
 }
@@ -120,10 +139,41 @@ function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
     case "result":
       to.uint(record.seq).uint(record.version).uint(record.attempts);
       return to.uint(outcomes.indexOf(record.outcome)).string(record.error);
+    case "attribute":
+      return to.uint(record.seq).string(record.name).uint(record.version).string(record.value);
+    case "entry":
+      return to.string(record.name).int(record.at).uint(record.step).int(record.expiresAt).string(record.value);
+    case "event":
+      return to.uint(record.id).uint(record.previousId).string(record.head).string(record.data);
     case "forget":
     case "clear":
       return to;
   }
+}
+
+function writeExtension(to: PageWriter, extension: StateExtension): void {
+  to.int(extension.priority).uint(placements.indexOf(extension.placement));
+  to.uint(dedupeRoles.indexOf(extension.dedupeRole)).uint(extension.delayMs);
+  to.uint(extension.claims).int(extension.claimedAt).int(extension.finishedAt);
+  to.string(extension.token).string(extension.claimer).uint(extension.leaseMs);
+  to.uint(extension.endedVersion).uint(Number(extension.isStalled));
+}
+
+function readExtension(from: PageReader): StateExtension {
+  return {
+    priority: from.int(),
+    placement: from.oneOf(placements),
+    dedupeRole: from.oneOf(dedupeRoles),
+    delayMs: from.varint(),
+    claims: from.varint(),
+    claimedAt: from.int(),
+    finishedAt: from.int(),
+    token: from.string(),
+    claimer: from.string(),
+    leaseMs: from.varint(),
+    endedVersion: from.varint(),
+    isStalled: from.varint(1) === 1,
+  };
 }
 
 /** The records share no memory with the page. @throws Error if it is malformed */
@@ -197,6 +247,30 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
         outcome: from.oneOf(outcomes),
         error: from.string(),
       };
+    case codes.extendedJob:
+      return Object.assign(readFields(from, codes.job, producer) as JobRecord, { key: from.string() });
+    case codes.extendedState:
+      return Object.assign(readFields(from, codes.state, producer) as StateRecord, { extension: readExtension(from) });
+    case codes.attribute:
+      return {
+        type: "attribute",
+        producer,
+        seq: from.varint(),
+        name: from.string(),
+        version: from.varint(),
+        value: from.string(),
+      };
+    case codes.entry:
+      return {
+        type: "entry",
+        name: from.string(),
+        at: from.int(),
+        step: from.varint(),
+        expiresAt: from.int(),
+        value: from.string(),
+      };
+    case codes.event:
+      return { type: "event", id: from.varint(), previousId: from.varint(), head: from.string(), data: from.string() };
     default:
       throw new RangeError(`unknown record type ${code}`);
   }

@@ -2,6 +2,7 @@
 import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
+import { Listeners } from "./events/listeners.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
 import { Client } from "./jobs/client.js";
 import { JobStarter, type LocalReplica } from "./jobs/job-starter.js";
@@ -30,6 +31,7 @@ export class Endpoint implements GroupListener {
   readonly group: Group;
   readonly client: Client;
   readonly worker: Worker;
+  readonly listeners: Listeners;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0 };
@@ -64,7 +66,8 @@ export class Endpoint implements GroupListener {
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self }, this);
     this.client = new Client(this.group, (at) => this.#replica?.reaches(at) ?? false);
-    this.worker = new Worker(this.group, Endpoint.#starterOf(peer, hooks));
+    this.listeners = new Listeners(this.group);
+    this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
     this.#troubles = new TroubleWatch(peer, this.group, () => this.#replica?.leader?.status());
     this.#cleanUps = [
       () => this.#troubles.end(),
@@ -77,6 +80,10 @@ export class Endpoint implements GroupListener {
 
   async release(): Promise<void> {
     if (--this.#handles === 0) await this.#end();
+  }
+
+  get hasReplica(): boolean {
+    return this.#replica !== undefined;
   }
 
   /** Makes this process a replica. */
@@ -138,6 +145,8 @@ export class Endpoint implements GroupListener {
       case "run":
       case "dismiss":
         return isFromLeader ? this.worker.respond(request) : refusal;
+      case "events":
+        return isFromLeader ? this.listeners.respond(request) : refusal;
       default:
         return this.#replica?.leader?.respond(request, from) ?? refusal;
     }
@@ -214,12 +223,14 @@ export class Endpoint implements GroupListener {
   }
 
   #drain(): Promise<void> {
+    this.worker.claims.stop();
     return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
   }
 
   /** The worker goes first, because it needs the group, and perhaps this very replica, to report its jobs. */
   async #close(): Promise<void> {
     this.#workCall = undefined;
+    this.worker.claims.stop();
     if (this.worker.hasOpenWork) await this.worker.leave({ isGraceful: this.group.hooks.hasDrainBegun });
     await this.#end();
   }
@@ -230,6 +241,7 @@ export class Endpoint implements GroupListener {
     const ending = this.#replica?.end();
     this.group.end();
     this.client.abort();
+    this.worker.claims.stop();
     this.worker.abort();
     try {
       this.worker.reportUnsaved();

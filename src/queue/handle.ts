@@ -3,34 +3,71 @@ import { limit } from "../api/call-options.js";
 import { HearsayError } from "../api/errors.js";
 import { checkNames, choice } from "../api/option-names.js";
 import type { PayloadOf } from "../api/topic-types.js";
+import type { Cursor } from "./commands/commands.js";
+import { readLog, readSchedules, type Send, sweep } from "./commands/paging.js";
 import type { Endpoint } from "./endpoint.js";
+import { deliverTo } from "./events/queue-events.js";
+import { attributeRecords } from "./jobs/attributes.js";
 import { queueClosedError } from "./jobs/client.js";
-import { DeadLetter } from "./jobs/jobs.js";
+import { DeadLetter, JobSnapshot } from "./jobs/jobs.js";
+import { viewsOf } from "./jobs/views.js";
 import type { FailedCursor, LeaderRequest, Reply } from "./messages.js";
-import { jobOf, optionsOf, waitMsOf } from "./options.js";
-import { isDoubtful, type JobRecord, keyOf, type StateRecord } from "./records.js";
+import {
+  badOption,
+  checkedPriority,
+  delayOf,
+  integer,
+  jobListStates,
+  jobOf,
+  optionsOf,
+  waitMsOf,
+  withDefaults,
+} from "./options.js";
+import { durationMaxMs, isDoubtful, type JobRecord, keyOf, type StateRecord } from "./records.js";
 import type { Replica } from "./replication/replica.js";
+import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 import type {
   AddOptions,
   FailedJob,
   FailedOptions,
+  JobChanges,
+  JobDefaults,
   JobHandler,
+  JobInfo,
+  JobListState,
+  PurgeOptions,
   Queue,
   QueueCallOptions,
   QueueCounts,
+  QueueEvent,
+  QueueSettings,
+  QueueSettingsChanges,
   QueueStatus,
+  ScheduleInfo,
+  ScheduleOptions,
 } from "./types.js";
+
+/** A very long name would not fit into a request. Cut to this length, it still matches no key or ID. */
+const jobNameMax = 1_025;
+
+function checkedJob(job: string): string {
+  if (typeof job === "string") return job.slice(0, jobNameMax);
+  throw new HearsayError("bad-option", `the id of a job must be a string, not ${typeof job}`);
+}
 
 /** See {@link Queue}. */
 export class QueueHandle<Value> implements Queue<Value> {
   readonly name: string;
   readonly #endpoint: Endpoint;
   readonly #replica: Replica | undefined;
+  readonly #defaults: JobDefaults | undefined;
+  readonly #stopListeners = new Set<() => void>();
   #stopWorker: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(endpoint: Endpoint, replica: Replica | undefined) {
+  constructor(endpoint: Endpoint, replica: Replica | undefined, defaults: JobDefaults | undefined) {
+    this.#defaults = defaults;
     this.name = endpoint.group.queue;
     this.#endpoint = endpoint;
     this.#replica = replica;
@@ -41,7 +78,11 @@ export class QueueHandle<Value> implements Queue<Value> {
     const added = group.hooks.interceptors.sending("dispatch", this.name, payload, options, (checked) => {
       checkNames(checked, optionsOf.add);
       this.#mustBeOpen();
-      return client.add(this, jobOf(group.self, payload, checked, group.jobMaxBytes), checked);
+      return client.add(
+        this,
+        jobOf(group.self, payload, withDefaults(checked, this.#defaults), group.jobMaxBytes),
+        checked,
+      );
     });
     return group.schedule.pacing.paceUnordered(this.#endpoint.track(added));
   }
@@ -72,6 +113,103 @@ export class QueueHandle<Value> implements Queue<Value> {
       const { producer, seq, at } = records.at(-1) as StateRecord;
       cursor = { producer, seq, at, until: until! };
     }
+  }
+
+  async get(job: string, options: QueueCallOptions = {}): Promise<JobInfo<Value> | undefined> {
+    const { value, records } = await this.#sender(options)("get", { job: checkedJob(job) });
+    return value && new JobSnapshot<Value>(viewsOf(records)[0]!, value.state, value.skewMs);
+  }
+
+  async update(job: string, changes: JobChanges<Value>, options: QueueCallOptions = {}): Promise<boolean> {
+    checkNames(changes, { payload: true, delayMs: true, priority: true });
+    const payload =
+      changes.payload === undefined
+        ? undefined
+        : jobOf("", changes.payload, {}, this.#endpoint.group.jobMaxBytes).payload;
+    const delayMs = changes.delayMs === undefined ? undefined : delayOf(changes);
+    const args = { job: checkedJob(job), delayMs, priority: checkedPriority(changes.priority) };
+    return (await this.#sender(options)("update", args, attributeRecords({ payload }))).refusal === undefined;
+  }
+
+  async logs(job: string, options: QueueCallOptions = {}): Promise<string[]> {
+    return (await readLog(this.#sender(options), checkedJob(job), { start: 0, end: -1, isReversed: false })).lines;
+  }
+
+  async *list(state: JobListState, options: QueueCallOptions = {}): AsyncGenerator<JobInfo<Value>, void, void> {
+    choice("state", state, jobListStates);
+    let cursor: Cursor | undefined;
+    do {
+      const { value, records } = await this.#sender(options)("list", { state, cursor });
+      for (const view of viewsOf(records)) yield new JobSnapshot<Value>(view, state, value!.skewMs);
+      cursor = value!.cursor;
+    } while (cursor !== undefined);
+  }
+
+  async count(state: JobListState, options: QueueCallOptions = {}): Promise<number> {
+    return (await this.#sender(options)("count", { selections: [{ state: choice("state", state, jobListStates) }] }))
+      .value![0]!;
+  }
+
+  async purge(state: JobListState, purgeOptions: PurgeOptions = {}): Promise<number> {
+    checkNames(purgeOptions, { ...optionsOf.call, olderThanMs: true, limit: true });
+    const { olderThanMs, limit, ...options } = purgeOptions;
+    const selection = { state: choice("state", state, jobListStates) };
+    const before = integer("olderThanMs", olderThanMs, 0, durationMaxMs)
+      ? this.#endpoint.group.schedule.clockMs() - olderThanMs!
+      : undefined;
+    integer("limit", limit, 0, Number.MAX_SAFE_INTEGER);
+    let count = 0;
+    for await (const names of sweep(this.#sender(options), { selection, action: "remove", before, limit }))
+      count += names.length;
+    return count;
+  }
+
+  async configure(changes: QueueSettingsChanges, options: QueueCallOptions = {}): Promise<void> {
+    await this.#sender(options)("configure", { settings: checkedSettings(changes) });
+  }
+
+  async settings(options: QueueCallOptions = {}): Promise<QueueSettings> {
+    return (await this.#sender(options)("settings", {})).value!.settings;
+  }
+
+  async schedule(name: string, payload: PayloadOf<Value>, options: ScheduleOptions): Promise<void> {
+    checkNames(options, { everyMs: true, cron: true, timeZone: true, ...optionsOf.job, ...optionsOf.call });
+    const { jobMaxBytes, schedule } = this.#endpoint.group;
+    const { waitMs, signal } = options;
+    const job = jobOf("", payload, withDefaults(options, this.#defaults), jobMaxBytes, {
+      schedule: checkedScheduleName(name),
+    });
+    await this.#sender({ waitMs, signal })("setSchedule", { name, timing: timingOf(options, schedule.clockMs()) }, [
+      job,
+    ]);
+  }
+
+  async unschedule(name: string, options: QueueCallOptions = {}): Promise<boolean> {
+    return (await this.#sender(options)("removeSchedule", { name: checkedScheduleName(name) })).value!;
+  }
+
+  async schedules(options: QueueCallOptions = {}): Promise<ScheduleInfo[]> {
+    return (await readSchedules(this.#sender(options))).map(({ name, timing, nextAt }) => ({
+      name,
+      ...timing,
+      nextAt,
+    }));
+  }
+
+  async listen(listener: (event: QueueEvent) => void, options: QueueCallOptions = {}): Promise<() => void> {
+    if (typeof listener !== "function") throw badOption("the listener", "a function", listener);
+    const { value: after } = await this.#sender(options)("subscribe", {});
+    this.#mustBeOpen();
+    const { listeners, group } = this.#endpoint;
+    const remove = listeners.add(
+      after!,
+      deliverTo(group, (event) => this.#stopListeners.has(remove) && listener(event)),
+    );
+    this.#stopListeners.add(remove);
+    return () => {
+      this.#stopListeners.delete(remove);
+      remove();
+    };
   }
 
   retry(id: string, options: QueueCallOptions = {}): Promise<boolean> {
@@ -120,6 +258,8 @@ export class QueueHandle<Value> implements Queue<Value> {
     const isLate = !(await changes.until(() => isFinished, waitMs)) && !changes.isEnded;
     this.#isClosed = true;
     this.#stopWorker?.();
+    for (const stop of this.#stopListeners) stop();
+    this.#stopListeners.clear();
     endpoint.client.abort(this);
     // An active worker belongs to another handle by now.
     if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();
@@ -136,9 +276,15 @@ export class QueueHandle<Value> implements Queue<Value> {
   }
 
   async #changeJob(op: "retry" | "remove", id: string, options: QueueCallOptions): Promise<boolean> {
-    if (typeof id !== "string")
-      throw new HearsayError("bad-option", `the id of a job must be a string, not ${typeof id}`);
-    return (await this.#call({ op, key: keyOf(id) }, options)).isApplied === true;
+    return (await this.#call({ op, name: checkedJob(id), key: keyOf(id) }, options)).isApplied === true;
+  }
+
+  #sender(options: QueueCallOptions): Send {
+    checkNames(options, optionsOf.call);
+    return (name, args, records) => {
+      this.#mustBeOpen();
+      return this.#endpoint.track(this.#endpoint.client.command(this, name, args, { ...options, records }));
+    };
   }
 
   #call(request: LeaderRequest, options: QueueCallOptions): Promise<Reply> {

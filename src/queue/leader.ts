@@ -1,17 +1,37 @@
 /** The replica that orders a queue's changes. It joins replication with job semantics, and routes requests to them. */
 import { ExportPages } from "./backup/export-pages.js";
 import { importPage } from "./backup/import-page.js";
+import { ClaimDesk } from "./claims/claim-desk.js";
+import { Executor } from "./commands/executor.js";
+import { jobChanges } from "./commands/job-changes.js";
+import { jobReads } from "./commands/job-reads.js";
+import { queueCommands } from "./commands/queue-commands.js";
 import { Condition } from "./condition.js";
+import { EventSource } from "./events/event-source.js";
+import { Admission } from "./jobs/admission.js";
+import { JobWriter } from "./jobs/job-writer.js";
+import { resolveKeyConflicts } from "./jobs/key-conflicts.js";
+import { Limits } from "./jobs/limits.js";
 import { Operations } from "./jobs/operations.js";
+import { Retainer } from "./jobs/retention.js";
 import { Scheduler } from "./jobs/scheduler.js";
-import { type Change, type LeaderRequest, type Reply, refusal, type WithRecords } from "./messages.js";
+import {
+  type Change,
+  type CommandsRequest,
+  type LeaderRequest,
+  type Reply,
+  refusal,
+  type WithRecords,
+} from "./messages.js";
 import type { ReplicaSettings } from "./options.js";
-import type { QueueRecord } from "./records.js";
+import { idOf, type QueueRecord } from "./records.js";
 import type { Group } from "./replication/group.js";
 import { Handover } from "./replication/handover.js";
 import type { LocalCopy } from "./replication/local-copy.js";
+import { isOutdated, whyOutdated } from "./replication/members.js";
 import { Replication } from "./replication/replication.js";
 import { holdMs, type OwnReplica, type Term, type Totals } from "./replication/term.js";
+import { Schedules } from "./schedules/schedules.js";
 import type { QueueStatus, ReplicaStatus } from "./types.js";
 
 /** One term of a leader. */
@@ -27,6 +47,9 @@ export class Leader implements Term {
   readonly #replication: Replication;
   readonly #scheduler: Scheduler;
   readonly #operations: Operations;
+  readonly #admission: Admission;
+  readonly #executor: Executor;
+  readonly #events = new EventSource(this);
   readonly #exports = new ExportPages(this);
 
   constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals, replica: OwnReplica) {
@@ -37,8 +60,43 @@ export class Leader implements Term {
     this.totals = totals;
     this.changes = new Condition(group.schedule);
     this.#replication = new Replication(this);
-    this.#scheduler = new Scheduler(this, this.#replication, () => this.handover.isLast && this.handover.isSaved);
-    this.#operations = new Operations(this, this.#scheduler);
+    const writer = new JobWriter(this, this.#events, {
+      onRemove: (job) => this.#scheduler.cancel(job),
+      onKeyedJobTaken: (job) => schedules.onTaken(job),
+    });
+    const retainer = new Retainer(writer);
+    const limits = new Limits(writer);
+    const schedules: Schedules = new Schedules(writer, retainer);
+    this.#scheduler = new Scheduler({
+      writer,
+      retainer,
+      limits,
+      replication: this.#replication,
+      isWindingDown: () => this.handover.isLast && this.handover.isSaved,
+      repair() {
+        schedules.repair();
+        resolveKeyConflicts(writer);
+      },
+    });
+    this.#operations = new Operations(writer);
+    this.#admission = new Admission(writer, retainer);
+    const desk = new ClaimDesk(writer, this.#scheduler, limits, retainer);
+    const parts = {
+      term: this,
+      writer,
+      retainer,
+      limits,
+      schedules,
+      desk,
+      admission: this.#admission,
+      operations: this.#operations,
+    };
+    this.#executor = new Executor(this, {
+      ...jobReads(parts),
+      ...jobChanges(parts),
+      ...queueCommands(parts),
+      ...desk.handlers,
+    });
     this.handover = new Handover(this, this.#replication, this.#scheduler);
     this.changed = group.schedule.once(() => {
       // Losing the lock ends the term, before any further job is sent to a worker.
@@ -54,6 +112,11 @@ export class Leader implements Term {
 
   get isStranded(): boolean {
     return this.handover.isStranded;
+  }
+
+  get whyOutdated(): string | undefined {
+    const replica = this.copy.store.isExtended ? undefined : this.group.replicas.find(isOutdated);
+    return replica && whyOutdated(replica);
   }
 
   write(record: QueueRecord): boolean {
@@ -73,6 +136,7 @@ export class Leader implements Term {
   membersChanged(): void {
     this.#replication.membersChanged();
     this.#scheduler.membersChanged();
+    this.#events.membersChanged();
     this.changed();
   }
 
@@ -87,6 +151,7 @@ export class Leader implements Term {
     this.#replication.end();
     this.#scheduler.end();
     this.#exports.end();
+    this.#events.end();
     this.changes.end();
   }
 
@@ -99,16 +164,21 @@ export class Leader implements Term {
           return { ok: false, reason: "all its replicas are shutting down" };
         if (request.op === "import") return this.#change(() => importPage(this, request.records ?? []));
         return this.#change(
-          () => this.#operations.add(request.records ?? [], new Set(request.resent)),
+          () => this.#admission.add(request.records ?? [], new Set(request.resent)),
           request.isFirstTry ? from : undefined,
         );
+      case "commands":
+        return this.#runCommands(request);
       case "retry":
-        return this.#change(() => this.#operations.retry(request.key, request.version));
+        return this.#change(() => this.#operations.retry(request.name ?? idOf(request.key), request.version));
       case "remove":
-        return this.#change(() => this.#operations.remove(request.key));
+        return this.#change(() => this.#operations.remove(request.name ?? idOf(request.key)));
       case "pause":
       case "resume":
-        return this.#change(() => this.#operations.setPaused(request.op === "pause"));
+        return this.#change(() => {
+          this.#events.emit({ type: request.op === "pause" ? "paused" : "resumed" });
+          return this.#operations.setPaused(request.op === "pause");
+        });
       case "status":
         return this.#read(() => ({ status: this.status(), now: this.copy.now, canTransfer: true }));
       case "export":
@@ -120,6 +190,7 @@ export class Leader implements Term {
       case "hello":
         this.#replication.linkTo(request.member)?.greeted();
         this.#scheduler.links.get(request.member)?.greeted();
+        this.#events.greeted(request.member);
         this.changed();
         return { ok: true };
       case "report": {
@@ -149,6 +220,8 @@ export class Leader implements Term {
       isPaused: store.pause.isPaused,
       counts: store.index.counts,
       doubtfulJobs: store.index.doubtful.size,
+      completedJobs: store.index.completed.size,
+      completedBytes: store.completedBytes,
       oldestWaitingMs: Math.max(0, now - store.index.oldestDueAt),
       totals: { ...this.totals },
       bytes: store.bytes,
@@ -159,6 +232,24 @@ export class Leader implements Term {
       replicas,
       workers: this.#scheduler.workers.length,
     };
+  }
+
+  async #runCommands(request: CommandsRequest & WithRecords): Promise<Reply> {
+    const scheduler = this.#scheduler;
+    const replication = this.#replication;
+    const run = (): Change => {
+      // The timer for due jobs may be late, and commands must see the present.
+      scheduler.run();
+      this.changed();
+      return this.#executor.run(request);
+    };
+    if (request.lane === "read") return this.#read(run);
+    if (request.lane === "change") return this.#change(run);
+    // Followers that are still catching up will soon make the reply safer, and let a claim succeed.
+    const isReady = (): boolean =>
+      scheduler.isReconciled && (replication.isReplicated || this.group.replicas.length < this.settings.copies);
+    if (!isReady()) await this.changes.until(isReady, holdMs);
+    return scheduler.isReconciled && !this.changes.isEnded ? replication.record(run) : refusal;
   }
 
   async #read(read: () => Change): Promise<Reply> {

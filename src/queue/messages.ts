@@ -1,5 +1,7 @@
 /** The requests between the processes of a queue, and their replies. Each is a JSON head and a page of records. */
 import { decodePage, encodePage } from "./codec.js";
+import type { Packed } from "./commands/batch.js";
+import type { Command, CommandResult, LaneName } from "./commands/commands.js";
 import type { JobKey, QueueRecord } from "./records.js";
 import type { QueueStatus } from "./types.js";
 
@@ -14,12 +16,24 @@ export interface FailedCursor extends JobKey {
   readonly until: number;
 }
 
+/** From any process to a leader of format 2. */
+export interface CommandsRequest {
+  readonly op: "commands";
+  readonly lane: LaneName;
+  readonly member: string;
+  readonly commands: readonly Packed<Command>[];
+}
+
 /** From any process to the leader. */
 export type LeaderRequest =
+  | CommandsRequest
   /** `resent`: the numbers of the jobs that an earlier leader may have stored. Only a first try gets `awaits`. */
   | { readonly op: "add"; readonly resent: readonly number[]; readonly isFirstTry: boolean }
-  /** `version`: the failed state that is to be retried. Without it, the leader only replies with that version. */
-  | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly version?: number }
+  /**
+   * `name`: the job's key or ID. Release 0.5 has only `key`, which is a parsed ID. `version`: the failed state that is
+   * to be retried. Without it, the leader only replies with that version.
+   */
+  | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly name?: string; readonly version?: number }
   | { readonly op: "pause" | "resume" | "status" }
   | { readonly op: "failed"; readonly cursor: FailedCursor | undefined; readonly doubtful?: boolean }
   /** `after`: the last job of the previous page. */
@@ -42,8 +56,19 @@ export interface ReplicaRequest {
 /** From the leader to a worker. `attach` begins a session, and ends the one before. */
 export interface WorkerRequest {
   readonly op: "attach" | "run" | "dismiss";
+  /** Of `run`: whether the queue retains what handlers return. */
+  readonly keepsResults?: boolean | undefined;
+  /** Of `run`: a claim that had found no job may find one now. */
+  readonly hasJobs?: boolean | undefined;
   readonly session: string;
   readonly now: number;
+}
+
+/** From the leader to a member that listens. Without records, it asks where to begin. */
+export interface ListenerRequest {
+  readonly op: "events";
+  /** The ID after which the leader has looked for these events. */
+  readonly after?: number | undefined;
 }
 
 /** A place in the stream of changes to one follower. */
@@ -58,7 +83,7 @@ export interface WithRecords {
 }
 
 /** Any request. */
-export type Request = (LeaderRequest | ReplicaRequest | WorkerRequest) & WithRecords;
+export type Request = (LeaderRequest | ReplicaRequest | WorkerRequest | ListenerRequest) & WithRecords;
 
 /** What an import has done with its jobs. */
 export interface ImportCounts {
@@ -79,6 +104,16 @@ export interface Reply extends WithRecords {
   readonly reason?: string | undefined;
   /** Of `add`: the jobs that were not added, by number, with the id of their duplicate, or empty if the queue is full. */
   readonly refused?: Readonly<Record<number, string>>;
+  /** Of `add`: the key or ID of the duplicate of a job of format 2, unless they share their key. */
+  readonly duplicates?: Readonly<Record<number, string>>;
+  /** Of `add` and `import`: why the jobs of format 2 were refused. */
+  readonly outdated?: string | undefined;
+  /** Of `commands`: the results of the first ones, in order. */
+  readonly results?: readonly Packed<CommandResult>[];
+  /** Of `events`: the ID after which the next page must begin. Undefined if nobody listens. */
+  readonly after?: number | undefined;
+  /** Of a worker: whether it claims jobs. */
+  readonly claims?: boolean | undefined;
   /** Of `add`: it has enough copies only once the producer's own replica has reached this position. */
   readonly awaits?: StreamPosition;
   /** Of `retry`: what the next request must name. */

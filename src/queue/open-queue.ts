@@ -5,7 +5,7 @@ import { checkNames } from "../api/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { Endpoint } from "./endpoint.js";
 import { QueueHandle } from "./handle.js";
-import { checkName, replicaSettingsOf } from "./options.js";
+import { checkName, defaultsOf, replicaSettingsOf } from "./options.js";
 import { memoryFile } from "./replication/file/memory-file.js";
 import { memberOf, queuePrefix } from "./replication/members.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "./types.js";
@@ -30,9 +30,10 @@ export async function openQueue<Value = unknown>(
   const settings = replicaSettingsOf(options, (path) =>
     virtualLogs ? memoryFile(virtualLogs, path) : diskFile!(path),
   );
+  const defaults = defaultsOf(options);
   const endpoint = Endpoint.acquire(peer, hooks, name);
   try {
-    return new QueueHandle<Value>(endpoint, settings && (await endpoint.startReplica(settings)));
+    return new QueueHandle<Value>(endpoint, settings && (await endpoint.startReplica(settings)), defaults);
   } catch (error) {
     await endpoint.release();
     throw error;

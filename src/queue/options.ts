@@ -9,10 +9,10 @@ import { checkTopic, isBroad } from "../api/topic.js";
 import type { OptionNames } from "../api/unknown-options.js";
 import { asBuffer } from "./codec.js";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./records.js";
-import type { AddOptions, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";
+import type { AddOptions, JobDefaults, JobListState, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";
 
 const nameMaxBytes = 200;
-const dedupeKeyMaxBytes = 1_024;
+const keyMaxBytes = 1_024;
 const attemptsMax = 1_000_000;
 /** With these, a file stays below the 4 GiB that a buffer of Node.js 20 holds. */
 const jobsMax = 5_000_000;
@@ -27,6 +27,25 @@ export interface ReplicaSettings {
   readonly adoptFrom: string | undefined;
 }
 
+/** All states in which a job can be listed. */
+export const jobListStates: readonly JobListState[] = [
+  "waiting",
+  "delayed",
+  "running",
+  "completed",
+  "failed",
+  "doubtful",
+];
+
+const jobOptions = {
+  priority: true,
+  attempts: true,
+  maxCrashes: true,
+  backoff: true,
+  timeoutMs: true,
+  headers: true,
+} as const;
+
 /** The names of the options of each call. */
 export const optionsOf = {
   open: {
@@ -36,34 +55,36 @@ export const optionsOf = {
     adoptFrom: true,
     maxJobs: true,
     maxBytes: true,
+    defaults: true,
   } satisfies OptionNames<QueueOptions>,
   call: { waitMs: true, signal: true } satisfies OptionNames<QueueCallOptions>,
+  job: jobOptions,
+  defaults: { ...jobOptions, delayMs: true } satisfies OptionNames<JobDefaults>,
   add: {
     delayMs: true,
-    priority: true,
+    key: true,
+    replace: true,
     dedupeKey: true,
-    attempts: true,
-    maxCrashes: true,
-    backoff: true,
-    timeoutMs: true,
-    headers: true,
+    ...jobOptions,
     waitMs: true,
     signal: true,
   } satisfies OptionNames<AddOptions>,
 } as const;
 
-function badOption(name: string, expected: string, value: unknown): HearsayError {
+/** The error for a value that an option does not allow. */
+export function badOption(name: string, expected: string, value: unknown): HearsayError {
   const given = typeof value === "number" || value === null ? value : `this ${typeof value}`;
   return new HearsayError("bad-option", `${name} must be ${expected}, not ${given}`);
 }
 
-function integer(name: string, value: number | undefined, least: number, most: number): number | undefined {
+/** Checks an optional integer. */
+export function integer(name: string, value: number | undefined, least: number, most: number): number | undefined {
   if (value === undefined || (Number.isInteger(value) && value >= least && value <= most)) return value;
   throw badOption(name, `an integer from ${least} to ${most}`, value);
 }
 
 /** A delay that is computed from a due date is negative once that date has passed, and the job is then due at once. */
-function delayOf({ delayMs = 0 }: AddOptions): number {
+export function delayOf({ delayMs = 0 }: AddOptions): number {
   if (typeof delayMs === "number" && delayMs <= durationMaxMs) return Math.max(0, Math.ceil(delayMs));
   throw badOption("delayMs", "a number of milliseconds up to 100 years", delayMs);
 }
@@ -109,7 +130,7 @@ export function replicaSettingsOf(
   return undefined;
 }
 
-function settingsTextOf(options: AddOptions): string {
+function settingsTextOf(options: AddOptions, more: JobSettings | undefined): string {
   const { attempts, maxCrashes, backoff, timeoutMs = Number.POSITIVE_INFINITY, headers } = options;
   const settings: JobSettings = {
     attempts: integer("attempts", attempts, 1, attemptsMax),
@@ -117,25 +138,62 @@ function settingsTextOf(options: AddOptions): string {
     backoff: backoff === undefined ? undefined : checkedBackoff(backoff, defaultBackoff),
     timeoutMs: Number.isFinite(timeout("timeoutMs", timeoutMs)) ? timeoutMs : undefined,
     headers: noteOf({ headers }, () => 0)?.headers,
+    replace: options.replace || undefined,
   };
-  const text = JSON.stringify(settings);
+  const text = JSON.stringify(more === undefined ? settings : Object.assign(settings, more));
   return text === "{}" ? "" : text;
 }
 
-function dedupeKeyOf({ dedupeKey: key }: AddOptions): string {
-  if (key === undefined) return "";
-  if (
-    typeof key === "string" &&
-    key !== "" &&
-    Buffer.byteLength(key) <= dedupeKeyMaxBytes &&
-    !/\p{Surrogate}/u.test(key)
-  )
-    return key;
-  throw badOption("dedupeKey", `a string of 1 to ${dedupeKeyMaxBytes} bytes of UTF-8`, key);
+/** Whether a string can be a key. */
+export function isKey(key: unknown, maxBytes: number = keyMaxBytes): key is string {
+  return typeof key === "string" && key !== "" && Buffer.byteLength(key) <= maxBytes && !/\p{Surrogate}/u.test(key);
 }
 
-/** A job without its number. The payload is copied. */
-export function jobOf(producer: string, payload: unknown, options: AddOptions, maxBytes: number): JobRecord {
+/** Checks a key, or a name with the same rules. */
+export function checkedKey(name: string, key: unknown, maxBytes: number = keyMaxBytes): string {
+  if (isKey(key, maxBytes)) return key;
+  throw badOption(name, `a string of 1 to ${maxBytes} bytes of UTF-8`, key);
+}
+
+/** Checks an optional priority. */
+export function checkedPriority(priority: number | undefined): number | undefined {
+  return integer("priority", priority, -(2 ** 31), 2 ** 31 - 1);
+}
+
+/** Checks the option `defaults`. */
+export function defaultsOf({ defaults }: QueueOptions): JobDefaults | undefined {
+  if (defaults === undefined) return undefined;
+  checkNames(defaults, optionsOf.defaults);
+  jobOf("", "", defaults, Number.POSITIVE_INFINITY);
+  return { ...defaults };
+}
+
+/** An option that is undefined takes its default too. Headers are merged, because interceptors add their own. */
+export function withDefaults(options: AddOptions, defaults: JobDefaults | undefined): AddOptions {
+  if (defaults === undefined) return options;
+  const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+  return {
+    ...defaults,
+    ...given,
+    ...(defaults.headers && options.headers && { headers: { ...defaults.headers, ...options.headers } }),
+  };
+}
+
+/**
+ * A job without its number. The payload is copied.
+ *
+ * @param more - settings of format 2 that are no option of `add`
+ */
+export function jobOf(
+  producer: string,
+  payload: unknown,
+  options: AddOptions,
+  maxBytes: number,
+  more?: JobSettings,
+): JobRecord {
+  const { key, dedupeKey, replace } = options;
+  if (replace !== undefined && choice("replace", replace, [true, false]) && key === undefined)
+    throw new HearsayError("bad-option", "replace needs the key of the job to replace");
   checkPayload(payload);
   const mustFit = (bytes: number): void => {
     if (bytes <= maxBytes) return;
@@ -151,11 +209,13 @@ export function jobOf(producer: string, payload: unknown, options: AddOptions, m
     seq: 0,
     addedAt: 0,
     dueAt: delayOf(options),
-    priority: integer("priority", options.priority, -(2 ** 31), 2 ** 31 - 1) ?? 0,
-    dedupeKey: dedupeKeyOf(options),
-    settings: settingsTextOf(options),
+    priority: checkedPriority(options.priority) ?? 0,
+    dedupeKey: dedupeKey === undefined ? "" : checkedKey("dedupeKey", dedupeKey),
+    settings: settingsTextOf(options, more),
     payload: (typeof payload === "string" ? Buffer.from(payload) : asBuffer(payload)).toString("latin1"),
   };
+  if (key !== undefined || more !== undefined)
+    Object.assign(job, { key: key === undefined ? "" : checkedKey("key", key) });
   mustFit(contentBytes(job));
   return job;
 }

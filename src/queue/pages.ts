@@ -14,8 +14,8 @@ export interface RecordSource<Item extends QueueRecord = QueueRecord> {
 }
 
 /** Reads an iterable on demand. */
-export function sourceOf(records: Iterable<QueueRecord>): RecordSource {
-  const iterator: Iterator<QueueRecord, undefined> = records[Symbol.iterator]();
+export function sourceOf<Item extends QueueRecord>(records: Iterable<Item>): RecordSource<Item> {
+  const iterator: Iterator<Item, undefined> = records[Symbol.iterator]();
   const source = {
     first: iterator.next().value,
     shift(): void {

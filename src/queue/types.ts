@@ -1,12 +1,13 @@
 /** The public types of `hearsay/queue`. */
 /// <reference lib="esnext.disposable" preserve="true" />
+import type { Added } from "../api/added.js";
 import type { MessageHeaders, NoteOptions } from "../api/message-note.js";
 import type { WithPayload } from "../api/payload.js";
 import type { ReceivedMessage } from "../api/received-message.js";
 import type { BackoffOptions } from "../api/retry-backoff.js";
 import type { PayloadOf } from "../api/topic-types.js";
 
-/** Options of `openQueue`. All but `store` apply only to replicas, and the leader's values are in force. */
+/** Options of `openQueue`. All but `store` and `defaults` apply only to replicas, and the leader's values are in force. */
 export interface QueueOptions {
   /** Whether this process is a replica, which stores jobs. Default: false, or true with `file`. */
   readonly store?: boolean | undefined;
@@ -16,11 +17,16 @@ export interface QueueOptions {
   readonly file?: string | QueueStorage | undefined;
   /** Accepts a file that was written in the network of this name, after a rename. Default: only this network's. */
   readonly adoptFrom?: string | undefined;
-  /** Limit for stored jobs, including failed ones. Default: 100,000. */
+  /** Limit for stored jobs, including failed and completed ones. Default: 100,000. */
   readonly maxJobs?: number | undefined;
   /** Limit for their payloads, headers, keys and errors, in bytes. Default: 64 MiB. */
   readonly maxBytes?: number | undefined;
+  /** For the jobs that this handle adds or schedules. */
+  readonly defaults?: JobDefaults | undefined;
 }
+
+/** The options of `add` that can have a default. */
+export type JobDefaults = Omit<AddOptions, "key" | "replace" | "dedupeKey" | keyof QueueCallOptions>;
 
 /** Options of every call that needs the queue's leader. */
 export interface QueueCallOptions {
@@ -42,6 +48,10 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly delayMs?: number | undefined;
   /** A 32-bit integer. Among due jobs, the lowest number starts first. Default: 0. */
   readonly priority?: number | undefined;
+  /** Names the job in other calls. While a job with this key is stored in any state, `add` returns its id and adds nothing. */
+  readonly key?: string | undefined;
+  /** Removes the job that has the same `key`, and adds this one. Default: false. */
+  readonly replace?: boolean | undefined;
   /** While a job with this key is waiting, delayed or running, `add` returns its id and adds nothing. */
   readonly dedupeKey?: string | undefined;
   /** The job is listed as failed after this many failed attempts. An interrupted one does not count. Default: 20. */
@@ -54,8 +64,19 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly timeoutMs?: number | undefined;
 }
 
+type JobAdditions = Added<{
+  /** Stores any JSON value as the job's progress, and tells listeners. It need not be awaited. */
+  progress?: (value: unknown) => Promise<void>;
+  /** Adds a line to the job's log. It need not be awaited. */
+  log?: (line: string) => Promise<void>;
+  /** When the handler returns, the job is not completed, but runs again after this delay. That uses no attempt. */
+  postpone?: (delayMs: number) => void;
+}>;
+
 /** A job, as a worker gets it. `topic` is the queue's name, `origin` the producer, and `publishedAt` when it was added. */
-export interface Job<Value = unknown> extends ReceivedMessage<Value> {
+export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditions {
+  /** The option of `add`. The run of a schedule has `repeat:<name>:<due time>`. */
+  readonly key?: string | undefined;
   /** The id that `add` has returned. It is the same in every attempt. */
   readonly id: string;
   /** 1 at first, and again after `retry`. An attempt that a shutdown has interrupted is repeated with its number. */
@@ -79,6 +100,109 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly addedAt: number;
   readonly failedAt: number;
 }
+
+/** The state in which a job is listed. A `doubtful` one was set aside by a merge, and never starts by itself. */
+export type JobListState = "waiting" | "delayed" | "running" | "completed" | "failed" | "doubtful";
+
+/** A stored job, at the time when it was read. Times are milliseconds since 1970. */
+export interface JobInfo<Value = unknown> extends WithPayload<Value> {
+  readonly id: string;
+  readonly key: string | undefined;
+  readonly state: JobListState;
+  readonly headers: MessageHeaders;
+  readonly priority: number;
+  /** Number of attempts that have started. */
+  readonly attempts: number;
+  readonly addedAt: number;
+  /** Undefined once it has finished. */
+  readonly dueAt: number | undefined;
+  readonly finishedAt: number | undefined;
+  /** Of a failed job. */
+  readonly error: string | undefined;
+  /** The last value of {@link Job.progress}. */
+  readonly progress: unknown;
+  /** What the handler of a completed job has returned, after a round trip through JSON. */
+  readonly result: unknown;
+}
+
+/** What {@link Queue.update} can change. */
+export interface JobChanges<Value = unknown> {
+  /** For the attempts that start from now on. */
+  readonly payload?: PayloadOf<Value> | undefined;
+  /** Counted from now. Only for a waiting or delayed job. */
+  readonly delayMs?: number | undefined;
+  readonly priority?: number | undefined;
+}
+
+/** Options of {@link Queue.purge}. */
+export interface PurgeOptions extends QueueCallOptions {
+  /** Only jobs that finished, or else were added, at least this long ago. Default: all. */
+  readonly olderThanMs?: number | undefined;
+  /** At most this many, in the order of {@link Queue.list}. Default: all. */
+  readonly limit?: number | undefined;
+}
+
+/** Which finished jobs are kept. The oldest are deleted first. */
+export interface Retention {
+  readonly count?: number | undefined;
+  readonly ageMs?: number | undefined;
+}
+
+/** At most `max` jobs start in a window of `perMs`, which begins with the first of them. */
+export interface RateLimit {
+  readonly max: number;
+  readonly perMs: number;
+}
+
+/** The settings that are stored with a queue, and apply to all its processes. */
+export interface QueueSettings {
+  /** Limit for the running jobs of all workers together. Default: none. */
+  readonly concurrency?: number;
+  /** Default: none. */
+  readonly rateLimit?: RateLimit;
+  /** Completed jobs are kept with their results. Default: they are deleted at once. */
+  readonly keepCompleted?: Retention;
+  /** Default: failed jobs stay until they are retried or removed. */
+  readonly keepFailed?: Retention;
+}
+
+/** Null restores a default, and a setting that is left out stays as it is. */
+export type QueueSettingsChanges = { readonly [Name in keyof QueueSettings]?: QueueSettings[Name] | null | undefined };
+
+/** Options of {@link Queue.schedule}. It needs either `everyMs` or `cron`. */
+export interface ScheduleOptions extends QueueCallOptions, Omit<JobDefaults, "delayMs"> {
+  /** The interval. The first run is due after one. */
+  readonly everyMs?: number | undefined;
+  /** A cron expression with five fields, or six if it begins with the seconds. */
+  readonly cron?: string | undefined;
+  /** An IANA name such as `Europe/Berlin`, for `cron`. Default: `UTC`. */
+  readonly timeZone?: string | undefined;
+}
+
+/** A stored schedule. One that BullMQ has made has only `name` and `nextAt`. */
+export interface ScheduleInfo extends Pick<ScheduleOptions, "everyMs" | "cron" | "timeZone"> {
+  readonly name: string;
+  /** When its next run is due, in milliseconds since 1970. */
+  readonly nextAt: number;
+}
+
+type JobEvent<Type, Fields = unknown> = {
+  readonly type: Type;
+  readonly id: string;
+  readonly key: string | undefined;
+} & Fields;
+
+/** Something that has happened in a queue. After a failover, an event may come twice. */
+export type QueueEvent =
+  | JobEvent<"added" | "waiting" | "running" | "removed">
+  | JobEvent<"delayed", { readonly dueAt: number }>
+  | JobEvent<"progress", { readonly progress: unknown }>
+  /** It has a result only with `keepCompleted`. */
+  | JobEvent<"completed", { readonly result: unknown }>
+  /** The last attempt has failed. */
+  | JobEvent<"failed", { readonly error: string }>
+  /** `drained`: no job is waiting or running. `gap`: this process has missed events. */
+  | { readonly type: "paused" | "resumed" | "drained" | "gap" };
 
 /** The number of stored jobs in each state. */
 export interface QueueCounts {
@@ -124,6 +248,9 @@ export interface QueueStatus {
   readonly counts: QueueCounts;
   /** Jobs from an outdated file that may already have run. `counts` omits them. Undefined if the leader runs 0.5. */
   readonly doubtfulJobs?: number | undefined;
+  /** Retained completed jobs, and their part of `bytes`. `counts` omits them. Undefined if the leader runs 0.5. */
+  readonly completedJobs?: number | undefined;
+  readonly completedBytes?: number | undefined;
   /** How long the oldest waiting job has been due, in milliseconds. 0 if none is waiting. */
   readonly oldestWaitingMs: number;
   /** What the leader's process has counted while it led. Another leader has other totals. */
@@ -165,12 +292,38 @@ export interface LocalQueue {
   readonly status: QueueStatus | undefined;
 }
 
+/** These calls reject with `failed` if a replica that they need runs release 0.5. `job` is a job's key or id. */
+type QueueAdditions<Value> = Added<{
+  /** Resolves with undefined if there is no such job. */
+  get?(job: string, options?: QueueCallOptions): Promise<JobInfo<Value> | undefined>;
+  /** @returns false if there is no such job, or if it has started and `delayMs` is given */
+  update?(job: string, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
+  /** The lines of {@link Job.log}, oldest first. */
+  logs?(job: string, options?: QueueCallOptions): Promise<string[]>;
+  /** The jobs in a state, in the order in which they start or have finished. They are fetched in pages as you iterate. */
+  list?(state: JobListState, options?: QueueCallOptions): AsyncGenerator<JobInfo<Value>, void, void>;
+  count?(state: JobListState, options?: QueueCallOptions): Promise<number>;
+  /** Deletes the jobs in a state, apart from the next runs of schedules. @returns their number */
+  purge?(state: JobListState, options?: PurgeOptions): Promise<number>;
+  /** Changes the limits and the retention, for all processes and across restarts. */
+  configure?(changes: QueueSettingsChanges, options?: QueueCallOptions): Promise<void>;
+  settings?(options?: QueueCallOptions): Promise<QueueSettings>;
+  /** Creates or changes a schedule. With the same arguments it does nothing, so each process can call it at its start. */
+  schedule?(name: string, payload: PayloadOf<Value>, options: ScheduleOptions): Promise<void>;
+  /** Deletes a schedule, and its next run unless that is due. @returns false if there is no such schedule */
+  unschedule?(name: string, options?: QueueCallOptions): Promise<boolean>;
+  /** All schedules, sorted by name. */
+  schedules?(options?: QueueCallOptions): Promise<ScheduleInfo[]>;
+  /** Calls the listener for each event of the queue, in any process. Resolves when it listens, with a function that stops. */
+  listen?(listener: (event: QueueEvent) => void, options?: QueueCallOptions): Promise<() => void>;
+}>;
+
 /**
  * A durable job queue. Calls that need the leader reject with `timeout`, `aborted` or `closed`.
  *
  * @typeParam Value - the type of the payloads
  */
-export interface Queue<Value = unknown> extends AsyncDisposable {
+export interface Queue<Value = unknown> extends AsyncDisposable, QueueAdditions<Value> {
   readonly name: string;
   /**
    * Adds a job. Resolves with its id when `copies` replicas have it, on disk where they have files.
@@ -188,9 +341,9 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   work(handler: JobHandler<Value>, options?: { readonly concurrency?: number | undefined }): () => void;
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
   failed(options?: FailedOptions): AsyncGenerator<FailedJob<Value>, void, void>;
-  /** Gives a failed or doubtful job all its attempts again. @returns false if there is no such failed job */
+  /** Gives a failed or doubtful job, named by its id or key, all its attempts again. @returns false if there is no such failed job */
   retry(id: string, options?: QueueCallOptions): Promise<boolean>;
-  /** Deletes a job in any state. If it is running, its signal fires. @returns false if there is no such job */
+  /** Deletes a job in any state, by its id or key. If it is running, its signal fires. @returns false if there is no such job */
   remove(id: string, options?: QueueCallOptions): Promise<boolean>;
   /** Stops giving jobs to workers in all processes. `add` still works. */
   pause(options?: QueueCallOptions): Promise<void>;

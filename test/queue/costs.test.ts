@@ -58,7 +58,7 @@ test("a page of failed jobs reads hardly more jobs than it returns", () => {
       },
     });
   }
-  const operations = new Operations({ copy: { store, now: 0 }, group: { pageBytes: 25_600 } } as never, {} as never);
+  const operations = new Operations({ term: { copy: { store, now: 0 }, group: { pageBytes: 25_600 } } } as never);
   reads = 0;
   const { records = [], hasMore } = operations.failedPage({ producer: "p", seq: 10_001, at: -10_001, until: 0 });
   expect(reads).toBeLessThan(200);

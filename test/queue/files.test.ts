@@ -240,10 +240,10 @@ test("a file of format 1 opens whole", async () => {
 test("the file of another queue or of a later release is refused, and stays as it is", async () => {
   const { network } = await queueWorld();
   const later = version1();
-  later.set([2, 0xfd], 8);
+  later.set([3, 0xfc], 8);
   for (const [name, content, why] of [
     ["other", version1(), 'holds the queue "mail"'],
-    ["mail", later, "format 2"],
+    ["mail", later, "format 3"],
   ] as const) {
     const file = diskWith(content);
     await expect(openQueue(network.peers[0]!, name, { file })).rejects.toThrow(why);

@@ -13,14 +13,17 @@ export interface Trouble<Cause extends string = QueueTroubleCause> {
   readonly remedy: string;
 }
 
-/** The jobs that count toward `maxJobs`. */
+/** The jobs that count toward `maxJobs`, apart from completed ones, which give way to new jobs. */
 export function storedJobsOf({ counts, doubtfulJobs = 0 }: QueueStatus): number {
   return counts.waiting + counts.delayed + counts.running + counts.failed + doubtfulJobs;
 }
 
 /** The used share of `maxJobs` or `maxBytes`, whichever is larger. At 1, `add` rejects with `busy`. */
 export function usageOf(status: QueueStatus): number {
-  return Math.max(storedJobsOf(status) / status.maxJobs, status.bytes / status.maxBytes);
+  return Math.max(
+    storedJobsOf(status) / status.maxJobs,
+    (status.bytes - (status.completedBytes ?? 0)) / status.maxBytes,
+  );
 }
 
 /** @param hasTopicWorker - whether a peer has called `peer.work` with the queue's name */

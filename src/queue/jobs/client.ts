@@ -1,10 +1,21 @@
 /** Calls the leader, and repeats each call until a leader confirms it. Jobs go out in batches, in the order of `add`. */
 import { HearsayError } from "../../api/errors.js";
 import { abortable, type Wait } from "../../api/waiting.js";
+import {
+  type ArgsOf,
+  type CommandName,
+  type CommandResult,
+  errorRefusals,
+  type LaneName,
+  lanes,
+  type ResultOf,
+} from "../commands/commands.js";
+import { Lane } from "../commands/lane.js";
 import type { LeaderRequest, Reply, StreamPosition } from "../messages.js";
 import { waitMsOf } from "../options.js";
-import { idOf, type JobRecord, recordBytes } from "../records.js";
+import { idOf, type JobRecord, nameOf, type QueueRecord, recordBytes } from "../records.js";
 import type { Group } from "../replication/group.js";
+import { isOutdated, whyOutdated } from "../replication/members.js";
 import type { QueueCallOptions } from "../types.js";
 import { heapBudget } from "./heap-budget.js";
 
@@ -17,6 +28,7 @@ interface PendingJob {
   job: JobRecord;
   readonly bytes: number;
   readonly wait: Wait<string>;
+  readonly resolvesWith: "id" | "name";
   /** Whether a leader may have stored it. */
   isInDoubt: boolean;
 }
@@ -26,8 +38,28 @@ export function queueClosedError(name: string): HearsayError {
   return new HearsayError("closed", `the queue ${JSON.stringify(name)} or its peer has been closed`);
 }
 
+/** The error for a refusal that no caller expects. Undefined for any other result. */
+export function errorOf(queue: string, { refusal, reason }: CommandResult): HearsayError | undefined {
+  const code = refusal && errorRefusals.find((one) => one === refusal);
+  return (
+    code &&
+    new HearsayError(
+      code,
+      `the queue ${JSON.stringify(queue)} ${code === "busy" ? "is full" : "has refused the call"}: ${reason}`,
+    )
+  );
+}
+
+/** Options of {@link Client.command}. */
+export interface CommandOptions extends QueueCallOptions {
+  readonly records?: readonly QueueRecord[] | undefined;
+  /** Default: the command's usual one. */
+  readonly lane?: LaneName;
+}
+
 /** The calls of one process to one queue. */
 export class Client {
+  readonly lanes: Readonly<Record<LaneName, Lane>>;
   readonly #group: Group;
   /** The functions that reject open calls, with the handles that have made them. */
   readonly #calls = new Map<(error: unknown) => void, object>();
@@ -46,6 +78,11 @@ export class Client {
   constructor(group: Group, hasOwnCopy: (at: StreamPosition) => Promise<boolean> | false) {
     this.#hasOwnCopy = hasOwnCopy;
     this.#group = group;
+    const lane = (name: LaneName): Lane =>
+      new Lane(group, name, (reply) => {
+        this.#reason = reply?.reason;
+      });
+    this.lanes = { read: lane("read"), change: lane("change"), work: lane("work") };
     this.#notifySoon = group.schedule.once(() => group.changes.notify());
   }
 
@@ -59,9 +96,11 @@ export class Client {
   abort(owner?: object): void {
     const error = queueClosedError(this.#group.queue);
     for (const [reject, one] of this.#calls) if (owner === undefined || one === owner) reject(error);
+    if (owner === undefined) for (const lane of Object.values(this.lanes)) lane.end();
   }
 
-  add(owner: object, job: JobRecord, options: QueueCallOptions): Promise<string> {
+  /** @param resolvesWith - `name`: with the key of the job or of its duplicate, where there is one */
+  add(owner: object, job: JobRecord, options: QueueCallOptions, resolvesWith: "id" | "name" = "id"): Promise<string> {
     const bytes = recordBytes(job);
     if (this.#pending.size >= pendingMax || this.#pendingBytes + bytes > pendingMaxBytes) {
       throw new HearsayError("busy", `${this.#pending.size} jobs are already waiting to be added: await some first`);
@@ -69,7 +108,7 @@ export class Client {
     if (!heapBudget.fits(bytes))
       throw new HearsayError("busy", "the jobs that are waiting to be added fill half of the heap: await some first");
     return this.#begin(owner, "add", options, (wait) => {
-      const pending = { job, bytes, wait, isInDoubt: false };
+      const pending = { job, bytes, wait, resolvesWith, isInDoubt: false };
       this.#pending.add(pending);
       this.#pendingBytes += bytes;
       heapBudget.take(bytes);
@@ -80,6 +119,26 @@ export class Client {
         heapBudget.release(bytes);
       };
     });
+  }
+
+  /** @throws HearsayError as a rejection: see {@link errorOf}; `timeout`, `aborted`, `closed` */
+  command<Name extends CommandName>(
+    owner: object,
+    name: Name,
+    args: ArgsOf<Name>,
+    options: CommandOptions = {},
+  ): Promise<ResultOf<Name>> {
+    const { queue, changes } = this.#group;
+    if (changes.isEnded) return Promise.reject(queueClosedError(queue));
+    return this.#begin(owner, name, options, ({ resolve, reject }) =>
+      this.lanes[options.lane ?? lanes[name]].push(name, args, options.records, {
+        onResult(result) {
+          const error = errorOf(queue, result);
+          if (error === undefined) resolve(result as ResultOf<Name>);
+          else reject(error);
+        },
+      }),
+    );
   }
 
   call(owner: object, request: LeaderRequest, options: QueueCallOptions): Promise<Reply> {
@@ -137,6 +196,7 @@ export class Client {
     await undefined;
     for (let failures = 0; this.#pending.size > 0; ) {
       const { leader } = group;
+      if (leader !== undefined && isOutdated(leader)) this.#refuseExtended(whyOutdated(leader));
       const batch = leader === undefined ? [] : this.#nextBatch();
       const resent = batch.filter(({ isInDoubt }) => isInDoubt).map(({ job }) => job.seq);
       let reply = await group.call(leader, {
@@ -153,6 +213,11 @@ export class Client {
       await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++));
     }
     this.#isSending = false;
+  }
+
+  #refuseExtended(reason: string): void {
+    for (const { job, wait } of this.#pending)
+      if (job.key !== undefined) wait.reject(errorOf(this.#group.queue, { refusal: "failed", reason }));
   }
 
   #nextBatch(): PendingJob[] {
@@ -173,8 +238,12 @@ export class Client {
     pending.isInDoubt ||= reply === undefined || (reply.isApplied === true && refused === undefined);
     if (!pending.isInDoubt) this.#unused.push(job.seq);
     if (!reply?.ok) return;
-    if (refused !== "") wait.resolve(refused ?? idOf(job));
-    else
-      wait.reject(new HearsayError("busy", `the queue ${JSON.stringify(this.#group.queue)} is full: ${reply.reason}`));
+    if (refused === "") {
+      const outdated = job.key === undefined ? undefined : reply.outdated;
+      wait.reject(
+        errorOf(this.#group.queue, { refusal: outdated ? "failed" : "busy", reason: outdated ?? reply.reason! }),
+      );
+    } else if (pending.resolvesWith === "id") wait.resolve(refused ?? idOf(job));
+    else wait.resolve(reply.duplicates?.[job.seq] ?? nameOf(job));
   }
 }

@@ -4,18 +4,37 @@ import { type Bytes, WithPayload } from "../../api/payload.js";
 import { ReceivedMessage } from "../../api/received-message.js";
 import type { BatchHead } from "../../core/batch.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../records.js";
-import type { FailedJob, Job } from "../types.js";
+import type { FailedJob, Job, JobInfo, JobListState } from "../types.js";
+import type { JobView } from "./views.js";
+
+/** What a running job can ask of its worker. */
+export interface JobActions {
+  progress(job: RunningJob, value: unknown): Promise<void>;
+  log(job: RunningJob, line: string): Promise<void>;
+  postpone(job: RunningJob, delayMs: number): void;
+}
 
 /** One attempt at a job. */
 export class RunningJob extends ReceivedMessage implements Job {
   readonly attempt: number;
+  readonly key: string | undefined;
   readonly #id: string;
+  readonly #actions: JobActions;
   #controller: AbortController | undefined;
 
-  constructor(head: BatchHead, queue: string, record: JobRecord, attempt: number, headers: MessageHeaders | undefined) {
+  constructor(
+    head: BatchHead,
+    queue: string,
+    record: JobRecord,
+    attempt: number,
+    headers: MessageHeaders | undefined,
+    actions: JobActions,
+  ) {
     super(head, record.seq, queue, Buffer.from(record.payload, "latin1"), false, { headers });
     this.attempt = attempt;
+    this.key = record.key || undefined;
     this.#id = idOf(record);
+    this.#actions = actions;
   }
 
   override get id(): string {
@@ -26,6 +45,18 @@ export class RunningJob extends ReceivedMessage implements Job {
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
     return this.#controller.signal;
+  }
+
+  progress(value: unknown): Promise<void> {
+    return this.#actions.progress(this, value);
+  }
+
+  log(line: string): Promise<void> {
+    return this.#actions.log(this, line);
+  }
+
+  postpone(delayMs: number): void {
+    this.#actions.postpone(this, delayMs);
   }
 
   abort(reason: Error): void {
@@ -54,5 +85,42 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
     this.error = state.detail;
     this.addedAt = record.addedAt - skewMs;
     this.failedAt = state.at - skewMs;
+  }
+}
+
+/** A stored job, at the time when it was read. */
+export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Value> {
+  readonly id: string;
+  readonly key: string | undefined;
+  readonly state: JobListState;
+  readonly payload: Bytes;
+  readonly headers: MessageHeaders;
+  readonly priority: number;
+  readonly attempts: number;
+  readonly addedAt: number;
+  readonly dueAt: number | undefined;
+  readonly finishedAt: number | undefined;
+  readonly error: string | undefined;
+  readonly progress: unknown;
+  readonly result: unknown;
+
+  /** @param skewMs - how far the queue's clock is ahead of the leader's machine's */
+  constructor({ record, state, attributes }: JobView, listState: JobListState, skewMs: number) {
+    super();
+    const at = (state?.at ?? record.dueAt) - skewMs;
+    const isFinished = state?.phase === "failed" || state?.phase === "completed";
+    this.id = idOf(record);
+    this.key = record.key || undefined;
+    this.state = listState;
+    this.payload = Buffer.from(record.payload, "latin1");
+    this.headers = settingsOf(record).headers ?? noHeaders;
+    this.priority = (state?.extension ?? record).priority;
+    this.attempts = state?.attempts ?? 0;
+    this.addedAt = record.addedAt - skewMs;
+    this.dueAt = isFinished ? undefined : at;
+    this.finishedAt = isFinished ? at : undefined;
+    this.error = state?.phase === "failed" ? state.detail : undefined;
+    this.progress = attributes.progress && JSON.parse(attributes.progress);
+    this.result = attributes.result && JSON.parse(attributes.result);
   }
 }

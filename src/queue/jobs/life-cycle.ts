@@ -2,7 +2,7 @@
  * The states of a stored job, and the transitions between them. `transitions.ts` makes the record for each.
  *
  * Only a leader makes transitions. A merge is not one: it takes the state with the higher version, whatever that is.
- * A job leaves any state when it is completed or removed, and is then no longer stored.
+ * A job leaves any state when it is removed, or completed without retention, and is then no longer stored.
  */
 import { broken } from "../../core/invariant.js";
 import { idOf, isDoubtful, type JobRecord, type StateRecord } from "../records.js";
@@ -15,22 +15,32 @@ interface JobRecords {
 
 /**
  * - `waiting`: it starts when it is due and a worker is free. Until it is due, it is counted as delayed.
+ * - `parked`: it waits until the job that holds its `dedupeKey` has finished, and is not listed.
  * - `running`: it is assigned to a worker, and the attempt is already counted.
  * - `detached`: it is running, but all replicas are shutting down, so none may see how the attempt ends.
  * - `failed`: it stays until it is retried or removed.
+ * - `completed`: it is retained with its result.
  * - `doubtful`: it comes from an outdated replica, and may have finished long ago. It stays like a failed job, but is
  *   listed apart, so that retrying all failed jobs does not repeat it.
  */
-export type JobState = "waiting" | "running" | "detached" | "failed" | "doubtful";
+export type JobState = "waiting" | "parked" | "running" | "detached" | "failed" | "completed" | "doubtful";
 
 /** Follows the worker's name in a detached job's record. Release 0.5 reads that as a job of an unknown worker. */
 export const detachedSuffix = " detached";
 
+const unfinished = ["waiting", "parked", "running", "detached"] as const;
+
 const transitions = {
+  /** A new job is a duplicate of a running one, and will follow it. */
+  park: { from: ["waiting"], to: "parked" },
+  /** The job gets another due time or place. */
+  requeue: { from: ["waiting", "parked"], to: "waiting" },
+  /** An attempt has succeeded. It may be one that the leader had given up. */
+  complete: { from: [...unfinished, "failed", "doubtful"], to: "completed" },
   /** A worker is given the job. */
   start: { from: ["waiting"], to: "running" },
   /** A worker reports an attempt that this leader did not know of, or had given up. */
-  adopt: { from: ["waiting", "running", "detached", "failed"], to: "running" },
+  adopt: { from: [...unfinished, "failed"], to: "running" },
   /** The last replicas begin to shut down. */
   detach: { from: ["running"], to: "detached" },
   /** The attempt has ended without a verdict on the job, so it does not count. */
@@ -40,9 +50,9 @@ const transitions = {
   /** The last attempt has failed, or the job must not start. */
   fail: { from: ["waiting", "running", "detached"], to: "failed" },
   /** An operator gives the job all its attempts again. */
-  retry: { from: ["failed", "doubtful"], to: "waiting" },
-  /** A merge has shown that the job's completion record may have expired. */
-  doubt: { from: ["waiting", "running", "detached", "failed", "doubtful"], to: "doubtful" },
+  retry: { from: ["failed", "completed", "doubtful"], to: "waiting" },
+  /** A merge has shown that the job's completion record may have expired, or that another job has its key. */
+  doubt: { from: [...unfinished, "failed", "completed", "doubtful"], to: "doubtful" },
 } as const satisfies Record<string, { from: readonly JobState[]; to: JobState }>;
 
 /** The name of a transition. */
@@ -52,6 +62,7 @@ export type Transition = keyof typeof transitions;
 export function stateOf({ state }: JobRecords): JobState {
   if (state === undefined) return "waiting";
   if (isDoubtful(state)) return "doubtful";
+  if (state.phase === "waiting") return state.extension?.dedupeRole === "parked" ? "parked" : "waiting";
   return state.phase === "running" && state.detail.endsWith(detachedSuffix) ? "detached" : state.phase;
 }
 

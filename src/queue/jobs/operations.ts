@@ -1,60 +1,37 @@
-/** What the requests of producers and operators do to the jobs. The leader decides when they apply, and commits them. */
+/** The requests of operators that release 0.5 knows too. The leader decides when they apply, and commits them. */
 import type { Change, FailedCursor } from "../messages.js";
 import { sourceOf, takePage } from "../pages.js";
-import { contentBytes, idOf, type JobKey, type QueueRecord } from "../records.js";
-import { recordsOf } from "../replication/store.js";
+import type { QueueRecord } from "../records.js";
 import type { Term } from "../replication/term.js";
 import { compareFailures } from "./job-index.js";
-import type { Scheduler } from "./scheduler.js";
-import { done, isRetriedSince, retried } from "./transitions.js";
+import type { JobWriter } from "./job-writer.js";
+import { isRetriedSince, retried } from "./transitions.js";
+import { format1RecordsOf } from "./views.js";
 
-/** The operations of one term. */
+/** The operations of one term. `name` is a job's key or ID. */
 export class Operations {
   readonly #term: Term;
-  readonly #scheduler: Scheduler;
+  readonly #writer: JobWriter;
 
-  constructor(term: Term, scheduler: Scheduler) {
-    this.#term = term;
-    this.#scheduler = scheduler;
-  }
-
-  add(records: readonly QueueRecord[], resent: ReadonlySet<number>): Change {
-    const { store, now } = this.#term.copy;
-    const { maxJobs, maxBytes } = this.#term.settings;
-    const refused: Record<number, string> = {};
-    let reason: string | undefined;
-    for (const record of records) {
-      if (record.type !== "job" || store.knows(record)) continue;
-      const duplicate = store.index.withDedupeKey(record.dedupeKey);
-      const isFull = store.size >= maxJobs || store.bytes + contentBytes(record) > maxBytes;
-      if (duplicate !== undefined) refused[record.seq] = idOf(duplicate.record);
-      // `busy` promises that the job will not run, and an unreachable replica may have a resent one.
-      else if (isFull && !resent.has(record.seq)) {
-        refused[record.seq] = "";
-        reason ??= `it has ${store.size} jobs (${store.index.failed.size} failed) and ${store.bytes} bytes; maxJobs is ${maxJobs}, and maxBytes is ${maxBytes}`;
-      } else {
-        this.#term.write({ ...record, addedAt: now, dueAt: now + record.dueAt });
-        this.#term.totals.added++;
-      }
-    }
-    // Only new jobs make the completion records grow, so no timer is needed.
-    for (const record of store.expirations(now)) this.#term.write(record);
-    return { isApplied: true, refused, reason };
+  constructor(writer: JobWriter) {
+    this.#term = writer.term;
+    this.#writer = writer;
   }
 
   /** A compare-and-set, because a resent request may find that the job has failed again. */
-  retry(key: JobKey, version: number | undefined): Change {
-    const job = this.#term.copy.store.get(key);
+  retry(name: string, version: number | undefined): Change {
+    const job = this.#term.copy.store.find(name);
     if (job?.state?.phase !== "failed") return { isApplied: false };
     if (version === undefined) return { version: job.state.version };
-    return { isApplied: !isRetriedSince(job, version) && this.#term.write(retried(job, this.#term.copy.now)) };
+    if (isRetriedSince(job, version)) return { isApplied: false };
+    this.#writer.requeue(job, retried(job, this.#term.copy.now));
+    return { isApplied: true };
   }
 
-  remove(key: JobKey): Change {
-    for (const link of this.#scheduler.links.values()) link.cancel(key);
-    return {
-      isApplied: this.#term.copy.store.get(key) !== undefined && this.#term.write(done(key, this.#term.copy.now)),
-    };
+  remove(name: string): Change {
+    const job = this.#term.copy.store.find(name);
+    if (job !== undefined) this.#writer.remove(job);
+    return { isApplied: job !== undefined };
   }
 
   /** The version follows the clock, so that the later call wins when a partition heals. */
@@ -74,7 +51,7 @@ export class Operations {
     function* all(): Iterable<QueueRecord> {
       for (const job of failed.from(({ state }) => cursor === undefined || compareFailures(state!, cursor) > 0)) {
         if (job.state!.at > until!) return;
-        yield* recordsOf(job);
+        yield* format1RecordsOf(job);
       }
     }
     const source = sourceOf(all());

@@ -1,28 +1,16 @@
-/** Gives due jobs to free workers, and decides what follows each attempt. */
-
-import { HearsayError } from "../../api/errors.js";
-import { type Random, seededRandom } from "../../core/random.js";
-import { idOf, isDoubtful, processOf, type ResultRecord } from "../records.js";
+/** Gives due jobs to free workers, and keeps the stored states in agreement with what the workers run. */
+import { idOf, isDoubtful, type JobKey } from "../records.js";
 import { fits, whyTooLarge } from "../replication/members.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term, Work } from "../replication/term.js";
-import { failureEventOf } from "./failure-event.js";
 import type { StoredJob } from "./job-index.js";
+import type { JobWriter } from "./job-writer.js";
 import { stateOf } from "./life-cycle.js";
-import {
-  adopted,
-  attemptFailed,
-  closedWorkerError,
-  detached,
-  done,
-  type Failure,
-  failed,
-  isRetriedSince,
-  returned,
-  started,
-  versionOf,
-  workerOf,
-} from "./transitions.js";
+import type { Limits } from "./limits.js";
+import { Outcomes } from "./outcomes.js";
+import type { Retainer } from "./retention.js";
+import { adopted, detached, type Failure, started, workerOf } from "./transitions.js";
+import { currentRecordOf } from "./views.js";
 import { WorkerLink } from "./worker-link.js";
 
 /** How long a job stays with a worker that this leader has never seen. Its announcement may be on the way. */
@@ -39,14 +27,31 @@ interface Absence {
   readonly hasCrashed?: boolean;
 }
 
+/** A worker lists a claim until the reply to its `finish` has arrived, which may be after a leader has applied it. */
+function hasEnded({ state }: StoredJob, attempt: { readonly version: number }): boolean {
+  return attempt.version <= (state?.extension?.endedVersion ?? 0);
+}
+
+/** What a scheduler needs of its leader. */
+export interface SchedulerParts {
+  readonly writer: JobWriter;
+  readonly replication: Replication;
+  readonly limits: Limits;
+  readonly retainer: Retainer;
+  /** Whether all replicas are shutting down, and will leave the jobs in their files. */
+  isWindingDown(): boolean;
+  /** Restores the rules that a merge may have broken, before any further job starts. */
+  repair(): void;
+}
+
 /** The workers of a leader. */
 export class Scheduler implements Work {
   /** By member name. Read-only outside. */
   readonly links = new Map<string, WorkerLink>();
+  readonly outcomes: Outcomes;
   readonly #term: Term;
   readonly #replication: Replication;
-  readonly #random: Random;
-  readonly #isWindingDown: () => boolean;
+  readonly #parts: SchedulerParts;
   /** By member name. */
   #absent = new Map<string, Absence>();
   #hasTakenOver = false;
@@ -55,12 +60,11 @@ export class Scheduler implements Work {
   #timer: { readonly at: number; cancel(): void } | undefined;
   #turn = 0;
 
-  /** @param isWindingDown - whether all replicas are shutting down, and will leave the jobs in their files */
-  constructor(term: Term, replication: Replication, isWindingDown: () => boolean) {
-    this.#isWindingDown = isWindingDown;
-    this.#term = term;
-    this.#replication = replication;
-    this.#random = seededRandom(Number.parseInt(term.group.self.slice(0, 8), 16) ^ term.copy.now);
+  constructor(parts: SchedulerParts) {
+    this.#parts = parts;
+    this.#term = parts.writer.term;
+    this.#replication = parts.replication;
+    this.outcomes = new Outcomes(parts.writer, parts.retainer);
   }
 
   /**
@@ -93,7 +97,7 @@ export class Scheduler implements Work {
   get workers(): WorkerLink[] {
     const { reserved } = this.#replication;
     return [...this.links.values()].filter(
-      (link) => link.isReconciled && link.slots > 0 && link.member.worker === "active" && link.member.name !== reserved,
+      (link) => link.isReconciled && link.takesJobs && link.member.worker === "active" && link.member.name !== reserved,
     );
   }
 
@@ -103,11 +107,11 @@ export class Scheduler implements Work {
       if (workers.has(name)) continue;
       link.close();
       this.links.delete(name);
-      this.#absent.set(name, { until: Number.NEGATIVE_INFINITY, hasCrashed: this.#isDead(name) });
+      this.#absent.set(name, { until: Number.NEGATIVE_INFINITY, hasCrashed: this.#term.group.isDead(name) });
     }
     for (const [name, member] of workers) {
       if (!this.links.has(name))
-        this.links.set(name, new WorkerLink(this.#term, member, this.#replication, this.#applyResult));
+        this.links.set(name, new WorkerLink(this.#term, member, this.#replication, this.outcomes.apply));
       this.links.get(name)!.member = member;
     }
     this.merged();
@@ -127,12 +131,37 @@ export class Scheduler implements Work {
     // A leader that is cut off must not use up the attempts of jobs that run on the other side.
     const { isReplicated } = this.#replication;
     if (isReplicated && this.#auditAt <= now) this.#audit(now);
-    store.index.promote(now);
+    const { writer, retainer, limits, isWindingDown } = this.#parts;
+    writer.promote(now);
     // A job that started now could finish when no replica is left to take its result.
-    if (this.#isWindingDown()) this.#detachJobs();
-    else if (isReplicated && store.index.waiting > 0 && store.index.nextDueAt > now && !store.pause.isPaused)
-      this.#startJobs();
-    this.#wakeAt(isReplicated ? Math.min(this.#auditAt, store.index.nextDueAt) : store.index.nextDueAt, now);
+    if (isWindingDown()) this.#detachJobs();
+    else if (this.#mayStart(now)) this.#startJobs(now);
+    const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
+    const workAt = Math.min(
+      store.index.nextDueAt,
+      retainer.run(now),
+      limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
+    );
+    this.#wakeAt(isReplicated ? Math.min(this.#auditAt, workAt) : workAt, now);
+  }
+
+  /** The job that a worker may claim now. */
+  nextFor(link: WorkerLink, now: number): StoredJob | undefined {
+    const { index } = this.#term.copy.store;
+    this.#parts.writer.promote(now);
+    if (!this.#mayStart(now) || this.#parts.isWindingDown() || link.member.name === this.#replication.reserved)
+      return undefined;
+    while (this.#isWithinLimits(now)) {
+      const job = index.next(true);
+      const verdict = job === undefined ? "other-worker" : this.#screen(job, idOf(job.record), link);
+      if (verdict !== "settled") return verdict === "start" ? job : undefined;
+    }
+    return undefined;
+  }
+
+  /** Fires the signal of a job at any worker that has it. */
+  cancel(key: JobKey): void {
+    for (const link of this.links.values()) link.cancel(key);
   }
 
   end(): void {
@@ -140,38 +169,72 @@ export class Scheduler implements Work {
     for (const link of this.links.values()) link.close();
   }
 
+  /** While delayed jobs remain to be promoted, one of them may be more urgent than those that wait. */
+  #mayStart(now: number): boolean {
+    const { index, pause } = this.#term.copy.store;
+    return index.waiting > 0 && index.nextDueAt > now && !pause.isPaused && this.#replication.isReplicated;
+  }
+
+  /** The handler of a removed job may still be running, so `concurrency` also counts the workers' attempts. */
+  #isWithinLimits(now: number): boolean {
+    const { limits } = this.#parts;
+    const { concurrency } = this.#term.copy.store.entries.settings;
+    if (limits.waitMs(now) > 0) return false;
+    if (concurrency === undefined) return true;
+    return (
+      !limits.isSaturated && [...this.links.values()].reduce((sum, link) => sum + link.attempts.size, 0) < concurrency
+    );
+  }
+
   /** Round robin over the workers with a free slot. Each gets one suspect at most, so the innocent ones finish. */
-  #startJobs(): void {
+  #startJobs(now: number): void {
     const { index } = this.#term.copy.store;
+    const { writer, limits } = this.#parts;
     const { workers } = this;
-    for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && index.waiting > 0; ) {
+    const hasMore = (): boolean => index.waiting > 0 && this.#isWithinLimits(now);
+    for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && hasMore(); ) {
       this.#turn = (this.#turn + 1) % workers.length;
       const link = workers[this.#turn]!;
       const job = link.hasFreeSlot ? index.next(!link.hasSuspect) : undefined;
       skipped++;
       if (job === undefined) continue;
-      const isTooLarge = !fits(job.record, link.member);
-      if (isTooLarge && workers.some(({ member }) => fits(job.record, member))) continue;
-      skipped = 0;
       const id = idOf(job.record);
-      if (this.#adopt(job, id)) continue;
-      if (isTooLarge) {
-        // It would block all the jobs behind it.
-        this.#term.write(failed(job, whyTooLarge(job.record, link.member), this.#term.copy.now));
-        this.#term.totals.failed++;
-        continue;
-      }
-      this.#term.write(started(job, link.member.name));
+      const verdict = this.#screen(job, id, link);
+      if (verdict !== "other-worker") skipped = 0;
+      if (verdict !== "start") continue;
+      limits.countStart(now);
+      writer.start(job, started(job, link.member.name));
       link.assign(job, id);
       starts++;
     }
+    for (const link of workers)
+      if (link.awaitsJob && hasMore() && !this.#needsOtherWorker(index.next(true)!, link)) link.wake();
+  }
+
+  /** Whether a due job can start at a worker. `settled`: it runs already or never can, and no longer waits. */
+  #screen(job: StoredJob, id: string, link: WorkerLink): "start" | "settled" | "other-worker" {
+    const record = currentRecordOf(job);
+    const isTooLarge = !fits(record, link.member);
+    if (isTooLarge && this.#needsOtherWorker(job, link)) return "other-worker";
+    if (this.#adopt(job, id)) return "settled";
+    if (!isTooLarge) return "start";
+    // It would block all the jobs behind it.
+    this.outcomes.reject(job, whyTooLarge(record, link.member));
+    return "settled";
+  }
+
+  #needsOtherWorker(job: StoredJob, link: WorkerLink): boolean {
+    const record = currentRecordOf(job);
+    return !fits(record, link.member) && this.workers.some(({ member }) => fits(record, member));
   }
 
   /** @returns whether a worker already runs the job */
   #adopt(job: StoredJob, id: string): boolean {
     for (const link of this.links.values()) {
       const attempt = link.attempts.get(id);
-      if (attempt !== undefined) return this.#term.write(adopted(job, link.member.name, attempt));
+      if (attempt === undefined || hasEnded(job, attempt)) continue;
+      this.#parts.writer.start(job, adopted(job, link.member.name, attempt));
+      return true;
     }
     return false;
   }
@@ -186,15 +249,9 @@ export class Scheduler implements Work {
     const { copy, group } = this.#term;
     for (const job of [...copy.store.index.running]) {
       const worker = workerOf(job)!;
-      if (stateOf(job) === "running" && worker !== group.self && !this.#isDead(worker)) this.#term.write(detached(job));
+      if (stateOf(job) === "running" && worker !== group.self && !this.#term.group.isDead(worker))
+        this.#term.write(detached(job));
     }
-  }
-
-  /** Whether a member's process has neither left gracefully nor is still running. */
-  #isDead(member: string): boolean {
-    const { id, epoch } = processOf(member);
-    const peer = this.#term.group.hooks.peer(id);
-    return peer?.epoch !== epoch || peer.status === "dead";
   }
 
   /** Makes the stored states agree with what the workers say they run. */
@@ -203,9 +260,11 @@ export class Scheduler implements Work {
     for (const link of this.links.values()) {
       for (const [id, attempt] of link.attempts) {
         const job = store.get(attempt);
-        if (job === undefined && store.knows(attempt)) link.cancel(attempt);
+        const isFinished = job === undefined ? store.knows(attempt) : stateOf(job) === "completed";
+        if (job !== undefined && hasEnded(job, attempt)) link.revoke(attempt);
+        else if (isFinished) link.cancel(attempt);
         // Only an operator may make a doubtful job runnable again, which a failure of this attempt would do.
-        if (job === undefined || isDoubtful(job.state)) continue;
+        if (job === undefined || isFinished || isDoubtful(job.state)) continue;
         if (!this.links.get(workerOf(job) ?? "")?.attempts.has(id)) this.#adopt(job, id);
       }
     }
@@ -216,44 +275,14 @@ export class Scheduler implements Work {
       if (link === undefined) {
         const absence = this.#absent.get(worker) ?? { until: now + unknownWorkerMs };
         if (absence.until > now) absent.set(worker, absence);
-        else if (absence.hasCrashed ?? (stateOf(job) === "running" && this.#isDead(worker))) this.#fail(job, crash);
-        else this.#term.write(returned(job));
-      } else if (link.isReconciled && !link.attempts.has(idOf(job.record))) this.#term.write(returned(job));
+        else if (absence.hasCrashed ?? (stateOf(job) === "running" && this.#term.group.isDead(worker)))
+          this.outcomes.fail(job, crash);
+        else this.outcomes.handBack(job);
+      } else if (link.isReconciled && !link.attempts.has(idOf(job.record))) this.outcomes.handBack(job);
     }
+    this.#parts.repair();
     this.#absent = absent;
     this.#auditAt = Math.min(...Array.from(absent.values(), ({ until }) => until));
-  }
-
-  readonly #applyResult = (result: ResultRecord, worker: string, isExpected: boolean): void => {
-    const term = this.#term;
-    const job = term.copy.store.get(result);
-    const { outcome, error } = result;
-    if (outcome === "completed") {
-      if (term.write(done(result, term.copy.now)) && job !== undefined) term.totals.completed++;
-      return;
-    }
-    if (job === undefined || isDoubtful(job.state)) return;
-    // Adopting or detaching a job raises its version, although the attempt stays the same.
-    const isSameAttempt =
-      isExpected || (job.state?.attempts === result.attempts && !isRetriedSince(job, result.version));
-    if (!isSameAttempt || workerOf(job) !== worker) {
-      // Workers repeat results for each new leader, so this one may have been applied before.
-      if (versionOf(job) > result.version || !term.write(adopted(job, worker, result))) return;
-    }
-    if (outcome === "error" || outcome === "fatal")
-      this.#fail(job, { kind: error === closedWorkerError ? "crash" : outcome, error });
-    else term.write(returned(job));
-  };
-
-  #fail(job: StoredJob, failure: Failure): void {
-    const state = attemptFailed(job, failure, this.#term.copy.now, this.#random);
-    this.#term.write(state);
-    this.#term.totals[state.phase === "failed" ? "failed" : "retried"]++;
-    // A worker announces all other failures itself, because only it has the error with its stack.
-    if (failure.kind !== "crash") return;
-    const { queue, hooks } = this.#term.group;
-    const attempt = { queue, jobId: idOf(state), attempt: state.attempts, isLast: state.phase === "failed" };
-    hooks.emit(failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error));
   }
 
   #wakeAt(at: number, now: number): void {

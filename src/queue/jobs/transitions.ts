@@ -11,6 +11,7 @@ import {
   isDoubtful,
   type JobKey,
   type JobRecord,
+  type StateExtension,
   type StateRecord,
   settingsOf,
 } from "../records.js";
@@ -20,20 +21,93 @@ import { detachedSuffix, stateAfter, stateOf, type Transition } from "./life-cyc
 /** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
 const retryVersions = 2 ** 24;
 
-function next(job: StoredJob, transition: Transition, change: Partial<StateRecord>): StateRecord {
+/** So does a completion, or the job would run again. But a retry outranks that. */
+const completionVersions = 2 ** 20;
+
+/** A job's extension, or the one that says what its other records imply. */
+export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state">): StateExtension {
+  return (
+    state?.extension ?? {
+      priority: record.priority,
+      placement: "kept",
+      dedupeRole: "holder",
+      delayMs: record.dueAt - record.addedAt,
+      claims: 0,
+      claimedAt: -1,
+      finishedAt: -1,
+      token: "",
+      claimer: "",
+      leaseMs: 0,
+      endedVersion: 0,
+      isStalled: false,
+    }
+  );
+}
+
+/** The state after a transition. It has an extension only if the job had one, or is given one here. */
+export function next(
+  job: StoredJob,
+  transition: Transition,
+  change: Partial<StateRecord>,
+  extended?: Partial<StateExtension>,
+): StateRecord {
   const { record, state } = job;
   const to = stateAfter(job, transition);
-  return {
+  const plain: StateRecord = {
     type: "state",
     producer: record.producer,
     seq: record.seq,
     version: change.version ?? versionOf(job) + 1,
-    phase: to === "detached" ? "running" : to === "doubtful" ? "failed" : to,
+    phase: to === "detached" ? "running" : to === "doubtful" ? "failed" : to === "parked" ? "waiting" : to,
     attempts: change.attempts ?? state?.attempts ?? 0,
     crashes: change.crashes ?? state?.crashes ?? 0,
     at: change.at ?? dueAtOf(job),
     detail: change.detail ?? "",
   };
+  if (extended === undefined && state?.extension === undefined) return plain;
+  const before = extensionOf(job);
+  const dedupeRole = to === "parked" ? "parked" : before.dedupeRole === "parked" ? "holder" : before.dedupeRole;
+  const extension: StateExtension = { ...before, placement: "kept", dedupeRole, ...extended };
+  return Object.assign(plain, { extension });
+}
+
+/** The job stays in its state, with another extension. */
+export function amended(job: StoredJob, extended: Partial<StateExtension>): StateRecord {
+  if (job.state === undefined) return next(job, "requeue", {}, extended);
+  const placement = job.turn < 0 ? "first" : "kept";
+  return { ...job.state, version: versionOf(job) + 1, extension: { ...extensionOf(job), placement, ...extended } };
+}
+
+/** A job that has not started is due after this delay, and then behind the others, unless `extended` says otherwise. */
+export function requeued(
+  job: StoredJob,
+  now: number,
+  delayMs: number,
+  extended?: Partial<StateExtension>,
+): StateRecord {
+  return next(job, "requeue", { at: now + delayMs }, { placement: "last", delayMs, ...extended });
+}
+
+/** The job is retained as completed. */
+export function completed(job: StoredJob, now: number, extended?: Partial<StateExtension>): StateRecord {
+  return next(job, "complete", { version: versionOf(job) + completionVersions, at: now }, extended);
+}
+
+/** The handler has asked to run later. That uses no attempt. */
+export function postponed(job: StoredJob, dueAt: number): StateRecord {
+  return next(job, "handBack", { attempts: job.state!.attempts - 1, at: dueAt });
+}
+
+/** Whether the job's last attempt was claimed by its worker, instead of being assigned. */
+export function isClaimed({ state }: StoredJob): boolean {
+  return (state?.extension?.leaseMs ?? 0) > 0;
+}
+
+/** A claim is lost. Its worker decides about retries, so that counts as a crash, but not as an attempt. */
+export function stalled(job: StoredJob, now: number, extended?: Partial<StateExtension>): StateRecord {
+  const { attempts, crashes } = job.state!;
+  const change = { attempts: attempts - 1, crashes: crashes + 1, at: now };
+  return next(job, "handBack", change, { placement: "first", token: "", isStalled: true, ...extended });
 }
 
 /** 0 before the first attempt. */
@@ -48,8 +122,9 @@ export function workerOf(job: StoredJob): string | undefined {
 }
 
 /** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
-export function started(job: StoredJob, worker: string): StateRecord {
-  return next(job, "start", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker });
+export function started(job: StoredJob, worker: string, claim?: Partial<StateExtension>): StateRecord {
+  const extended = claim ?? (isClaimed(job) ? { leaseMs: 0 } : undefined);
+  return next(job, "start", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker }, extended);
 }
 
 /** A worker has reported an attempt that this leader did not know of, or had given up. */
@@ -59,11 +134,9 @@ export function adopted(
   attempt: Pick<StateRecord, "version" | "attempts">,
 ): StateRecord {
   const version = Math.max(versionOf(job) + 1, attempt.version);
-  return next(job, "adopt", {
-    version,
-    attempts: Math.max(job.state?.attempts ?? 0, attempt.attempts),
-    detail: worker,
-  });
+  const attempts = Math.max(job.state?.attempts ?? 0, attempt.attempts);
+  // The stored token may be that of another worker's claim.
+  return next(job, "adopt", { version, attempts, detail: worker }, isClaimed(job) ? { token: "" } : undefined);
 }
 
 /** A later leader that finds the worker gone must not take that for a crash. */
@@ -73,7 +146,8 @@ export function detached(job: StoredJob): StateRecord {
 
 /** The attempt has never reached a handler, or a graceful stop has interrupted it. The job keeps its place in the queue. */
 export function returned(job: StoredJob): StateRecord {
-  return next(job, "handBack", { attempts: job.state!.attempts - 1 });
+  const unclaimed = isClaimed(job) ? { token: "", claims: Math.max(0, extensionOf(job).claims - 1) } : undefined;
+  return next(job, "handBack", { attempts: job.state!.attempts - 1 }, unclaimed);
 }
 
 /**
@@ -134,9 +208,20 @@ export function doubted(job: StoredJob, now: number): StateRecord {
   return next(job, "doubt", { version, at: now, detail: doubtfulError });
 }
 
-/** A failed job gets all its attempts again. */
-export function retried(job: StoredJob, now: number): StateRecord {
-  return next(job, "retry", { version: versionOf(job) + retryVersions, attempts: 0, crashes: 0, at: now });
+/** A finished job runs again, by default with all its attempts. */
+export function retried(
+  job: StoredJob,
+  now: number,
+  counts: Partial<StateRecord> = { attempts: 0, crashes: 0 },
+  extended?: Partial<StateExtension>,
+): StateRecord {
+  const reset = (extended ?? job.state?.extension) && {
+    placement: "last" as const,
+    claimedAt: -1,
+    finishedAt: -1,
+    ...extended,
+  };
+  return next(job, "retry", { version: versionOf(job) + retryVersions, at: now, ...counts }, reset);
 }
 
 /** Whether the job has been retried since its state had this version. */
@@ -147,4 +232,9 @@ export function isRetriedSince(job: StoredJob, version: number): boolean {
 /** The job is completed or removed. */
 export function done({ producer, seq }: JobKey, now: number): DoneRecord {
   return { type: "done", producer, seq, last: seq, at: now };
+}
+
+/** What becomes of a job whose completion record may have expired. A completed one has no work left that could be lost. */
+export function quarantined(job: StoredJob, now: number): StateRecord | DoneRecord {
+  return stateOf(job) === "completed" ? done(job.record, now) : doubted(job, now);
 }

@@ -4,10 +4,11 @@ import type { Reply } from "../messages.js";
 import { takePage } from "../pages.js";
 import { idOf, type JobKey, type QueueRecord, type ResultRecord, resultOf, type StateRecord } from "../records.js";
 import { Link } from "../replication/link.js";
-import type { Member } from "../replication/members.js";
+import { isOutdated, type Member } from "../replication/members.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import { isSuspect, type StoredJob } from "./job-index.js";
+import { currentRecordOf, format1RecordsOf } from "./views.js";
 
 /** A worker that has not replied after one or two such times is probably computing. */
 const stallMs = 1_000;
@@ -18,6 +19,8 @@ export type ResultListener = (result: ResultRecord, worker: string, isExpected: 
 /** Its fields are read-only outside. */
 export class WorkerLink extends Link {
   slots = 0;
+  /** Whether it asks for jobs, apart from those that it is assigned. */
+  claims = false;
   /** The attempts that occupy its slots, by job id. */
   readonly attempts = new Map<string, StateRecord | ResultRecord>();
   readonly #replication: Replication;
@@ -25,6 +28,10 @@ export class WorkerLink extends Link {
   readonly #outbox = new Queue<QueueRecord>();
   /** Results that the worker must keep for the next leader until they are replicated. */
   readonly #unsettled = new Queue<{ readonly isReplicated: () => boolean; readonly results: ResultRecord[] }>();
+  /** When the leases of its claims end, by job id. */
+  readonly #leaseEnds = new Map<string, number>();
+  /** `waiting`: a claim has found no job. `due`: the next page tells the worker to try again. */
+  #wakeUp: "none" | "waiting" | "due" = "none";
   #suspect: string | undefined;
   #isDismissed = false;
   /** The page that the worker has yet to confirm. */
@@ -42,6 +49,14 @@ export class WorkerLink extends Link {
     return this.member.name === this.term.group.self;
   }
 
+  get takesJobs(): boolean {
+    return this.slots > 0 || this.claims;
+  }
+
+  get awaitsJob(): boolean {
+    return this.#wakeUp === "waiting";
+  }
+
   get hasFreeSlot(): boolean {
     return this.attempts.size < this.slots && !this.#isStalled;
   }
@@ -55,8 +70,48 @@ export class WorkerLink extends Link {
   assign(job: StoredJob, id: string): void {
     this.attempts.set(id, job.state!);
     if (isSuspect(job)) this.#suspect = id;
-    this.#outbox.push(job.record);
-    this.#outbox.push(job.state!);
+    for (const record of isOutdated(this.member) ? format1RecordsOf(job) : [currentRecordOf(job), job.state!])
+      this.#outbox.push(record);
+  }
+
+  /** Notes a job that the worker gets in the reply to its claim. */
+  grant(job: StoredJob, leaseEnd: number): void {
+    const id = idOf(job.record);
+    this.attempts.set(id, job.state!);
+    this.#leaseEnds.set(id, leaseEnd);
+  }
+
+  leaseEndOf(id: string): number | undefined {
+    return this.#leaseEnds.get(id);
+  }
+
+  renew(id: string, leaseEnd: number): void {
+    if (this.attempts.has(id)) this.#leaseEnds.set(id, leaseEnd);
+  }
+
+  /** The worker has ended the attempt that began with this version. @returns whether that one occupied a slot */
+  release(id: string, version: number): boolean {
+    if (this.attempts.get(id)?.version !== version) return false;
+    if (this.#leaseEnds.size > 0) this.#leaseEnds.delete(id);
+    return this.attempts.delete(id);
+  }
+
+  /** Somebody else has ended a claim, so the worker must be told. */
+  revoke({ producer, seq }: JobKey): void {
+    const id = idOf({ producer, seq });
+    const version = this.attempts.get(id)?.version;
+    if (version !== undefined && this.release(id, version))
+      this.#outbox.push({ type: "settled", producer, seq, version });
+  }
+
+  /** A claim has found no job. */
+  awaitJob(): void {
+    this.#wakeUp = "waiting";
+  }
+
+  /** Tells the worker to claim again. */
+  wake(): void {
+    this.#wakeUp = "due";
   }
 
   /** Fires the signal of a job, if the worker has it. */
@@ -71,11 +126,7 @@ export class WorkerLink extends Link {
       const id = idOf(result);
       if (result.outcome === "running") this.attempts.set(id, result);
       else {
-        this.#onResult(
-          result,
-          this.member.name,
-          this.attempts.get(id)?.version === result.version && this.attempts.delete(id),
-        );
+        this.#onResult(result, this.member.name, this.release(id, result.version));
         results.push(result);
       }
     }
@@ -93,6 +144,8 @@ export class WorkerLink extends Link {
 
   protected reset(): void {
     this.attempts.clear();
+    this.#leaseEnds.clear();
+    this.#wakeUp = "none";
     this.#outbox.takeAll();
     this.#unsettled.takeAll();
     this.#sent = undefined;
@@ -106,10 +159,11 @@ export class WorkerLink extends Link {
     let reply = await this.call("attach", {}, this.#take);
     while (reply.hasMore) reply = await this.call("run", {}, this.#take);
     this.markReconciled();
-    const isFinished = (): boolean => this.slots === 0 && this.attempts.size === 0 && !this.#isDismissed;
+    const isFinished = (): boolean => !this.takesJobs && this.attempts.size === 0 && !this.#isDismissed;
+    const hasNews = (): boolean => this.#outbox.size > 0 || this.isGreeted || this.#wakeUp === "due";
     for (;;) {
-      await this.until(() => this.#outbox.size > 0 || this.isGreeted || isFinished());
-      if (this.#outbox.size > 0 || this.isGreeted) await this.#sendPage();
+      await this.until(() => hasNews() || isFinished());
+      if (hasNews()) await this.#sendPage();
       else {
         replication.flush(replication.links);
         await this.until(replication.barrier("everywhere"));
@@ -119,8 +173,9 @@ export class WorkerLink extends Link {
     }
   }
 
-  readonly #take = ({ slots = 0, records }: Reply): void => {
+  readonly #take = ({ slots = 0, claims = false, records }: Reply): void => {
     this.slots = slots;
+    this.claims = claims;
     this.#sent = undefined;
     this.#isStalled = false;
     this.takeResults(records);
@@ -133,15 +188,22 @@ export class WorkerLink extends Link {
         this.#outbox.push({ type: "settled", producer, seq, version });
     }
     const page = takePage(this.#outbox, this.term.group.pageBytes);
-    if (this.isLocal && page.some(({ type }) => type === "job")) {
-      // If a job crashes this process, its attempt must still count.
+    const { concurrency, rateLimit, keepCompleted } = this.term.copy.store.entries.settings;
+    if ((this.isLocal || (concurrency ?? rateLimit) !== undefined) && page.some(({ type }) => type === "job")) {
+      // If a job crashes this process, its attempt must still count. Limits must also hold under the next leader.
       const isReplicated = this.#replication.barrier("recorded");
       this.#replication.flush();
       await this.until(() => isReplicated() || this.member.worker !== "active");
     }
     this.#sent = page;
     if (!this.#isWatching) this.#watch(page);
-    await this.call("run", { records: this.#withoutDeleted(page) }, this.#take);
+    const hasJobs = this.#wakeUp === "due" || undefined;
+    if (hasJobs) this.#wakeUp = "none";
+    await this.call(
+      "run",
+      { records: this.#withoutDeleted(page), hasJobs, keepsResults: keepCompleted && true },
+      this.#take,
+    );
   }
 
   /** A timer for each page would cost too much, so one timer checks whether the same page is still unconfirmed. */

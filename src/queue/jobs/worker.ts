@@ -4,9 +4,12 @@ import { redactPayload } from "../../api/redaction.js";
 import type { Address } from "../../core/address.js";
 import { Queue } from "../../core/collections/queue.js";
 import type { PeerId } from "../../core/identity.js";
+import { Claims } from "../claims/claims.js";
 import { type Reply, refusal, type WithRecords, type WorkerRequest } from "../messages.js";
 import { takePage } from "../pages.js";
 import {
+  contentBytes,
+  errorCharactersMax,
   idOf,
   type JobRecord,
   processOf,
@@ -18,12 +21,13 @@ import {
 } from "../records.js";
 import type { Group } from "../replication/group.js";
 import type { JobHandler } from "../types.js";
+import type { Client } from "./client.js";
 import { failureEventOf } from "./failure-event.js";
+import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
-import { RunningJob } from "./jobs.js";
+import { type JobActions, RunningJob } from "./jobs.js";
 import { closedWorkerError, isLastAttempt } from "./transitions.js";
 
-const errorCharactersMax = 1_000;
 /** How long a draining worker with unreported results waits for a replica, if there is none. */
 const leaderlessMs = 5_000;
 /** How long a worker that closes waits for the leader to take its last results. */
@@ -36,6 +40,8 @@ interface Attempt {
   readonly record: JobRecord;
   readonly state: StateRecord;
   cancelTimeout: (() => void) | undefined;
+  /** Set if the handler has asked to run again after this delay. */
+  postponeMs: number | undefined;
 }
 
 interface Session {
@@ -61,6 +67,8 @@ function messageOf(error: unknown): string {
 
 /** The worker of one queue in one process. */
 export class Worker {
+  readonly claims: Claims;
+  readonly #actions: JobActions;
   readonly #group: Group;
   readonly #starter: JobStarter;
   readonly #attempts = new Map<string, Attempt>();
@@ -72,20 +80,34 @@ export class Worker {
   #session: Session | undefined;
   /** Whether a leader knows that this worker has stopped, and has all its results. */
   #isDismissed = true;
+  #keepsResults = false;
   /** The last producer whose address was looked up. */
   #source: { name: string; origin: PeerId; epoch: number; address: Address } | undefined;
 
-  constructor(group: Group, starter: JobStarter) {
+  constructor(group: Group, client: Client, starter: JobStarter) {
     this.#starter = starter;
     this.#group = group;
+    this.#actions = jobActions(group, client, (job, delayMs) => {
+      const attempt = this.#attempts.get(job.id);
+      if (attempt?.job === job) attempt.postponeMs = delayMs;
+    });
+    this.claims = new Claims(group, client, {
+      session: () => this.#session?.name,
+      restartSession: () => {
+        this.#session = undefined;
+        void group.greet();
+      },
+      announce: () => this.#announce(),
+      record: (result) => this.#record(idOf(result), result),
+    });
   }
 
   get isActive(): boolean {
-    return this.#active !== undefined;
+    return this.#active !== undefined || this.claims.isActive;
   }
 
   get running(): number {
-    return this.#attempts.size;
+    return this.#attempts.size + this.claims.size;
   }
 
   /** @returns a function that stops it */
@@ -113,7 +135,7 @@ export class Worker {
   /** After {@link stop}: resolves when the jobs have ended and their results are safe, or the worker starts again. */
   async finished(): Promise<void> {
     const group = this.#group;
-    const isOver = (): boolean => this.#isDismissed || this.#active !== undefined;
+    const isOver = (): boolean => this.#isDismissed || this.isActive;
     do await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined));
     while (
       !isOver() &&
@@ -133,6 +155,7 @@ export class Worker {
    */
   abort({ isGraceful } = { isGraceful: true }): void {
     const error = closedError();
+    this.claims.abort({ isGraceful });
     for (const attempt of [...this.#attempts.values()]) {
       if (isGraceful) this.#finish(attempt, "returned");
       else this.#finish(attempt, "error", closedWorkerError);
@@ -154,7 +177,7 @@ export class Worker {
     // The loop of reports needs time to pass, which a test network may not allow during a close.
     if (session !== undefined && group.leader?.name === group.self)
       while (session.unsent.size > 0 && (await this.#reportPage(session)));
-    const isOver = (): boolean => this.#unreported.size === 0 || group.leader === undefined || group.changes.isEnded;
+    const isOver = (): boolean => !this.hasOpenWork || group.leader === undefined || group.changes.isEnded;
     await group.schedule.runner.settle(isOver, lastReportMs);
   }
 
@@ -163,7 +186,8 @@ export class Worker {
     const { queue, hooks, schedule } = this.#group;
     const jobIds = [...this.#unreported]
       .filter(({ outcome, error }) => outcome !== "returned" && error !== closedWorkerError)
-      .map(idOf);
+      .map(idOf)
+      .concat(this.claims.unsavedIds);
     if (jobIds.length === 0 || schedule.isEnded) return;
     const names = jobIds.slice(0, namedJobsMax).join(", ") + (jobIds.length > namedJobsMax ? " and others" : "");
     const what = jobIds.length === 1 ? "the result of 1 job" : `the results of ${jobIds.length} jobs`;
@@ -173,12 +197,21 @@ export class Worker {
   }
 
   /** Answers the leader. */
-  async respond({ op, session: name, now, records = [] }: WorkerRequest & WithRecords): Promise<Reply> {
+  async respond({
+    op,
+    session: name,
+    now,
+    keepsResults = false,
+    hasJobs,
+    records = [],
+  }: WorkerRequest & WithRecords): Promise<Reply> {
     const { schedule, changes } = this.#group;
     if (op === "attach") this.#attach(name);
     const session = this.#session;
     if (session?.name !== name) return refusal;
-    if (op === "dismiss" && this.#active === undefined && this.running === 0) {
+    if (op === "attach" || hasJobs) this.claims.wake();
+    if (op === "run") this.#keepsResults = keepsResults;
+    if (op === "dismiss" && !this.isActive && this.running === 0) {
       this.#isDismissed = true;
       changes.notify();
     }
@@ -194,12 +227,18 @@ export class Worker {
     if (session === this.#session) for (const result of page) this.#unreported.delete(result);
     session.isAttaching &&= session.unsent.size > 0;
     void this.#report(session);
-    return { ok: true, records: page, slots: this.#active?.slots ?? 0, hasMore: session.isAttaching };
+    return {
+      ok: true,
+      records: page,
+      slots: this.#active?.slots ?? 0,
+      claims: this.claims.isActive || undefined,
+      hasMore: session.isAttaching,
+    };
   }
 
   #announce(): void {
     this.#isDismissed = false;
-    this.#group.announce({ worker: this.#active === undefined ? "stopped" : "active" });
+    this.#group.announce({ worker: this.isActive ? "active" : "stopped" });
     void this.#group.greet();
   }
 
@@ -207,18 +246,21 @@ export class Worker {
     const unsent = new Queue<ResultRecord>();
     for (const result of this.#results.values()) unsent.push(result);
     for (const { state } of this.#attempts.values()) unsent.push(resultOf(state, "running"));
+    for (const claim of this.claims.states) unsent.push(resultOf(claim, "running"));
     this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false };
   }
 
   #take(records: readonly QueueRecord[], skewMs: number): void {
     records.forEach((record, index) => {
       if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, skewMs);
-      else if (record.type === "cancel")
+      else if (record.type === "cancel") {
+        this.claims.handBack(idOf(record));
         this.#attempts
           .get(idOf(record))
           ?.job.abort(new HearsayError("aborted", "the job was removed, or has been completed elsewhere"));
-      else if (record.type === "settled") {
+      } else if (record.type === "settled") {
         const id = idOf(record);
+        this.claims.revoke(id, record.version);
         if (this.#results.get(id)?.version === record.version) this.#forgetResult(id);
       }
     });
@@ -227,7 +269,7 @@ export class Worker {
   #accept(record: JobRecord, state: StateRecord, skewMs: number): void {
     const { queue } = this.#group;
     const active = this.#active;
-    if (active === undefined || this.running >= active.slots) {
+    if (active === undefined || this.#attempts.size >= active.slots) {
       this.#record(idOf(record), resultOf(state, "returned"));
       return;
     }
@@ -235,10 +277,11 @@ export class Worker {
     const { origin, epoch, address } = this.#sourceOf(record.producer);
     const head = { origin, epoch, address, seq: record.seq, publishedAt: record.addedAt - skewMs };
     const attempt: Attempt = {
-      job: new RunningJob(head, queue, record, state.attempts, headers),
+      job: new RunningJob(head, queue, record, state.attempts, headers, this.#actions),
       record,
       state,
       cancelTimeout: undefined,
+      postponeMs: undefined,
     };
     this.#forgetResult(attempt.job.id);
     this.#attempts.set(attempt.job.id, attempt);
@@ -266,10 +309,23 @@ export class Worker {
       });
     }
     try {
-      await hooks.interceptors.handling("work", job, handler);
-      this.#finish(attempt, "completed");
+      const value = await hooks.interceptors.handling("work", job, handler);
+      if (attempt.postponeMs !== undefined) this.#finish(attempt, "returned", String(attempt.postponeMs));
+      else this.#finish(attempt, "completed", this.#keepsResults ? this.#resultOf(attempt, value) : "");
     } catch (error) {
       this.#fail(attempt, error);
+    }
+  }
+
+  /** The work is done, so a result that can't be stored must not make the job run again. */
+  #resultOf({ job, record }: Attempt, value: unknown): string {
+    const { hooks, jobMaxBytes } = this.#group;
+    try {
+      return value === undefined ? "" : jsonOf("result", value, jobMaxBytes - contentBytes(record));
+    } catch (error) {
+      const message = `the job ${job.id} of the queue ${JSON.stringify(job.topic)} is completed without its result: ${messageOf(error)}`;
+      hooks.emit({ type: "handler-error", kind: "work", topic: job.topic, origin: job.origin, error, message });
+      return "";
     }
   }
 

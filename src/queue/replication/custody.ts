@@ -71,6 +71,11 @@ export class Custody {
     const keepers = [...this.#holdings.values()].filter(
       ({ member, isOnDisk }) => isOnDisk || !member.replica.isDraining || member.name === leader?.name,
     );
-    return this.#store.jobs().filter((job) => job.order >= this.#filedBelow && !keepers.some((one) => one.has(job)));
+    return this.#store
+      .jobs()
+      .filter(
+        (job) =>
+          job.state?.phase !== "completed" && job.order >= this.#filedBelow && !keepers.some((one) => one.has(job)),
+      );
   }
 }

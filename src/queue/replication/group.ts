@@ -7,6 +7,7 @@ import type { Presence } from "../../api/shared-maps.js";
 import { Condition, repeatDelayMs } from "../condition.js";
 import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "../messages.js";
 import { pageMaxBytes } from "../pages.js";
+import { latestFormat, processOf } from "../records.js";
 import {
   type Announcement,
   type Member,
@@ -53,6 +54,7 @@ export class Group {
   #announcement: Announcement | undefined;
   #greetings = 0;
   #sessions = 0;
+  #producers = 0;
 
   constructor(peer: Peer, hooks: ExtensionHooks, names: { queue: string; self: string }, listener: GroupListener) {
     this.queue = names.queue;
@@ -121,6 +123,18 @@ export class Group {
     return `${this.self}/${++this.#sessions}`;
   }
 
+  /** A name for jobs that this process creates as a leader, which no other producer has. */
+  newProducer(): string {
+    return `${this.self}-${(++this.#producers).toString(36)}`;
+  }
+
+  /** Whether a member's process has neither left gracefully nor is still running. */
+  isDead(member: string): boolean {
+    const { id, epoch } = processOf(member);
+    const peer = this.hooks.peer(id);
+    return peer?.epoch !== epoch || peer.status === "dead";
+  }
+
   /** Changes this process's presence entry. */
   announce(change: Omit<Announcement, "name">): void {
     if (this.changes.isEnded) return;
@@ -128,6 +142,7 @@ export class Group {
       ...this.#announcement,
       ...change,
       name: this.self,
+      format: latestFormat,
       maxPayloadBytes: this.hooks.maxPayloadBytes,
     };
     this.#track(0);

@@ -64,7 +64,7 @@ export class Handover {
     await changes.until(() => !this.hasEmptySuccessors, togetherMs);
     // That includes the jobs that were added during its snapshot.
     const isFilled = (link: ReplicaLink): boolean =>
-      !link.isStaying || link.duty !== "hold" || link.position >= link.catchUpTo || link.sizeError !== undefined;
+      !link.isStaying || link.duty !== "hold" || link.position >= link.catchUpTo || link.unfitError !== undefined;
     const replication = this.#replication;
     await changes.until(() => replication.links.every(isFilled), replica.patienceMs);
     // The next leader would get the rest no faster by fetching it, and all replicas would list their jobs first.
@@ -99,7 +99,7 @@ export class Handover {
 
   async #releaseSelf(): Promise<Reply> {
     const { copy, group } = this.#term;
-    if (copy.store.size > 0 || copy.store.pause.isPaused) {
+    if (copy.store.size > 0 || copy.store.pause.isPaused || Object.keys(copy.store.entries.settings).length > 0) {
       this.#successorWait ??= this.#awaitSuccessor();
       await this.#successorWait;
     }
@@ -126,7 +126,7 @@ export class Handover {
   /** Workers that shut down together with the last replicas have nobody else to give their results to. */
   #mayShutDown(areJobsKept: boolean): boolean {
     const work = this.#work;
-    return work.isReconciled && (this.#term.copy.store.size === 0 || (areJobsKept && !work.awaitsResults));
+    return work.isReconciled && (this.#term.copy.store.uncompleted === 0 || (areJobsKept && !work.awaitsResults));
   }
 
   /** Whether a condition holds both before and after the changes so far have become durable. */

@@ -1,6 +1,6 @@
 /** The leader's calls to one member, one at a time. After any failure, a new session reconciles from the start. */
 import { repeatDelayMs } from "../condition.js";
-import type { ReplicaRequest, Reply, WithRecords, WorkerRequest } from "../messages.js";
+import type { ListenerRequest, ReplicaRequest, Reply, WithRecords, WorkerRequest } from "../messages.js";
 import type { Member } from "./members.js";
 import type { Term } from "./term.js";
 
@@ -50,8 +50,11 @@ export abstract class Link<Remote extends Member = Member> {
 
   /** Calls the member, and passes the reply on while the session is sure to be valid. @throws SessionEnded */
   protected async call(
-    op: (ReplicaRequest | WorkerRequest)["op"],
-    body: WithRecords & Pick<ReplicaRequest, "position" | "lacksFrom"> = {},
+    op: (ReplicaRequest | WorkerRequest | ListenerRequest)["op"],
+    body: WithRecords &
+      Pick<ReplicaRequest, "position" | "lacksFrom"> &
+      Pick<WorkerRequest, "keepsResults" | "hasJobs"> &
+      Pick<ListenerRequest, "after"> = {},
     take?: (reply: Reply) => void,
   ): Promise<Reply> {
     const { group, copy } = this.term;

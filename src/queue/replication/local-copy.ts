@@ -1,6 +1,6 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
-import { doubted } from "../jobs/transitions.js";
+import { quarantined } from "../jobs/transitions.js";
 import type { ReplicaSettings } from "../options.js";
 import type { QueueRecord } from "../records.js";
 import { Custody } from "./custody.js";
@@ -96,7 +96,7 @@ export class LocalCopy {
   /** @returns false if the record is outdated */
   apply(record: QueueRecord): boolean {
     if (!this.store.apply(record)) return false;
-    this.journal?.append(record);
+    if (record.type !== "event") this.journal?.append(record);
     return true;
   }
 
@@ -125,7 +125,7 @@ export class LocalCopy {
       else if (store.get(record) !== undefined)
         mergeState(store.get(record)!, record, this, (state) => store.apply(state));
     }
-    for (const { record } of doubtful) store.apply(doubted(store.get(record)!, this.now));
+    for (const { record } of doubtful) store.apply(quarantined(store.get(record)!, this.now));
   }
 
   /** A skew in the file that is too high would start jobs early after a restart, so a lower one is always saved. */

@@ -2,7 +2,7 @@
 
 import type { Present } from "../../api/shared-maps.js";
 import { type Address, splitAddress } from "../../core/address.js";
-import { contentBytes, idOf, type JobRecord } from "../records.js";
+import { contentBytes, idOf, latestFormat, type QueueRecord } from "../records.js";
 
 export { queuePrefix } from "../../api/queue-slips.js";
 
@@ -24,6 +24,10 @@ export interface Announcement {
   readonly name: string;
   /** The limit of its peer. */
   readonly maxPayloadBytes?: number | undefined;
+  /** The newest format of records that it knows. Release 0.5 leaves it out. */
+  readonly format?: number | undefined;
+  /** Whether it wants the queue's events. */
+  readonly listens?: boolean | undefined;
   readonly replica?: ReplicaTraits | undefined;
   /** A stopped worker may still have jobs and results. */
   readonly worker?: "active" | "stopped" | undefined;
@@ -41,22 +45,33 @@ export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
 /** @returns undefined if the entry is no announcement */
 export function memberOf(entry: Present): Member | undefined {
   try {
-    const { name, maxPayloadBytes, replica, worker } = entry.json<Announcement>();
+    const { name, maxPayloadBytes, format, listens, replica, worker } = entry.json<Announcement>();
     if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
-    return { name, maxPayloadBytes, replica, worker, id: entry.peer.id!, address: entry.peer.address };
+    return { name, maxPayloadBytes, format, listens, replica, worker, id: entry.peer.id!, address: entry.peer.address };
   } catch {
     return undefined;
   }
 }
 
-/** Whether a job fits a member's limit. It may have been added before that member joined. */
-export function fits(job: JobRecord, { maxPayloadBytes = Number.POSITIVE_INFINITY }: Member): boolean {
-  return contentBytes(job) + reservedBytes <= maxPayloadBytes;
+/** Whether a record fits a member's limit. It may have been written before that member joined. */
+export function fits(record: QueueRecord, { maxPayloadBytes = Number.POSITIVE_INFINITY }: Member): boolean {
+  return record.type === "state" || contentBytes(record) + reservedBytes <= maxPayloadBytes;
 }
 
-/** For people: what to do about a job that does not fit. */
-export function whyTooLarge(job: JobRecord, { address }: Member): string {
-  return `the job ${idOf(job)} is too large for the peer at ${address}: raise its maxPayloadBytes to ${contentBytes(job) + reservedBytes} or more`;
+/** For people: what to do about a record that does not fit. */
+export function whyTooLarge(record: QueueRecord, { address }: Member): string {
+  const what = "seq" in record ? `the job ${idOf(record)}` : "a schedule or setting";
+  return `${what} is too large for the peer at ${address}: raise its maxPayloadBytes to ${contentBytes(record) + reservedBytes} or more`;
+}
+
+/** Whether a member can't read format 2. */
+export function isOutdated({ format = 1 }: Member): boolean {
+  return format < latestFormat;
+}
+
+/** For people: what to do about a replica that can't read format 2. */
+export function whyOutdated({ address }: Member): string {
+  return `the replica at ${address} runs release 0.5, which has no keys, listings, retention, schedules, limits, progress or events: upgrade all replicas first`;
 }
 
 /** The replicas in order of succession. The first one leads. */

@@ -2,13 +2,13 @@
 import { Queue } from "../../core/collections/queue.js";
 import type { StoredJob } from "../jobs/job-index.js";
 import { stateOf } from "../jobs/life-cycle.js";
-import { doubted } from "../jobs/transitions.js";
+import { quarantined } from "../jobs/transitions.js";
 import type { Reply } from "../messages.js";
 import { sourceOf, takeBulkPage, takePage } from "../pages.js";
 import { type JobKey, type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
 import type { Holding } from "./custody.js";
 import { Link, SessionEnded } from "./link.js";
-import { fits, type ReplicaMember, whyTooLarge } from "./members.js";
+import { fits, isOutdated, type ReplicaMember, whyOutdated, whyTooLarge } from "./members.js";
 import { mergeState } from "./merge-state.js";
 import { recordsOf } from "./store.js";
 import type { Term } from "./term.js";
@@ -51,8 +51,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   catchUpTo = 0;
   /** Why it can't write its file. Read-only outside. */
   fileError: string | undefined;
-  /** Set while a job is too large for it. Read-only outside. */
-  sizeError: string | undefined;
+  /** Set while it can't store the queue, because a record is too large or too new for it. Read-only outside. */
+  unfitError: string | undefined;
   /** Whether its store is not blank, as far as the leader has seen. Read-only outside. */
   hasCopy = false;
   /** Whether that was so when it was merged. Read-only outside. */
@@ -192,7 +192,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
         const keys: Summary[] = [];
         for (const summary of takePage(wanted, group.pageBytes)) {
           if (store.knows(summary)) this.#compare(summary, merge);
-          else keys.push({ type: "key", producer: summary.producer, seq: summary.seq });
+          else if (summary.type !== "attribute")
+            keys.push({ type: "key", producer: summary.producer, seq: summary.seq });
         }
         await this.#read("fetch", keys, (page) => this.#restore(page, merge));
       }
@@ -221,13 +222,14 @@ export class ReplicaLink extends Link<ReplicaMember> {
   #compare(record: QueueRecord, merge: Merge): void {
     const { store } = this.term.copy;
     if (record.type === "horizon") merge.horizon = record.at;
-    else if (record.type !== "key" && record.type !== "state") this.term.write(record);
+    else if (record.type !== "key" && record.type !== "state" && record.type !== "attribute") this.term.write(record);
     else if (!store.knows(record)) merge.wanted.push(record);
     else {
       const job = store.get(record);
       if (job === undefined) return;
       merge.held.add(job);
       if (record.type === "state") mergeState(job, record, this.term.copy, (state) => this.term.write(state));
+      else if (record.type === "attribute") this.term.write(record);
     }
   }
 
@@ -235,7 +237,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const { store } = this.term.copy;
     const stale: StoredJob[] = [];
     for (const record of page) {
-      if (record.type === "state") this.#compare(record, merge);
+      if (record.type === "state" || record.type === "attribute") this.#compare(record, merge);
       if (record.type !== "job") continue;
       if (this.term.write(record) && record.addedAt <= store.horizon) stale.push(store.get(record)!);
       const job = store.get(record);
@@ -246,8 +248,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   /** Its completion record may have expired. Running it and dropping it would both be guesses. */
   #quarantine(job: StoredJob, merge: Merge): void {
-    if (stateOf(job) !== "doubtful") merge.staleJobs++;
-    this.term.write(doubted(job, this.term.copy.now));
+    if (stateOf(job) !== "doubtful" && stateOf(job) !== "completed") merge.staleJobs++;
+    this.term.write(quarantined(job, this.term.copy.now));
   }
 
   /** Keeps the replica up to date until its copy is no longer needed. */
@@ -292,7 +294,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
    */
   #snapshot(held: ReadonlySet<StoredJob>): Iterable<QueueRecord> {
     const { store } = this.term.copy;
-    const records = store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0));
+    const records = store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0), true);
     if (!store.isCleared) return records;
     return [store.pause, { type: "clear" }, ...[...records].filter(({ type }) => type !== "horizon")];
   }
@@ -321,21 +323,27 @@ export class ReplicaLink extends Link<ReplicaMember> {
     return this.duty === "drop";
   }
 
-  /** Sending the job would break the connection, so the replica is no copy until the job is gone. */
-  async #waitOut(job: JobRecord): Promise<never> {
-    const { copy, group } = this.term;
+  /** Sending a record that the replica can't take would break the connection. So it is no copy until that one is gone. */
+  async #waitOut(reason: string, isGone: () => boolean): Promise<never> {
+    const { group } = this.term;
     this.reset();
-    this.sizeError = whyTooLarge(job, this.member);
-    const message = `the queue ${JSON.stringify(group.queue)} cannot be replicated, because ${this.sizeError}`;
+    this.unfitError = reason;
+    const message = `the queue ${JSON.stringify(group.queue)} cannot be replicated, because ${this.unfitError}`;
     group.hooks.emit({ type: "storage", path: "", message });
     this.term.changed();
-    await this.until(() => copy.store.get(job) === undefined);
-    this.sizeError = undefined;
+    await this.until(isGone);
+    this.unfitError = undefined;
     throw new SessionEnded();
   }
 
-  async #append(records: readonly QueueRecord[], position?: number): Promise<void> {
-    for (const record of records) if (record.type === "job" && !fits(record, this.member)) await this.#waitOut(record);
+  async #append(page: readonly QueueRecord[], position?: number): Promise<void> {
+    const { store } = this.term.copy;
+    const { member } = this;
+    if (store.isExtended && isOutdated(member)) await this.#waitOut(whyOutdated(member), () => false);
+    // A replica needs no events to be a copy.
+    const records = page.filter((record) => record.type !== "event" || (!isOutdated(member) && fits(record, member)));
+    for (const record of records)
+      if (!fits(record, member)) await this.#waitOut(whyTooLarge(record, member), () => !store.holds(record));
     this.fileError = (await this.call("append", { records, position }, this.#compareClocks)).reason;
     this.#holding.isOnDisk = this.member.replica.hasFile && this.fileError === undefined;
   }

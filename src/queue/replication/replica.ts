@@ -10,7 +10,7 @@ import type { ReplicaRole } from "../types.js";
 import type { Group } from "./group.js";
 import { isMember, type ReplicaState, transition } from "./life-cycle.js";
 import { LocalCopy } from "./local-copy.js";
-import { fits, whyTooLarge } from "./members.js";
+import { fits, isOutdated, whyOutdated, whyTooLarge } from "./members.js";
 import { recordsOf } from "./store.js";
 import type { OwnReplica, Totals } from "./term.js";
 
@@ -29,8 +29,9 @@ interface Session {
   position: number;
 }
 
-function summaryOf({ record: { producer, seq }, state }: StoredJob): QueueRecord[] {
-  return [state ?? { type: "key", producer, seq }];
+function summaryOf({ record: { producer, seq }, state, attributes }: StoredJob): QueueRecord[] {
+  const summary: QueueRecord[] = [state ?? { type: "key", producer, seq }];
+  return attributes === undefined ? summary : summary.concat(attributes.records());
 }
 
 /** The replica of one queue in one process. */
@@ -46,7 +47,7 @@ export class Replica implements OwnReplica {
   #rank = 0;
   #session: Session | undefined;
   #opening: Promise<void> | undefined;
-  /** The last leader whose payload limit was reported as too low. */
+  /** The last leader that was reported as unable to take over. */
   #reportedLeader: string | undefined;
   #terms = 0;
   #wasOnDisk = true;
@@ -108,9 +109,11 @@ export class Replica implements OwnReplica {
   }: ReplicaRequest & WithRecords): Reply | Promise<Reply> {
     const { store } = this.copy;
     if (!isMember(this.state)) return refusal;
+    const leader = this.#group.leader!;
+    if (store.isExtended && isOutdated(leader)) return this.#refuseLeader(whyOutdated(leader));
     if (op === "open") {
       store.renewIfCleared(this.copy.now);
-      const listing = sourceOf(store.snapshot(summaryOf));
+      const listing = sourceOf(store.snapshot(summaryOf, !isOutdated(leader)));
       this.#session = { name, listing, listed: store.jobs(), merged: 0, isFollowing: false, position: -1 };
     }
     const session = this.#session;
@@ -119,10 +122,13 @@ export class Replica implements OwnReplica {
     if (lacksFrom !== undefined) this.#noteMerged(session, lacksFrom);
     if (op === "fetch") {
       const jobs = records.flatMap((key) => (key.type === "key" && store.get(key)) || []);
-      if (!this.#fitLeader(jobs)) return refusal;
       session.listing = sourceOf(jobs.flatMap(recordsOf));
     }
-    const page = takeBulkPage(session.listing, this.#group.pageBytes);
+    const page = takeBulkPage(session.listing, this.#group.pageBytes).filter(
+      (record) => record.type !== "event" || fits(record, leader),
+    );
+    const oversized = page.find((record) => !fits(record, leader));
+    if (oversized !== undefined) return this.#refuseLeader(whyTooLarge(oversized, leader));
     return {
       ok: true,
       records: page,
@@ -199,9 +205,9 @@ export class Replica implements OwnReplica {
       await this.leader.handover.fillSuccessors();
     }
     // Copies in memory may have gone since an earlier release.
-    const isOutdated = this.state === "released" && !this.#release?.isOnDisk;
-    if (isOutdated) this.#release = undefined;
-    if (isOutdated || this.state === "serving" || this.state === "leaving") this.#enter("draining");
+    const hasLapsed = this.state === "released" && !this.#release?.isOnDisk;
+    if (hasLapsed) this.#release = undefined;
+    if (hasLapsed || this.state === "serving" || this.state === "leaving") this.#enter("draining");
     await this.#askForRelease();
   }
 
@@ -265,17 +271,15 @@ export class Replica implements OwnReplica {
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
   }
 
-  /** Whether the leader can receive these jobs. If not, that is reported. */
-  #fitLeader(jobs: readonly StoredJob[]): boolean {
-    const { queue, hooks } = this.#group;
-    const leader = this.#group.leader!;
-    const job = jobs.find(({ record }) => !fits(record, leader));
-    if (job !== undefined && this.#reportedLeader !== leader.name) {
-      this.#reportedLeader = leader.name;
-      const message = `the leader of the queue ${JSON.stringify(queue)} cannot take over, because ${whyTooLarge(job.record, leader)}`;
+  /** The leader can't receive what this replica has. That is reported once for each leader. */
+  #refuseLeader(reason: string): Reply {
+    const { queue, hooks, leader } = this.#group;
+    if (this.#reportedLeader !== leader!.name) {
+      this.#reportedLeader = leader!.name;
+      const message = `the leader of the queue ${JSON.stringify(queue)} cannot take over, because ${reason}`;
       hooks.emit({ type: "storage", path: "", message });
     }
-    return job === undefined;
+    return refusal;
   }
 
   #resign(): void {

@@ -126,7 +126,7 @@ export class Replication implements Followers {
       if (!link.isStaying && this.#isFileObsolete(link)) link.duty = "drop";
       else if (holders < settings.copies || link.member === group.replicas[1]) {
         link.duty = "hold";
-        if (link.fileError === undefined && link.sizeError === undefined) holders++;
+        if (link.fileError === undefined && link.unfitError === undefined) holders++;
         if (this.#isComplete(link)) complete++;
       } else if (link.isStaying && link.isNewcomer && newcomers++ < settings.copies) link.duty = "hold";
       else link.duty = complete >= settings.copies && link.isStaying ? "drop" : "keep";
@@ -215,9 +215,21 @@ export class Replication implements Followers {
     return { ...change, ok: false, reason: this.#whyUnready };
   }
 
+  /**
+   * Applies what a worker has done, and replies once that is `recorded`. While copies are missing, no job starts, and
+   * those that run must still be able to finish. So then the copies that exist are enough.
+   */
+  async record(apply: () => Change): Promise<Reply> {
+    const change = apply();
+    const isRecorded = this.barrier("recorded");
+    const isEverywhere = this.barrier("everywhere");
+    this.flush();
+    return { ...change, ok: await this.#term.changes.until(() => isRecorded() || isEverywhere()) };
+  }
+
   get #whyUnready(): string {
     const { fileError, links } = this;
-    return fileError ?? links.find((link) => link.sizeError)?.sizeError ?? "its replicas are still synchronizing";
+    return fileError ?? links.find((link) => link.unfitError)?.unfitError ?? "its replicas are still synchronizing";
   }
 
   end(): void {

@@ -1,16 +1,22 @@
 /** The replicated state of a queue. Records are its only way to change, and applying one twice does no harm. */
+import { EventLog } from "../events/event-log.js";
+import { Attributes } from "../jobs/attributes.js";
 import { JobIndex, type StoredJob } from "../jobs/job-index.js";
 import { RangeSet } from "../jobs/range-set.js";
 import {
+  type AttributeRecord,
   contentBytes,
   type DoneRecord,
+  isExtended,
   type JobKey,
   type JobRecord,
+  keyOf,
   type PauseRecord,
   type QueueRecord,
   recordOverheadBytes,
   type StateRecord,
 } from "../records.js";
+import { Entries } from "./entries.js";
 
 /** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
 const completionsMaxAgeMs = 86_400_000;
@@ -27,20 +33,28 @@ interface ProducerJobs {
 }
 
 /** The records that restore a job. */
-export function recordsOf({ record, state }: StoredJob): QueueRecord[] {
-  return state === undefined ? [record] : [record, state];
+export function recordsOf({ record, state, attributes }: StoredJob): QueueRecord[] {
+  const records: QueueRecord[] = state === undefined ? [record] : [record, state];
+  return attributes === undefined ? records : records.concat(attributes.records());
 }
 
-function bytesOf({ record, state }: StoredJob): number {
-  return contentBytes(record) + (state?.phase === "failed" ? contentBytes(state) : 0);
+/** What a job counts toward `maxBytes`. */
+export function bytesOf({ record, state, attributes }: StoredJob): number {
+  // The name of a worker is no data of the application. An extension can outweigh a small job, so it must count.
+  const isCounted = state !== undefined && (state.phase === "failed" || state.extension !== undefined);
+  return contentBytes(record) + (isCounted ? contentBytes(state) : 0) + (attributes?.bytes ?? 0);
 }
 
 /** The state of one replica. Its fields are read-only outside. */
 export class Store {
   index = new JobIndex();
   size = 0;
-  /** What counts toward `maxBytes`. */
-  bytes = 0;
+  readonly entries = new Entries();
+  readonly events = new EventLog();
+  /** The part of {@link bytes} that completed jobs take. */
+  completedBytes = 0;
+  /** Whether it has stored a record that needs format 2. */
+  isExtended = false;
   pause: PauseRecord = { type: "pause", version: 0, isPaused: false };
   /** An unknown job that was added up to this time may have been completed and forgotten. */
   horizon: number = neverForgotten;
@@ -52,6 +66,18 @@ export class Store {
   /** Producers without stored jobs, least recently active first. */
   readonly #idle = new Set<ProducerJobs>();
   #ranges = 0;
+  #jobBytes = 0;
+  #turns = 0;
+
+  /** What counts toward `maxBytes`. */
+  get bytes(): number {
+    return this.#jobBytes + this.entries.bytes;
+  }
+
+  /** The jobs that must not be lost. Completed ones are kept only while that costs nothing else. */
+  get uncompleted(): number {
+    return this.size - this.index.completed.size;
+  }
 
   /** Whether it is no copy of a queue with a past: it was emptied, or knows of no job, not even a completed one. */
   get isBlank(): boolean {
@@ -60,11 +86,26 @@ export class Store {
 
   /** Roughly the encoded size of a snapshot, and never less than half of it. */
   get snapshotBytes(): number {
-    return this.bytes + recordOverheadBytes * (this.size + this.#producers.size / 2) + rangeBytes * this.#ranges;
+    return (
+      this.bytes +
+      this.entries.tombstoneBytes +
+      recordOverheadBytes * (this.size + this.#producers.size / 2) +
+      rangeBytes * this.#ranges
+    );
   }
 
   get({ producer, seq }: JobKey): StoredJob | undefined {
     return this.#producers.get(producer)?.jobs.get(seq);
+  }
+
+  /** The job that has this key, or else this ID. */
+  find(name: string): StoredJob | undefined {
+    return this.index.byKey.first(name) ?? this.get(keyOf(name));
+  }
+
+  /** Whether this entry, or the job of this record, is still stored. */
+  holds(record: QueueRecord): boolean {
+    return record.type === "entry" ? this.entries.holds(record) : "seq" in record && this.get(record) !== undefined;
   }
 
   /** Whether the job is stored or done. */
@@ -82,7 +123,13 @@ export class Store {
 
   /** @returns false if the record is outdated */
   apply(record: QueueRecord): boolean {
+    if (record.type === "event") return this.events.apply(record);
+    this.isExtended ||= isExtended(record);
     switch (record.type) {
+      case "attribute":
+        return this.#annotate(record);
+      case "entry":
+        return this.entries.apply(record);
       case "job":
         return this.#add(record);
       case "state":
@@ -123,9 +170,15 @@ export class Store {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
   }
 
-  /** The whole state, read lazily. Records that are applied after this call must follow it. */
-  snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf): Iterable<QueueRecord> {
+  /**
+   * The whole state, read lazily. Records that are applied after this call must follow it.
+   *
+   * @param withEvents - whether it is for a replica that knows events. Files have none
+   */
+  snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf, withEvents = false): Iterable<QueueRecord> {
     const { pause, horizon } = this;
+    const entries = this.entries.records();
+    const events = withEvents ? [...this.events.after(0)] : [];
     const jobs = this.jobs();
     const producers = new Set([...this.#idle, ...this.#producers.values()]);
     function* records(): Iterable<QueueRecord> {
@@ -135,6 +188,8 @@ export class Store {
         for (let i = 0; i < bounds.length; i += 2)
           yield { type: "done", producer: name, seq: bounds[i]!, last: bounds[i + 1]!, at: doneAt };
       }
+      yield* entries;
+      yield* events;
       for (const job of jobs) if (job.list !== undefined) yield* describe(job);
       // Last, because it is true only for a replica that has all jobs.
       yield { type: "horizon", at: horizon };
@@ -155,7 +210,14 @@ export class Store {
     if (this.knows(record)) return false;
     this.isCleared = false;
     const producer = this.#producerOf(record.producer);
-    const job: StoredJob = { record, state: undefined, order: this.arrivals++, list: undefined, place: 0 };
+    const job: StoredJob = {
+      record,
+      state: undefined,
+      attributes: undefined,
+      order: this.arrivals++,
+      turn: ++this.#turns,
+      list: undefined,
+    };
     if (producer.jobs.size === 0) this.#idle.delete(producer);
     producer.jobs.set(record.seq, job);
     this.#enter(job);
@@ -167,9 +229,22 @@ export class Store {
     const job = this.get(state);
     if (job === undefined || state.version < (job.state?.version ?? 0)) return false;
     this.#withdraw(job);
+    const placement = state.extension?.placement ?? "kept";
+    if (placement !== "kept" && state.version !== job.state?.version)
+      job.turn = ++this.#turns * (placement === "first" ? -1 : 1);
     job.state = state;
     this.#enter(job);
     return true;
+  }
+
+  #annotate(attribute: AttributeRecord): boolean {
+    const job = this.get(attribute);
+    if (job === undefined) return false;
+    job.attributes ??= new Attributes();
+    const before = job.attributes.bytes;
+    const isNew = job.attributes.apply(attribute);
+    this.#count(job, job.attributes.bytes - before);
+    return isNew;
   }
 
   #finish({ producer: name, seq: first, last, at }: DoneRecord): boolean {
@@ -205,20 +280,27 @@ export class Store {
     }
     this.isCleared = true;
     this.index = new JobIndex();
-    this.size = this.bytes = 0;
+    this.size = this.#jobBytes = this.completedBytes = 0;
+    this.entries.clearSchedules();
+    this.events.trim(0);
     this.markIncomplete();
   }
 
   #enter(job: StoredJob): void {
     this.size++;
-    this.bytes += bytesOf(job);
+    this.#count(job, bytesOf(job));
     this.index.add(job);
   }
 
   #withdraw(job: StoredJob): void {
     this.size--;
-    this.bytes -= bytesOf(job);
+    this.#count(job, -bytesOf(job));
     this.index.remove(job);
+  }
+
+  #count({ state }: StoredJob, bytes: number): void {
+    this.#jobBytes += bytes;
+    if (state?.phase === "completed") this.completedBytes += bytes;
   }
 
   #producerOf(name: string): ProducerJobs {

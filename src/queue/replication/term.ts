@@ -44,6 +44,8 @@ export interface Term {
    * `copies`, since that is their best chance.
    */
   readonly isStranded: boolean;
+  /** For people: why the queue must not begin to use format 2. Undefined if it may, or already does. */
+  readonly whyOutdated: string | undefined;
   /** It ends with the term. */
   readonly changes: Condition;
   /** Applies a record, and queues it for the file and the followers. @returns false if it is outdated */

@@ -17,7 +17,15 @@ const jobFields: ReadonlySet<string> = new Set(
   "id state addedAt dueAt failedAt priority attempts crashes error dedupeKey options text base64".split(" "),
 );
 /** The options of `add` that are no setting of a job, or have their own field. */
-const otherOptions: ReadonlySet<string> = new Set(["delayMs", "priority", "dedupeKey", "waitMs", "signal"]);
+const otherOptions: ReadonlySet<string> = new Set([
+  "delayMs",
+  "priority",
+  "dedupeKey",
+  "key",
+  "replace",
+  "waitMs",
+  "signal",
+]);
 /** The year 2286. It is beyond the longest delay, and rejects times in microseconds. */
 const timeMax = 9_999_999_999_999;
 const countMax = 2 ** 31;

@@ -4,10 +4,9 @@
  * costs only its block.
  */
 import { decodePage, encodePage } from "../../codec.js";
-import type { QueueRecord } from "../../records.js";
+import { latestFormat, type QueueRecord } from "../../records.js";
 
 const magic = "hearsayq";
-const formatVersion = 1;
 /** The version is followed by its complement, so that damage is not taken for a later release. */
 const preambleBytes = magic.length + 2;
 /** Places in a block. The checksum covers all that follows it. */
@@ -39,9 +38,9 @@ function sealed(block: Buffer, marker: Uint8Array): Buffer {
 }
 
 /** The preamble and the first block. */
-export function headOf(name: string, marker: Uint8Array): Buffer {
+export function headOf(name: string, marker: Uint8Array, format = 1): Buffer {
   const block = sealed(Buffer.concat([Buffer.alloc(at.body), Buffer.from(name)]), marker);
-  return Buffer.concat([Buffer.from(magic), Buffer.of(formatVersion, 0xff - formatVersion), block]);
+  return Buffer.concat([Buffer.from(magic), Buffer.of(format, 0xff - format), block]);
 }
 
 /**
@@ -84,8 +83,8 @@ function versionOf(file: Buffer): number | undefined {
 
 /** Why this queue must leave an intact file alone. Undefined if it may use the file. */
 export function whyForeign(file: Buffer, name: string): string | undefined {
-  const version = versionOf(file) ?? formatVersion;
-  if (version > formatVersion) return `it has format ${version}, and this release reads up to ${formatVersion}`;
+  const version = versionOf(file) ?? latestFormat;
+  if (version > latestFormat) return `it has format ${version}, and this release reads up to ${latestFormat}`;
   const owner = bodyAt(file, preambleBytes)?.toString() ?? name;
   return owner === name ? undefined : `it holds the queue ${JSON.stringify(owner)}`;
 }
@@ -93,7 +92,7 @@ export function whyForeign(file: Buffer, name: string): string | undefined {
 /** Yields the records of each intact block. `torn`: only the last write is incomplete. */
 export function* readBlocks(file: Buffer): Generator<QueueRecord[], "intact" | "torn" | "damaged"> {
   if (file.length === 0) return "intact";
-  let isDamaged = versionOf(file) !== formatVersion;
+  let isDamaged = !versionOf(file);
   let hasSnapshot = false;
   let markerAt = preambleBytes;
   for (let start = preambleBytes; start < file.length; ) {

@@ -5,7 +5,7 @@ import { backoffMs } from "../../../core/timing/backoff.js";
 import { fileTrouble } from "../../../storage/file-trouble.js";
 import { asBuffer } from "../../codec.js";
 import { pageMaxBytes, sourceOf, takePage } from "../../pages.js";
-import type { QueueRecord } from "../../records.js";
+import { latestFormat, type QueueRecord } from "../../records.js";
 import type { QueueStorage } from "../../types.js";
 import { Store } from "../store.js";
 import { blockOf, headOf, networkBlockOf, newMarker, readBlocks } from "./format.js";
@@ -51,6 +51,7 @@ export class Journal {
   readonly #marker = newMarker();
   readonly #pending = new Queue<QueueRecord>();
   #fileBytes = 0;
+  #fileFormat = 1;
   /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. */
   #state: "current" | "stale" | "waiting" | "closed" = "stale";
   #writing: Promise<void> | undefined;
@@ -121,11 +122,16 @@ export class Journal {
 
   get #hasWork(): boolean {
     if (this.#owner.schedule.isEnded) return false;
-    return this.#state === "stale" || (this.#state === "current" && (this.#pending.size > 0 || this.#isBloated));
+    return this.#state === "stale" || (this.#state === "current" && (this.#pending.size > 0 || this.#needsRewrite));
   }
 
-  get #isBloated(): boolean {
-    return this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
+  /** A file keeps format 1 for as long as it can, so that release 0.5 still opens it after a rollback. */
+  get #format(): number {
+    return this.#owner.store.isExtended ? latestFormat : 1;
+  }
+
+  get #needsRewrite(): boolean {
+    return this.#fileFormat < this.#format || this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
   }
 
   /** Taking the lock stops the process that has it, so a file that this one would refuse is refused before. */
@@ -184,7 +190,7 @@ export class Journal {
 
   async #writeAll(): Promise<void> {
     do {
-      const write = this.#state === "stale" || this.#isBloated ? this.#rewrite() : this.#commit();
+      const write = this.#state === "stale" || this.#needsRewrite ? this.#rewrite() : this.#commit();
       await write.catch((error) => this.#fail(error));
       if (this.error !== undefined && this.#state === "current") this.#recover();
     } while (this.#hasWork);
@@ -216,10 +222,11 @@ export class Journal {
   async *#compacted(): AsyncIterable<Uint8Array> {
     const { name, network, store } = this.#owner;
     const { isCleared } = store;
+    this.#fileFormat = this.#format;
     const snapshot = sourceOf(store.snapshot());
     const committed: Uint8Array[] = [];
     yield Buffer.concat([
-      headOf(name, this.#marker),
+      headOf(name, this.#marker, this.#fileFormat),
       networkBlockOf(network, this.#marker),
       blockOf([{ type: "clock", skewMs: this.skewMs }], this.#marker),
     ]);

@@ -1,0 +1,90 @@
+/** The leader's side of events: it logs them while a member listens, and streams the log to each such member. */
+import { sourceOf, takePage } from "../pages.js";
+import { idOf, type JobRecord } from "../records.js";
+import { Link } from "../replication/link.js";
+import { fits } from "../replication/members.js";
+import type { Term } from "../replication/term.js";
+import { type EventHead, idsPerMs } from "./event-log.js";
+
+/** Events are logged for this long for a listener that is not announced: a new one, or one that was taken for dead. */
+const absenceMs = 60_000;
+
+class ListenerLink extends Link {
+  protected reset(): void {}
+
+  protected async serve(): Promise<never> {
+    const { copy, group } = this.term;
+    const { events } = copy.store;
+    let { after } = await this.call("events");
+    this.markReconciled();
+    for (;;) {
+      await this.until(() => this.isGreeted || (after !== undefined && events.hasAfter(after)));
+      const page = after === undefined ? [] : takePage(sourceOf(events.after(after)), group.pageBytes);
+      // An event from before this member joined can exceed its payload limit.
+      const records = page.map((event) => (fits(event, this.member) ? event : { ...event, data: "" }));
+      ({ after } = await this.call("events", { records, after }));
+    }
+  }
+}
+
+/** The events of one term. */
+export class EventSource {
+  readonly #term: Term;
+  /** By member name. */
+  readonly #links = new Map<string, ListenerLink>();
+  /** Set while a listener is expected. */
+  #cancelExpectation: (() => void) | undefined;
+
+  constructor(term: Term) {
+    this.#term = term;
+  }
+
+  /** Whether anybody listens. */
+  get isOn(): boolean {
+    return this.#links.size > 0 || this.#cancelExpectation !== undefined;
+  }
+
+  /** Logs events from now on. @returns the ID that they follow */
+  subscribe(): number {
+    this.#cancelExpectation?.();
+    this.#cancelExpectation = this.#term.group.schedule.after(absenceMs, () => {
+      this.#cancelExpectation = undefined;
+    });
+    return this.#term.copy.store.events.lastId;
+  }
+
+  /** Logs an event if anybody listens. */
+  emit(head: EventHead, job?: JobRecord, data = ""): void {
+    if (this.isOn) this.log(job === undefined ? head : { ...head, id: idOf(job), key: job.key || undefined }, data);
+  }
+
+  /** @returns the event's ID */
+  log(head: EventHead, data: string): number {
+    const { store, now } = this.#term.copy;
+    const previousId = store.events.lastId;
+    const id = Math.max(previousId + 1, now * idsPerMs);
+    this.#term.write({ type: "event", id, previousId, head: JSON.stringify(head), data });
+    return id;
+  }
+
+  greeted(member: string): void {
+    this.#links.get(member)?.greeted();
+  }
+
+  membersChanged(): void {
+    const listeners = this.#term.group.members.filter(({ listens }) => listens);
+    for (const [name, link] of this.#links) {
+      if (listeners.some((member) => member.name === name)) continue;
+      link.close();
+      this.#links.delete(name);
+      if (this.#term.group.isDead(name)) this.subscribe();
+    }
+    for (const member of listeners)
+      if (!this.#links.has(member.name)) this.#links.set(member.name, new ListenerLink(this.#term, member));
+  }
+
+  end(): void {
+    this.#cancelExpectation?.();
+    for (const link of this.#links.values()) link.close();
+  }
+}

@@ -1,0 +1,17 @@
+/** When the runs of a schedule are due. */
+import { Cron } from "croner";
+
+/** An interval counts on the queue's clock. A cron expression names times of day, so it uses the leader's machine's. */
+export type Timing = { readonly everyMs: number } | { readonly cron: string; readonly timeZone: string };
+
+/**
+ * The first due time after both `previous` and `now`. So the runs that an outage has missed are not made up.
+ *
+ * @returns undefined if there is none
+ * @throws Error if the cron expression or the time zone is invalid
+ */
+export function nextDueAt(timing: Timing, previous: number, now: number): number | undefined {
+  const after = Math.max(previous, now);
+  if ("everyMs" in timing) return previous + timing.everyMs * (Math.floor((after - previous) / timing.everyMs) + 1);
+  return new Cron(timing.cron, { timezone: timing.timeZone }).nextRun(new Date(after))?.getTime();
+}
