@@ -33,6 +33,7 @@ const entries = {
   "sim/index": "src/sim/index.ts",
   "admin/index": "src/admin/index.ts",
   "queue/index": "src/queue/index.ts",
+  "bullmq/index": "src/bullmq/index.ts",
   "redis/index": "src/redis/index.ts",
 };
 /** Each adapter is an entry; what it is for, its users have already. */

@@ -1,0 +1,160 @@
+/** Assembles the backend for one object of BullMQ, and ties its life to that of the peer. */
+import { EventEmitter } from "node:events";
+import type { IQueueBackend, QueueEventsOptions, StreamReadRaw, WorkerOptions } from "bullmq";
+import { HearsayError } from "../api/errors.js";
+import { changing } from "./changing.js";
+import { Connection } from "./connection.js";
+import { EventStream, emitEvent } from "./events.js";
+import type { BullWorker } from "./fetcher.js";
+import { flows } from "./flows.js";
+import type { Queues } from "./queues.js";
+import { reading } from "./reading.js";
+import { schedulers } from "./schedulers.js";
+import { settings } from "./settings.js";
+import { integerOf } from "./translate.js";
+import { working } from "./working.js";
+
+type Options = Partial<WorkerOptions & QueueEventsOptions>;
+
+/** Says that a backend is a worker's. */
+interface Work {
+  readonly worker: BullWorker | undefined;
+}
+
+/** The methods about the connection itself. */
+class BackendBase extends EventEmitter {
+  readonly minimumBlockTimeout = 0.001;
+  readonly keys = {};
+  readonly qualifiedName: string;
+  readonly #connection: Connection;
+  readonly #name: string;
+  readonly #prefix: string;
+  readonly #stream: EventStream;
+  readonly #siblings = new Map<string, IQueueBackend>();
+
+  constructor(connection: Connection, prefix: string, name: string) {
+    super();
+    this.qualifiedName = connection.name;
+    this.#connection = connection;
+    this.#prefix = prefix;
+    this.#name = name;
+    this.#stream = new EventStream(connection, (error) => this.emit("error", error));
+  }
+
+  get closing(): Promise<void> | undefined {
+    return this.#connection.closing;
+  }
+
+  async waitUntilReady(): Promise<void> {
+    // A `FlowProducer` has no queue.
+    if (this.#name === "") return;
+    await this.#connection.ready();
+    await this.#stream.subscribing;
+  }
+
+  async close(isForced?: boolean): Promise<void> {
+    const wasOpen = this.closing === undefined;
+    await Promise.all([this.#connection, ...this.#siblings.values()].map((one) => one.close(isForced)));
+    if (wasOpen) this.emit("close");
+  }
+
+  disconnect(): Promise<void> {
+    return this.close(true);
+  }
+
+  /** A sibling opens its queue at its first call, so a flow that is refused opens none. */
+  forQueue(name: string, prefix: string = this.#prefix): IQueueBackend {
+    const key = `${prefix}:${name}`;
+    if (!this.#siblings.has(key))
+      this.#siblings.set(key, assemble(this.#connection.queues, name, { prefix }, undefined).backend);
+    return this.#siblings.get(key)!;
+  }
+
+  toKey(type: string): string {
+    return `${this.qualifiedName}:${type}`;
+  }
+
+  clientName(suffix = ""): string {
+    return `${this.#prefix}:${Buffer.from(this.#name).toString("base64")}${suffix}`;
+  }
+
+  async setName(name: string): Promise<void> {
+    this.#connection.announce(name);
+  }
+
+  /** In the form of Redis's `CLIENT LIST`, where a name has no spaces. */
+  async getClientList(): Promise<string[]> {
+    const clients = await this.#connection.clients();
+    return [
+      clients
+        .map(({ id, address, client }) => `id=${id} addr=${address} name=${client.replace(/\s/g, "_")}`)
+        .join("\n"),
+    ];
+  }
+
+  readEvents(id: string): Promise<StreamReadRaw> {
+    return this.#stream.read(id);
+  }
+
+  publishEvent(fields: Record<string, string | number>): Promise<string> {
+    return emitEvent(this.#connection, fields);
+  }
+
+  async trimEvents(maxLength: number): Promise<number> {
+    return (await this.#connection.send("trimEvents", { keep: integerOf("maxLength", maxLength) })).value!;
+  }
+
+  /** These two count the leftover keys that they have deleted from Redis. A queue has no such leftovers. */
+  async removeOrphanedJobs(): Promise<number> {
+    return 0;
+  }
+
+  async removeDeprecatedPriorityKey(): Promise<number> {
+    return 0;
+  }
+}
+
+function assemble(
+  queues: Queues,
+  name: string,
+  options: Options,
+  work: Work | undefined,
+): { backend: IQueueBackend & EventEmitter; connection: Connection } {
+  const { prefix = "bull" } = options;
+  const connection = new Connection(queues, `${prefix}:${name}`);
+  const backend = Object.assign(new BackendBase(connection, prefix, name), {
+    ...reading(connection),
+    ...changing(connection, work !== undefined),
+    ...working(connection, options, work?.worker),
+    ...schedulers(connection),
+    ...settings(connection),
+    ...flows,
+  });
+  return { backend, connection };
+}
+
+/** Makes a backend, and begins to open its queue. @throws HearsayError `bad-option` for a worker on an observer */
+export function createBackend(queues: Queues, name: string, options: Options, work: Work | undefined): IQueueBackend {
+  const { peer, hooks } = queues;
+  if (work !== undefined && hooks.peer(peer.id)?.isObserver)
+    throw new HearsayError("bad-option", "an observer can't run a worker");
+  const { backend, connection } = assemble(queues, name, options, work);
+  const worker = work?.worker;
+  if (worker !== undefined) {
+    connection.onClose(peer.onDrain(() => worker.close()));
+    // Its timers would keep the process alive, and the results of its jobs can no longer be stored.
+    connection.onClose(
+      hooks.schedule.whenEnded(() =>
+        queueMicrotask(() => void Promise.allSettled([worker.close(true), backend.close(true)])),
+      ),
+    );
+  }
+  backend
+    .waitUntilReady()
+    .then(() => {
+      if (work !== undefined) connection.announce(backend.clientName(options.name ? `:w:${options.name}` : ""));
+      backend.emit("ready");
+    })
+    .catch((error) => backend.listenerCount("error") > 0 && backend.emit("error", error));
+  return backend;
+}

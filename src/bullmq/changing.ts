@@ -1,0 +1,175 @@
+/** The methods with which BullMQ adds, changes and removes jobs. */
+import type { IQueueBackend, JobJson } from "bullmq";
+import { choice } from "../api/option-names.js";
+import type { ArgsOf } from "../queue/commands/commands.js";
+import { sweep } from "../queue/commands/paging.js";
+import { attributeRecords } from "../queue/jobs/attributes.js";
+import { checkedPriority } from "../queue/options.js";
+import type { Connection } from "./connection.js";
+import { mustSucceed } from "./errors.js";
+import { emitEvent } from "./events.js";
+import { durationOf, integerOf, recordOf, selections } from "./translate.js";
+
+type Methods =
+  | "addJob"
+  | "addJobs"
+  | "updateData"
+  | "updateProgress"
+  | "addLog"
+  | "clearLogs"
+  | "changeDelay"
+  | "changePriority"
+  | "promote"
+  | "promoteJobs"
+  | "retryFinishedJob"
+  | "retryFinishedJobs"
+  | "remove"
+  | "drain"
+  | "cleanJobsByState"
+  | "removeDeduplicationKey"
+  | "deleteDeduplicationKey";
+
+/** A bulk is added in parts of this many jobs, because the number of pending calls is limited. */
+const bulkPartJobs = 5_000;
+
+/** Those methods for one connection. */
+export function changing(connection: Connection, isWorker: boolean): Pick<IQueueBackend, Methods> {
+  const { send } = connection;
+  const sendNote = isWorker ? connection.sendForJob : send;
+
+  async function sweepAll(args: ArgsOf<"sweep">): Promise<string[]> {
+    const all: string[] = [];
+    for await (const names of sweep(send, args)) all.push(...names);
+    return all;
+  }
+
+  return {
+    addJob: (job: JobJson, jobId) =>
+      connection.use(({ endpoint: { client, group } }) =>
+        client.add(connection, recordOf(job, jobId, group), {}, "name"),
+      ),
+
+    addJobs: (entries, onJobAdded) =>
+      connection.use(async ({ endpoint: { client, group } }) => {
+        // One invalid job refuses the whole bulk.
+        const records = entries.map(({ job, jobId }) => recordOf(job, jobId, group));
+        const ids: string[] = [];
+        for (let start = 0; start < records.length; start += bulkPartJobs) {
+          const adds = records.slice(start, start + bulkPartJobs).map(async (record, index) => {
+            const id = await client.add(connection, record, {}, "name");
+            onJobAdded?.(start + index, id);
+            return id;
+          });
+          await Promise.allSettled(adds);
+          ids.push(...(await Promise.all(adds)));
+        }
+        return ids;
+      }),
+
+    async updateData({ id }, data) {
+      const payload = Buffer.from(JSON.stringify(data) ?? "").toString("latin1");
+      mustSucceed(
+        (await sendNote("update", { job: String(id) }, attributeRecords({ payload }))).refusal,
+        id!,
+        "updateData",
+      );
+    },
+
+    async updateProgress(jobId, value) {
+      const records = attributeRecords({ progress: JSON.stringify(value) ?? "null" });
+      mustSucceed((await sendNote("annotate", { job: String(jobId) }, records)).refusal, jobId, "updateProgress");
+    },
+
+    async addLog(jobId, line, keepLogs) {
+      const keep = keepLogs ? integerOf("keepLogs", keepLogs) : undefined;
+      const { value, refusal } = await sendNote(
+        "log",
+        { job: String(jobId), keep },
+        attributeRecords({ line: String(line) }),
+      );
+      mustSucceed(refusal, jobId, "addLog");
+      return value!;
+    },
+
+    async clearLogs(jobId, keepLogs) {
+      await sendNote("log", { job: String(jobId), keep: integerOf("keepLogs", keepLogs ?? 0) });
+    },
+
+    async changeDelay(jobId, delay) {
+      const { refusal } = await send("update", {
+        job: String(jobId),
+        from: "delayed",
+        delayMs: durationOf("delay", delay),
+      });
+      mustSucceed(refusal, jobId, "changeDelay", "delayed");
+    },
+
+    async changePriority(jobId, priority = 0, lifo = false) {
+      const { refusal } = await send("update", {
+        job: String(jobId),
+        priority: checkedPriority(priority),
+        place: lifo ? "first" : "last",
+      });
+      mustSucceed(refusal, jobId, "changePriority");
+    },
+
+    async promote(jobId) {
+      const { refusal } = await send("update", { job: String(jobId), from: "delayed", delayMs: 0 });
+      mustSucceed(refusal && "wrong-state", jobId, "promote", "delayed");
+    },
+
+    // The result of these two is a cursor, and 0 says that no job is left.
+    async promoteJobs() {
+      await sweepAll({ selection: { state: "delayed" }, action: "promote" });
+      return 0;
+    },
+
+    async retryFinishedJobs(state = "failed", _count = 0, before = undefined) {
+      await sweepAll({
+        selection: { state: choice("state", state, ["failed", "completed"]) },
+        action: "rerun",
+        before: before && integerOf("timestamp", before),
+      });
+      return 0;
+    },
+
+    async retryFinishedJob({ id, opts }, from, { resetAttemptsMade = false, resetAttemptsStarted = false } = {}) {
+      choice("state", from, ["failed", "completed"]);
+      const args = {
+        job: String(id),
+        from,
+        isFirst: Boolean(opts.lifo) && !opts.priority,
+        resetsAttempts: resetAttemptsMade,
+        resetsClaims: resetAttemptsStarted,
+      };
+      mustSucceed((await send("rerun", args)).refusal, id!, "reprocessJob", from);
+    },
+
+    async remove(jobId) {
+      const { refusal } = await send("removeIdle", { job: String(jobId) });
+      if (refusal === "scheduled") mustSucceed(refusal, jobId, "removeJob");
+      return refusal === "claimed" ? 0 : 1;
+    },
+
+    async drain(withDelayed) {
+      // In this order, a job that becomes due meanwhile is not missed.
+      if (withDelayed) await sweepAll({ selection: { state: "delayed" }, action: "remove" });
+      await sweepAll({ selection: { state: "waiting" }, action: "remove" });
+    },
+
+    async cleanJobsByState(state, timestamp, limit = 0) {
+      const selection = selections.get(state);
+      const bounds = {
+        before: integerOf("grace", timestamp, Number.MIN_SAFE_INTEGER),
+        limit: integerOf("limit", limit) || undefined,
+      };
+      const names = selection === undefined ? [] : await sweepAll({ selection, action: "removeIdle", ...bounds });
+      await emitEvent(connection, { event: "cleaned", count: names.length });
+      return selection === selections.get("wait") || state === "active" ? names.reverse() : names;
+    },
+
+    removeDeduplicationKey: async (id, holder) =>
+      Number((await send("releaseDedupeKey", { dedupeKey: String(id), holder })).value),
+    deleteDeduplicationKey: async (id) => Number((await send("releaseDedupeKey", { dedupeKey: String(id) })).value),
+  };
+}

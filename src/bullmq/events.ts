@@ -1,0 +1,135 @@
+/** The queue's events as the entries of a Redis stream, which is what `QueueEvents` reads. */
+import type { StreamReadRaw } from "bullmq";
+import { HearsayError } from "../api/errors.js";
+import { type EventHead, idsPerMs } from "../queue/events/event-log.js";
+import type { EventRecord } from "../queue/records.js";
+import type { Connection } from "./connection.js";
+import { connectionClosedError } from "./errors.js";
+import { integerOf, stateOf } from "./translate.js";
+
+type Fields = Record<string, string | number | undefined>;
+type Entry = [id: string, fields: string[]];
+
+const streamIdOf = (id: number): string => `${Math.floor(id / idsPerMs)}-${id % idsPerMs}`;
+
+function eventIdOf(streamId: string): number {
+  const [ms, count = 0] = streamId.split("-");
+  return integerOf("lastEventId", Number(ms) * idsPerMs + Number(count));
+}
+
+function fieldsOf({ head, data }: EventRecord): Fields[] {
+  const {
+    type: event,
+    id,
+    key,
+    from,
+    priority = 0,
+    label,
+    dueAt,
+    attempts,
+    dedupeKey,
+    kept,
+    dropped,
+  }: EventHead = JSON.parse(head);
+  const jobId = key ?? id;
+  const prev = from && stateOf(from, priority);
+  switch (event) {
+    case "added":
+      return [{ event, jobId, name: label }];
+    case "delayed":
+      return [{ event, jobId, delay: dueAt }];
+    case "running":
+      return [{ event: "active", jobId, prev }];
+    case "progress":
+      return [{ event, jobId, data: data || "null" }];
+    case "completed":
+      return [{ event, jobId, returnvalue: data || "null", prev }];
+    case "failed": {
+      const failed = { event, jobId, failedReason: data, prev };
+      return attempts === undefined
+        ? [failed]
+        : [failed, { event: "retries-exhausted", jobId, attemptsMade: attempts }];
+    }
+    case "removed":
+      return [{ event, jobId, prev: prev === "waiting" ? "wait" : prev }];
+    case "deduplicated":
+      return [{ event, jobId: kept, deduplicationId: dedupeKey, deduplicatedJobId: dropped }];
+    case "custom":
+      return data === "" ? [] : [JSON.parse(data)];
+    default:
+      return [{ event, jobId, prev }];
+  }
+}
+
+function entriesOf(event: EventRecord): Entry[] {
+  return fieldsOf(event).map((fields) => [
+    streamIdOf(event.id),
+    Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [name, String(value)])),
+  ]);
+}
+
+/** Sends an event that the queue itself does not know. @returns its ID */
+export async function emitEvent({ send }: Connection, fields: Fields): Promise<string> {
+  const head = JSON.stringify({ type: "custom" } satisfies EventHead);
+  const { value } = await send("emit", {}, [
+    { type: "event", id: 0, previousId: 0, head, data: JSON.stringify(fields) },
+  ]);
+  return streamIdOf(value!);
+}
+
+/** The stream of one `QueueEvents`. That takes each page before the next one can arrive, so little is buffered. */
+export class EventStream {
+  readonly #connection: Connection;
+  readonly #onError: (error: Error) => void;
+  readonly #entries: Entry[] = [];
+  #subscribing: Promise<void> | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(connection: Connection, onError: (error: Error) => void) {
+    this.#connection = connection;
+    this.#onError = onError;
+    connection.onClose(() => this.#wake?.());
+  }
+
+  /** Resolves once no event can be missed. Undefined before the first read. */
+  get subscribing(): Promise<void> | undefined {
+    return this.#subscribing;
+  }
+
+  /** Waits for the next entries, or until the connection closes. Only the first call's ID counts, and `$` means now. */
+  async read(streamId: string): Promise<StreamReadRaw> {
+    this.#subscribing ??= this.#subscribe(streamId === "$" ? undefined : eventIdOf(streamId));
+    await this.#subscribing;
+    if (this.#entries.length === 0 && this.#connection.closing === undefined)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    if (this.#entries.length === 0) throw connectionClosedError();
+    return [[this.#connection.name, this.#entries.splice(0)]];
+  }
+
+  async #subscribe(after: number | undefined): Promise<void> {
+    const connection = this.#connection;
+    try {
+      const { value: lastId } = await connection.sendInBackground("subscribe", {});
+      // A reader that begins in the past expects the oldest events to be gone.
+      let expectsGap = after !== undefined;
+      const stop = connection.queue!.endpoint.listeners.add(after ?? lastId!, (events, hasGap) => {
+        if (hasGap && !expectsGap)
+          this.#onError(
+            new HearsayError(
+              "overflow",
+              `this process has missed events of the queue ${JSON.stringify(connection.name)}`,
+            ),
+          );
+        expectsGap = false;
+        this.#entries.push(...events.flatMap(entriesOf));
+        if (this.#entries.length > 0) this.#wake?.();
+      });
+      connection.onClose(stop);
+    } catch (error) {
+      this.#subscribing = undefined;
+      if (!connection.isEnding) throw error;
+    }
+  }
+}

@@ -1,0 +1,115 @@
+/** Claims jobs for one `Worker`, and lets it sleep until the leader has another one. */
+import type { JobJson, WorkerOptions } from "bullmq";
+import type { Claims, Grant } from "../queue/claims/claims.js";
+import type { ClaimTerms } from "../queue/commands/commands.js";
+import { checkedKey } from "../queue/options.js";
+import type { Connection } from "./connection.js";
+import { durationOf, integerOf, jobJsonOf } from "./translate.js";
+
+/** What the adapter needs of a `Worker`. */
+export interface BullWorker {
+  readonly closing: Promise<void> | undefined;
+  isPaused(): boolean;
+  close(isForced?: boolean): Promise<void>;
+}
+
+/** The job, its ID, how long a rate limit lasts, and when to ask again. The leader wakes the worker, so that is 0. */
+export type NextJob = [job: JobJson | null, id: string | undefined, limitedMs: number, dueAt: 0];
+
+/** BullMQ's token for a call that ignores locks. */
+export const anyToken = "0";
+/** A token and a worker's name are stored in the job's state, which must fit beside the largest job. */
+const tokenMaxBytes = 512;
+/** BullMQ asks again at once after an error or an interrupted wait, which would starve the event loop. */
+const errorPauseMs = 1_000;
+const interruptedPauseMs = 10;
+
+const sleep = (forMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, forMs));
+
+/** A grant as BullMQ reads it. */
+export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant): NextJob {
+  if (view === undefined) return [null, undefined, limitedMs, 0];
+  const job = jobJsonOf(view, "running");
+  if (isOverCrashLimit) job.deferredFailure = "job stalled more than allowable limit";
+  return [job, job.id, 0, 0];
+}
+
+/** The claimer of one connection. */
+export class Fetcher {
+  readonly #connection: Connection;
+  readonly #options: Partial<WorkerOptions>;
+  readonly #worker: BullWorker | undefined;
+  /** The count of wake-ups before the last claim, if that found no job. Only then will the leader send another. */
+  #emptyAt: number | undefined;
+  #isInterrupted = false;
+
+  constructor(connection: Connection, options: Partial<WorkerOptions>, worker: BullWorker | undefined) {
+    this.#connection = connection;
+    this.#options = options;
+    this.#worker = worker;
+    connection.onClose(() => this.#claims?.close(this));
+  }
+
+  /** A claim by itself, as opposed to one that accompanies a result. */
+  async fetch(token: string): Promise<NextJob> {
+    if (this.#connection.closing !== undefined) return nextJobOf({});
+    try {
+      const { endpoint } = await this.#connection.ready();
+      return nextJobOf(await this.claim(endpoint.worker.claims, token));
+    } catch (error) {
+      await sleep(errorPauseMs);
+      throw error;
+    }
+  }
+
+  async claim(claims: Claims, token: string): Promise<Grant> {
+    const { wakeUps } = claims;
+    const grant = await claims.claim(this, this.#termsOf(token), this.#wantsJobs);
+    this.#emptyAt = grant.job === undefined && grant.limitedMs === undefined && this.#wantsJobs() ? wakeUps : undefined;
+    return grant;
+  }
+
+  /** @returns false if the time is over and no job has come */
+  async wait(timeoutMs: number): Promise<boolean> {
+    const emptyAt = this.#emptyAt;
+    const claims = this.#claims;
+    if (claims !== undefined && this.#wantsJobs())
+      return claims.changes.until(() => claims.wakeUps !== emptyAt || !this.#wantsJobs(), timeoutMs);
+    await sleep(this.#isInterrupted ? interruptedPauseMs : errorPauseMs);
+    return false;
+  }
+
+  /** A worker interrupts its waits while it pauses or closes. */
+  setInterrupted(isInterrupted: boolean): void {
+    this.#isInterrupted = isInterrupted;
+    this.#claims?.changes.notify();
+  }
+
+  get #claims(): Claims | undefined {
+    return this.#connection.queue?.endpoint.worker.claims;
+  }
+
+  /** A worker that resumes before its pause is complete never ends the interruption, so its own state is better. */
+  readonly #wantsJobs = (): boolean => {
+    const worker = this.#worker;
+    if (this.#connection.isEnding) return false;
+    return worker === undefined ? !this.#isInterrupted : !worker.closing && !worker.isPaused();
+  };
+
+  #termsOf(token: string): ClaimTerms {
+    const { name, lockDuration = 30_000, limiter, maxStalledCount = 1 } = this.#options;
+    return {
+      token: checkedKey("the token", String(token), tokenMaxBytes),
+      claimer: name ? checkedKey("the name of a worker", name, tokenMaxBytes) : "",
+      leaseMs: token === anyToken ? 1 : durationOf("lockDuration", lockDuration, 1),
+      at: Date.now(),
+      rateLimit: limiter
+        ? {
+            max: integerOf("limiter.max", limiter.max),
+            perMs: durationOf("limiter.duration", Math.abs(limiter.duration), 1),
+          }
+        : undefined,
+      maxCrashes: integerOf("maxStalledCount", maxStalledCount),
+    };
+  }
+}

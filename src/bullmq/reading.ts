@@ -1,0 +1,104 @@
+/** The methods with which BullMQ reads jobs. */
+import type { IQueueBackend, JobJson, JobState } from "bullmq";
+import type { Selection } from "../queue/commands/commands.js";
+import { readLog, readNames, readSchedules } from "../queue/commands/paging.js";
+import { viewsOf } from "../queue/jobs/views.js";
+import type { Connection } from "./connection.js";
+import { integerOf, jobJsonOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
+
+type Methods =
+  | "getJobData"
+  | "getState"
+  | "isJobInState"
+  | "isFinished"
+  | "getJobLogs"
+  | "getCounts"
+  | "getCountsPerPriority"
+  | "getRanges"
+  | "getDeduplicationJobId"
+  | "getMetrics";
+
+/** Redis keeps these as lists with the newest job first, and BullMQ reverses them for an ascending order. */
+const listTypes: ReadonlySet<string> = new Set(["wait", "waiting", "active"]);
+
+/** Those methods for one connection. */
+export function reading({ send, name }: Connection): Pick<IQueueBackend, Methods> {
+  async function read(jobId: string): Promise<{ job: JobJson; state: string } | undefined> {
+    const { value, records } = await send("get", { job: String(jobId) });
+    return value && { job: jobJsonOf(viewsOf(records)[0]!, value.state), state: value.state };
+  }
+
+  async function getState(jobId: string): Promise<JobState | "unknown"> {
+    const { value } = await send("get", { job: String(jobId), isBrief: true });
+    return value === undefined ? "unknown" : stateOf(value.state, value.priority);
+  }
+
+  /** In one command, so that no job is counted twice. */
+  async function count(wanted: readonly (Selection | undefined)[]): Promise<number[]> {
+    const { value: counts } = await send("count", { selections: wanted.filter((one) => one !== undefined) });
+    return wanted.map((selection) => (selection === undefined ? 0 : counts!.shift()!));
+  }
+
+  return {
+    getState,
+    getJobData: async (jobId) => (await read(jobId))?.job,
+
+    async isJobInState(state, jobId) {
+      if (!selections.has(state) && state !== "paused" && state !== "waiting-children")
+        throw new Error(`Unknown job state: ${state}`);
+      return (await getState(jobId)) === (state === "wait" ? "waiting" : state);
+    },
+
+    async isFinished(jobId, withValue = false) {
+      const found = await read(jobId);
+      let answer: [number, string] = [0, ""];
+      if (found === undefined) answer = [-1, `Missing key for job ${name}:${jobId}. isFinished`];
+      else if (found.state === "completed") answer = [1, found.job.returnvalue];
+      else if (found.state === "failed") answer = [2, found.job.failedReason];
+      return withValue ? answer : answer[0];
+    },
+
+    async getJobLogs(jobId, start, end, isAscending) {
+      const { lines, total } = await readLog(send, String(jobId), rangeOf(start, end, !isAscending));
+      return { logs: lines, count: total };
+    },
+
+    async getCounts(types, dueBefore) {
+      const counts = await count(
+        types.map((type) =>
+          type === "delayed" && dueBefore !== undefined
+            ? { state: "delayed", dueWithinMs: dueBefore - Date.now() }
+            : selections.get(type),
+        ),
+      );
+      return types.includes("repeat")
+        ? counts.with(types.indexOf("repeat"), (await readSchedules(send)).length)
+        : counts;
+    },
+
+    getCountsPerPriority: async (priorities) =>
+      count(
+        priorities.map((given) => {
+          const priority = integerOf("priority", given, Number.MIN_SAFE_INTEGER);
+          return { state: "waiting", priorities: [priority, priority] };
+        }),
+      ),
+
+    getRanges: (types, start = 0, end = 1, isAscending = false) =>
+      Promise.all(
+        types.map(async (type) => {
+          const selection = selections.get(type);
+          const names =
+            selection === undefined ? [] : await readNames(send, selection, rangeOf(start, end, !isAscending));
+          return (isAscending && listTypes.has(type) ? names.reverse() : names) as [string];
+        }),
+      ),
+
+    getDeduplicationJobId: async (id) => (await send("dedupeHolder", { dedupeKey: String(id) })).value ?? null,
+
+    async getMetrics(state, start = 0, end = -1) {
+      const { total, minuteAt, minuteTotal, minutes } = (await send("history", { state })).value!;
+      return [[total, minuteAt, minuteTotal].map(String), sliced(minutes, start, end).map(String), minutes.length];
+    },
+  };
+}

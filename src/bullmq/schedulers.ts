@@ -1,0 +1,204 @@
+/**
+ * BullMQ's job schedulers, as schedules of the queue. BullMQ lets applications replace the rule for due times, so the
+ * worker that starts a run names the time of the next one, and the leader only stores it.
+ */
+import type { IQueueBackend, JobsOptions, RepeatableOptions } from "bullmq";
+import type { ResultOf } from "../queue/commands/commands.js";
+import { readSchedules, type Send } from "../queue/commands/paging.js";
+import { type EntryRecord, idOf, runKeyOf } from "../queue/records.js";
+import type { ScheduleEntry } from "../queue/schedules/schedule-entry.js";
+import { nextDueAt } from "../queue/schedules/timing.js";
+import { checkedScheduleName } from "../queue/stored-options.js";
+import type { Connection } from "./connection.js";
+import { codedError, flowError } from "./errors.js";
+import { durationOf, integerOf, recordOf, sliced } from "./translate.js";
+
+type Methods =
+  | "addJobScheduler"
+  | "updateJobSchedulerNextMillis"
+  | "removeJobScheduler"
+  | "getJobScheduler"
+  | "getJobSchedulerData"
+  | "isJobScheduler"
+  | "getJobSchedulersRange"
+  | "getJobSchedulersCount";
+
+/** A scheduler under the names that BullMQ reads. `ic` counts its runs, and `opts` is JSON. */
+type Fields = RepeatableOptions & { readonly ic: number; readonly opts: string };
+
+interface Scheduler {
+  readonly fields: Fields;
+  readonly data: string;
+  readonly nextAt: number;
+}
+
+interface StoredScheduler extends Scheduler {
+  readonly runId: string;
+  /** Whether the next run has yet to start. */
+  readonly isPending: boolean;
+}
+
+async function read(send: Send, name: string): Promise<StoredScheduler | undefined> {
+  const { value, records } = await send("schedule", { name });
+  if (value === undefined) return undefined;
+  const {
+    adapter = { name, ic: 1 },
+    template,
+    nextAt,
+    run,
+  }: ScheduleEntry = JSON.parse((records![0] as EntryRecord).value);
+  return {
+    fields: adapter as Fields,
+    data: Buffer.from(template.base64, "base64").toString(),
+    nextAt,
+    runId: idOf(run),
+    isPending: value.isPending,
+  };
+}
+
+/** The interval's next time after a run. If that has passed, it is the next multiple of the interval plus the offset. */
+function afterRun(previous: number, everyMs: number, offset: number, now: number): number {
+  return previous + everyMs >= now ? previous + everyMs : nextSlot(everyMs, offset, now);
+}
+
+function nextSlot(everyMs: number, offset: number, now: number): number {
+  return nextDueAt({ everyMs }, now - (now % everyMs) + offset - everyMs, now)!;
+}
+
+/** When the next run is due after an upsert. */
+function dueAfterUpsert(
+  repeat: RepeatableOptions,
+  byPattern: number,
+  old: StoredScheduler | undefined,
+  now: number,
+): number {
+  const { every, offset, startDate, pattern, tz } = repeat;
+  if (!every) {
+    // Applications upsert at each start, which must not drop the run that fell into their restart.
+    const isOverdue =
+      old?.isPending &&
+      old.nextAt <= now &&
+      old.fields.pattern === pattern &&
+      old.fields.tz === tz &&
+      (startDate ?? 0) <= old.nextAt;
+    return isOverdue ? old.nextAt : integerOf("the next time", byPattern);
+  }
+  if (old?.fields.every === every) return old.isPending ? old.nextAt : afterRun(old.nextAt, every, offset || 0, now);
+  if (startDate) return Math.max(startDate, now);
+  return offset ? nextSlot(every, offset, now) : now;
+}
+
+function stringsOf({ fields, data }: Scheduler): Record<string, string> {
+  const given = Object.entries({ ...fields, data }).filter(
+    ([, value]) => value !== undefined && value !== null && value !== "{}",
+  );
+  return Object.fromEntries(given.map(([name, value]) => [name, String(value)]));
+}
+
+/** BullMQ marks what it has not computed with null or NaN, which Redis drops. */
+function withoutNulls<Value>(value: Value): Value {
+  return JSON.parse(JSON.stringify(value), (_name, one) => one ?? undefined);
+}
+
+/** Those methods for one connection. */
+export function schedulers(connection: Connection): Pick<IQueueBackend, Methods> {
+  const { send, sendForJob } = connection;
+
+  /** Stores a scheduler with its next run, unless it has changed since `old` was read. */
+  async function plan(
+    name: string,
+    { fields, data, nextAt }: Scheduler,
+    runOptions: JobsOptions,
+    old: StoredScheduler | undefined,
+    now: number,
+    isAdvance: boolean,
+  ): Promise<ResultOf<"planRun">["value"]> {
+    const { endpoint } = await connection.ready();
+    const delay = Math.max(0, nextAt - now);
+    const opts = withoutNulls({
+      ...runOptions,
+      jobId: runKeyOf(name, nextAt),
+      delay,
+      ...(fields.pattern && { prevMillis: nextAt }),
+    });
+    const job = recordOf(
+      { name: fields.name, data, opts, timestamp: now, repeatJobKey: name },
+      undefined,
+      endpoint.group,
+    );
+    return (
+      await (isAdvance ? sendForJob : send)(
+        "planRun",
+        { name, ifRun: old?.runId, nextAt, adapter: fields, isAdvance },
+        [job],
+      )
+    ).value;
+  }
+
+  return {
+    async addJobScheduler(id, byPattern, data, templateOptions, given, runOptions) {
+      const name = checkedScheduleName(String(id));
+      if (templateOptions.parent) throw flowError();
+      const repeat = {
+        ...given,
+        offset: durationOf("offset", given.offset ?? 0),
+        ...(given.every && { every: durationOf("every", given.every, 1) }),
+      };
+      const { every = 0 } = repeat;
+      const now = Date.now();
+      for (let takenSlots = 0; ; ) {
+        const old = await read(send, name);
+        const nextAt = dueAfterUpsert(repeat, byPattern, old, now) + takenSlots * every;
+        const offset = repeat.offset || (old?.isPending ? (old.fields.offset ?? 0) : every && nextAt % every);
+        const fields = { ...repeat, offset, ic: old?.fields.ic ?? 1, opts: JSON.stringify(templateOptions) };
+        const outcome = await plan(name, { fields, data, nextAt }, runOptions, old, now, false);
+        if (outcome === "planned") return [runKeyOf(name, nextAt), Math.max(0, nextAt - now)];
+        if (outcome === "taken" && !every)
+          throw codedError(-10, "Cannot create job scheduler iteration - job ID already exists. addJobScheduler");
+        takenSlots = outcome === "taken" ? takenSlots + 1 : 0;
+      }
+    },
+
+    async updateJobSchedulerNextMillis(name, byPattern, _data, runOptions, startedId) {
+      const now = Date.now();
+      const old = await read(sendForJob, name);
+      // A retry or a stalled run starts again, and has advanced the scheduler before.
+      if (old === undefined || runKeyOf(name, old.nextAt) !== startedId) return null;
+      const { every, offset = 0, ic } = old.fields;
+      const nextAt = every ? afterRun(old.nextAt, every, offset, now) : integerOf("the next time", byPattern);
+      const outcome = await plan(
+        name,
+        { fields: { ...old.fields, ic: ic + 1 }, data: old.data, nextAt },
+        runOptions,
+        old,
+        now,
+        true,
+      );
+      return outcome === "planned" ? runKeyOf(name, nextAt) : null;
+    },
+
+    removeJobScheduler: async (name) => ((await send("removeSchedule", { name })).value ? 0 : 1),
+    isJobScheduler: async (name) => (await read(send, name)) !== undefined,
+    getJobSchedulersCount: async () => (await readSchedules(send)).length,
+
+    async getJobScheduler(name) {
+      const scheduler = await read(send, name);
+      return scheduler === undefined
+        ? [null, null]
+        : [Object.entries(stringsOf(scheduler)).flat(), String(scheduler.nextAt)];
+    },
+
+    async getJobSchedulerData(name) {
+      const scheduler = await read(send, name);
+      return scheduler === undefined ? {} : stringsOf(scheduler);
+    },
+
+    async getJobSchedulersRange(start, end, isAscending) {
+      const all = (await readSchedules(send)).sort((one, other) => one.nextAt - other.nextAt);
+      return sliced(isAscending ? all : all.reverse(), start, end).flatMap(({ name, nextAt }) => [
+        name,
+        String(nextAt),
+      ]);
+    },
+  };
+}

@@ -1,0 +1,97 @@
+/** The methods about a queue as a whole. BullMQ keeps its limits among its metadata, where the queue has settings. */
+import type { IQueueBackend } from "bullmq";
+import type { Connection } from "./connection.js";
+import { durationOf, integerOf } from "./translate.js";
+
+type Methods =
+  | "pause"
+  | "obliterate"
+  | "isMaxed"
+  | "setQueueMeta"
+  | "getQueueMeta"
+  | "getQueueMetaField"
+  | "getQueueMetaFields"
+  | "hasQueueMetaField"
+  | "removeQueueMetaFields"
+  | "getRateLimitTtl"
+  | "setRateLimit"
+  | "removeRateLimitKey";
+
+/** What Redis answers for the remaining time of a key that does not exist. */
+const noWindow = -2;
+
+/** Those methods for one connection. */
+export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
+  const { send } = connection;
+
+  async function getQueueMeta(): Promise<Record<string, string>> {
+    const { settings, labels, isPaused } = (await send("settings", {})).value!;
+    const { concurrency, rateLimit } = settings;
+    return {
+      ...labels,
+      ...(isPaused && { paused: "1" }),
+      ...(concurrency !== undefined && { concurrency: String(concurrency) }),
+      ...(rateLimit && { max: String(rateLimit.max), duration: String(rateLimit.perMs) }),
+    };
+  }
+
+  async function getQueueMetaFields(fields: string[]): Promise<(string | null)[]> {
+    const meta = await getQueueMeta();
+    return fields.map((field) => (Object.hasOwn(meta, field) ? meta[field]! : null));
+  }
+
+  /** Null deletes a field. @returns how many of the fields had a value */
+  async function change({
+    concurrency,
+    max,
+    duration,
+    ...others
+  }: Record<string, string | number | null>): Promise<number> {
+    const limits: Record<string, unknown> = {};
+    if (concurrency !== undefined)
+      limits.concurrency = concurrency === null ? null : integerOf("concurrency", concurrency);
+    if (max !== undefined)
+      limits.rateLimit =
+        max === null ? null : { max: integerOf("max", max), perMs: durationOf("duration", duration, 1) };
+    const labels = Object.fromEntries(
+      Object.entries(others).map(([name, value]) => [name, value === null ? null : String(value)]),
+    );
+    // Each new `Queue` writes its version, and nobody waits for that.
+    const { existed } = (
+      await ("version" in labels ? connection.sendInBackground : send)("configure", { settings: limits, labels })
+    ).value!;
+    return existed.length + Number(existed.includes("rateLimit"));
+  }
+
+  return {
+    getQueueMeta,
+    getQueueMetaFields,
+    getQueueMetaField: async (field) => (await getQueueMetaFields([field]))[0] ?? null,
+    hasQueueMetaField: async (field) => Object.hasOwn(await getQueueMeta(), field),
+    setQueueMeta: async (values) => Object.keys(values).length - (await change(values)),
+    removeQueueMetaFields: (fields) => change(Object.fromEntries(fields.map((field) => [field, null]))),
+    isMaxed: async () => (await send("settings", {})).value!.isSaturated,
+    pause: (isPaused) => connection.use(({ handle }) => (isPaused ? handle.pause() : handle.resume())),
+
+    async obliterate({ force }) {
+      const { value: hasMore, refusal } = await send("erase", { evenRunning: force });
+      if (refusal === undefined) return Number(hasMore);
+      throw new Error(
+        refusal === "claimed" ? "Cannot obliterate queue with active jobs" : "Cannot obliterate non-paused queue",
+      );
+    },
+
+    async getRateLimitTtl(maxJobs) {
+      const { settings, window } = (await send("settings", {})).value!;
+      const max = maxJobs || settings.rateLimit?.max;
+      if (max === undefined) return window?.leftMs ?? noWindow;
+      return window !== undefined && window.starts >= max ? window.leftMs : 0;
+    },
+
+    async setRateLimit(forMs) {
+      await send("throttle", { forMs: durationOf("expireTimeMs", forMs) });
+    },
+
+    removeRateLimitKey: async () => Number((await send("throttle", { forMs: 0 })).value),
+  };
+}

@@ -1,0 +1,128 @@
+/** Converts jobs, states and numbers between BullMQ and the queue. */
+import type { JobJson, JobState, JobsOptions } from "bullmq";
+import type { Range, Selection } from "../queue/commands/commands.js";
+import { extensionOf } from "../queue/jobs/transitions.js";
+import type { JobView } from "../queue/jobs/views.js";
+import { badOption, jobOf } from "../queue/options.js";
+import { type DedupeMode, durationMaxMs, type JobRecord, nameOf, settingsOf } from "../queue/records.js";
+import type { JobListState } from "../queue/types.js";
+import { flowError } from "./errors.js";
+
+const waiting: Selection = { state: "waiting", priorities: [-(2 ** 31), 0] };
+
+/** The jobs in each of BullMQ's states. No job is ever in another one, such as `waiting-children`. */
+export const selections: ReadonlyMap<string, Selection> = new Map([
+  ["waiting", waiting],
+  ["wait", waiting],
+  ["prioritized", { state: "waiting", priorities: [1, 2 ** 31] }],
+  ["delayed", { state: "delayed" }],
+  ["active", { state: "running" }],
+  ["completed", { state: "completed" }],
+  ["failed", { state: "failed" }],
+]);
+
+/** BullMQ's name for a state. */
+export function stateOf(state: JobListState, priority: number): JobState | "unknown" {
+  if (state === "waiting") return priority > 0 ? "prioritized" : "waiting";
+  return state === "running" ? "active" : state === "doubtful" ? "unknown" : state;
+}
+
+/** BullMQ passes on whatever the application gave it, which Redis would parse. @throws HearsayError `bad-option` */
+export function integerOf(name: string, value: unknown, least = 0, most: number = Number.MAX_SAFE_INTEGER): number {
+  const number = Math.ceil(Number(value));
+  if (Number.isNaN(number)) throw badOption(name, "a number", value);
+  return Math.min(most, Math.max(least, number));
+}
+
+/** A number of milliseconds that the queue can store. */
+export function durationOf(name: string, value: unknown, least = 0): number {
+  return integerOf(name, value, least, durationMaxMs);
+}
+
+/** Indexes as in Redis. */
+export function rangeOf(start: number, end: number, isReversed: boolean): Range {
+  return {
+    start: integerOf("start", start, Number.MIN_SAFE_INTEGER),
+    end: integerOf("end", end, Number.MIN_SAFE_INTEGER),
+    isReversed,
+  };
+}
+
+/** The items in such a range. */
+export function sliced<Item>(items: readonly Item[], start: number, end: number): Item[] {
+  return items.slice(start, Number(end) + 1 || undefined);
+}
+
+function dedupeModeOf({
+  ttl = 0,
+  extend,
+  replace,
+  reschedule,
+  keepLastIfActive,
+}: NonNullable<JobsOptions["deduplication"]>): DedupeMode {
+  const windowMs = ttl > 0 && !keepLastIfActive ? durationOf("ttl", ttl) : undefined;
+  return { windowMs, extends: extend, replaces: replace, reschedules: reschedule, follows: keepLastIfActive };
+}
+
+/** What BullMQ says of a new job. */
+export type NewJob = Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "parentKey" | "repeatJobKey">;
+
+/** @throws HearsayError `bad-option`, `too-large` */
+export function recordOf(
+  job: NewJob,
+  jobId: string | undefined,
+  { self, jobMaxBytes }: { self: string; jobMaxBytes: number },
+): JobRecord {
+  const { name, data, opts, timestamp, parentKey, repeatJobKey } = job;
+  if (parentKey) throw flowError();
+  const { delay = 0, priority, lifo, deduplication } = opts;
+  // A delay counts from the timestamp, which the application may have set.
+  const delayMs = delay > 0 ? durationOf("delay", Number(delay) + (opts.timestamp ? timestamp - Date.now() : 0)) : 0;
+  const options = {
+    delayMs,
+    priority: priority || 0,
+    key: jobId ? String(jobId) : undefined,
+    dedupeKey: deduplication ? String(deduplication.id) : undefined,
+  };
+  return jobOf(self, data, options, jobMaxBytes, {
+    label: name,
+    createdAt: timestamp,
+    schedule: repeatJobKey,
+    isFirst: (lifo && !priority) || undefined,
+    dedupe: deduplication ? dedupeModeOf(deduplication) : undefined,
+    // JSON would turn Infinity into null, which means no retries.
+    adapter: opts.attempts === Number.POSITIVE_INFINITY ? { ...opts, attempts: Number.MAX_SAFE_INTEGER } : opts,
+  });
+}
+
+/** A stored job as BullMQ reads it. */
+export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
+  const { record, state, attributes } = view;
+  const { label = "", createdAt = record.addedAt, schedule, adapter = {} } = settingsOf(record);
+  const opts = adapter as JobsOptions;
+  const { priority, delayMs, claims, claimedAt, finishedAt, claimer } = extensionOf(view);
+  const hasFirstDelay = delayMs === record.dueAt - record.addedAt;
+  const fields: { [Name in keyof JobJson]: JobJson[Name] | undefined } = {
+    id: nameOf(record),
+    name: label,
+    data: Buffer.from(record.payload, "latin1").toString(),
+    opts,
+    timestamp: createdAt,
+    priority,
+    delay: listState !== "delayed" ? 0 : hasFirstDelay ? (opts.delay ?? delayMs) : delayMs,
+    progress: attributes.progress === undefined ? 0 : JSON.parse(attributes.progress),
+    // The queue counts an attempt when it starts, and BullMQ when it ends.
+    attemptsMade: (state?.attempts ?? 0) - Number(listState === "running"),
+    attemptsStarted: claims,
+    stalledCounter: state?.crashes ?? 0,
+    processedOn: claimedAt < 0 ? undefined : claimedAt,
+    finishedOn: finishedAt < 0 ? undefined : finishedAt,
+    processedBy: claimer || undefined,
+    failedReason: attributes.error ?? (listState === "failed" ? state!.detail : undefined),
+    stacktrace: attributes.trace,
+    returnvalue: attributes.result ?? (listState === "completed" ? "null" : undefined),
+    repeatJobKey: schedule,
+    deduplicationId: record.dedupeKey || undefined,
+  };
+  return fields as JobJson;
+}

@@ -1,0 +1,194 @@
+/** The methods with which BullMQ takes jobs, and says where each goes afterwards. */
+import type { IQueueBackend, KeepJobs, WorkerOptions } from "bullmq";
+import type { Destination } from "../queue/commands/commands.js";
+import type { AttributeValues } from "../queue/jobs/attributes.js";
+import { idOf } from "../queue/records.js";
+import type { Connection } from "./connection.js";
+import { connectionClosedError, mustSucceed } from "./errors.js";
+import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";
+import { durationOf, integerOf } from "./translate.js";
+
+type Methods =
+  | "moveToActive"
+  | "waitForJob"
+  | "disconnectBlocking"
+  | "reconnectBlocking"
+  | "moveToCompleted"
+  | "moveToFailed"
+  | "moveToDelayed"
+  | "retryJob"
+  | "moveJobFromActiveToWait"
+  | "extendLock"
+  | "extendLocks"
+  | "moveStalledJobsToWait";
+type Finished = Extract<Destination, { to: "completed" | "failed" }>;
+type Removal = boolean | number | KeepJobs | undefined;
+
+interface Move {
+  /** BullMQ's name for it, in errors. */
+  readonly operation: string;
+  readonly destination: Destination;
+  readonly result?: string | undefined;
+  readonly failure?: { failedReason?: unknown; stacktrace?: string } | undefined;
+  readonly fetchesNext?: boolean | undefined;
+}
+
+/** BullMQ's default for the jobs that one completion deletes because of their age. */
+const expiredMax = 1_000;
+
+/** The object for which BullMQ has called the factory, if it is a worker. A wrapper of the factory may hide it. */
+export function asWorker(owner: unknown): BullWorker | undefined {
+  return typeof Object(owner).getNextJob === "function" ? (owner as BullWorker) : undefined;
+}
+
+function keepOf(removal: Removal): Finished["keep"] {
+  if (removal === true) return { count: 0 };
+  const {
+    count = -1,
+    age,
+    limit = expiredMax,
+  }: { count?: number; age?: number; limit?: number } = typeof removal === "number"
+    ? { count: removal }
+    : removal || {};
+  const kept = count === null || count < 0 ? {} : { count: integerOf("count", count) };
+  return age === undefined || age === null
+    ? kept
+    : { ...kept, ageMs: durationOf("age", age * 1_000), expiredMax: integerOf("limit", limit) };
+}
+
+/** A failure must always be stored, so a huge message is cut, and the oldest stack traces are dropped. */
+function failureAttributes(
+  { failedReason, stacktrace }: NonNullable<Move["failure"]>,
+  jobMaxBytes: number,
+): AttributeValues {
+  // Both together stay below the limit even with three bytes per character.
+  const charactersMax = Math.floor(jobMaxBytes / 8);
+  let trace = stacktrace;
+  while (trace !== undefined && trace.length > charactersMax) trace = JSON.stringify(JSON.parse(trace).slice(1));
+  return { error: String(failedReason ?? "").slice(0, charactersMax), trace };
+}
+
+/** Those methods for one connection. */
+export function working(
+  connection: Connection,
+  options: Partial<WorkerOptions>,
+  worker: BullWorker | undefined,
+): Pick<IQueueBackend, Methods> {
+  const fetcher = new Fetcher(connection, options, worker);
+
+  function move(
+    jobId: string,
+    token: string,
+    { operation, destination, result, failure, fetchesNext }: Move,
+  ): Promise<NextJob | []> {
+    return connection.use(async ({ endpoint }) => {
+      const { claims } = endpoint.worker;
+      const attributes = failure === undefined ? { result } : failureAttributes(failure, endpoint.group.jobMaxBytes);
+      // Both travel in one request.
+      const [finished, claimed] = await Promise.allSettled([
+        claims.finish(String(jobId), token === anyToken ? undefined : String(token), destination, attributes),
+        fetchesNext ? fetcher.claim(claims, token) : undefined,
+      ]);
+      // A failed claim must not fail the finished job. The worker's next claim gets the same error.
+      const grant = claimed.status === "fulfilled" ? claimed.value : undefined;
+      const hasFailed = finished.status === "rejected" || finished.value !== undefined;
+      if (hasFailed && grant?.job !== undefined) claims.handBack(idOf(grant.job.record));
+      if (finished.status === "rejected") throw finished.reason;
+      mustSucceed(finished.value, jobId, operation);
+      return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant);
+    });
+  }
+
+  function finished(to: Finished["to"], removal: Removal, attempts?: number): Finished {
+    const minutes = options.metrics?.maxDataPoints;
+    return {
+      to,
+      at: Date.now(),
+      keep: keepOf(removal),
+      attempts,
+      historyMinutes: minutes ? integerOf("maxDataPoints", minutes) : undefined,
+    };
+  }
+
+  async function extendLock(jobId: string, token: string, duration: number): Promise<number> {
+    const { refusal } = await connection.sendForJob("renew", {
+      job: String(jobId),
+      token: String(token),
+      leaseMs: durationOf("duration", duration),
+    });
+    return Number(refusal === undefined);
+  }
+
+  return {
+    moveToActive: (token) => fetcher.fetch(token),
+    waitForJob: async (seconds) => ((await fetcher.wait(1_000 * seconds)) ? { member: "0", score: 0 } : null),
+    disconnectBlocking: async () => fetcher.setInterrupted(true),
+    reconnectBlocking: async () => fetcher.setInterrupted(false),
+
+    async moveToCompleted({ id }, value, removal, token, fetchesNext) {
+      const destination = finished("completed", removal ?? options.removeOnComplete);
+      const result = await move(id!, token, {
+        operation: "moveToFinished",
+        destination,
+        result: JSON.stringify(value),
+        fetchesNext,
+      });
+      return { result, finishedOn: destination.at };
+    },
+
+    async moveToFailed({ id, opts }, failedReason, removal, token, fetchesNext, fields) {
+      const destination = finished("failed", removal ?? options.removeOnFail, opts.attempts);
+      const result = await move(id!, token, {
+        operation: "moveToFinished",
+        destination,
+        failure: { ...fields, failedReason },
+        fetchesNext,
+      });
+      return { result, finishedOn: destination.at };
+    },
+
+    async moveToDelayed(jobId, _now, delay, token = anyToken, { skipAttempt, fieldsToUpdate, fetchNext } = {}) {
+      const destination = {
+        to: "waiting",
+        delayMs: durationOf("delay", delay, 1),
+        isFirst: false,
+        usesAttempt: !skipAttempt,
+      } as const;
+      return move(jobId, token, {
+        operation: "moveToDelayed",
+        destination,
+        failure: fieldsToUpdate,
+        fetchesNext: fetchNext,
+      });
+    },
+
+    async retryJob(jobId, lifo, token = anyToken, { fieldsToUpdate } = {}) {
+      const destination = { to: "waiting", delayMs: 0, isFirst: Boolean(lifo), usesAttempt: true } as const;
+      await move(jobId, token, { operation: "retryJob", destination, failure: fieldsToUpdate });
+    },
+
+    async moveJobFromActiveToWait(jobId, token = anyToken) {
+      const destination = { to: "waiting", delayMs: 0, isFirst: true, usesAttempt: false } as const;
+      const [, { value }] = await Promise.all([
+        move(jobId, token, { operation: "moveJobFromActiveToWait", destination }),
+        connection.sendForJob("settings", {}),
+      ]);
+      return value!.window?.leftMs ?? 0;
+    },
+
+    extendLock,
+
+    async extendLocks(jobIds, tokens, duration) {
+      const extended = await Promise.all(jobIds.map((jobId, index) => extendLock(jobId, tokens[index]!, duration)));
+      return jobIds.filter((_, index) => extended[index] === 0);
+    },
+
+    async moveStalledJobsToWait() {
+      try {
+        return (await connection.sendInBackground("reclaim", {})).value!;
+      } catch (error) {
+        throw connection.isEnding ? connectionClosedError() : error;
+      }
+    },
+  };
+}
