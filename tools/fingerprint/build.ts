@@ -1,0 +1,69 @@
+/** Bundles the simulator of a commit or of the working tree, straight from the sources. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build, type Plugin } from "esbuild";
+import { applyEdits, type Edit } from "../mutations/edits.js";
+import { simulatorExports } from "./record.js";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+
+/** Returns the bundled code of the working tree, including uncommitted changes. */
+export function bundleWorkingTree(edits: readonly Edit[] = []): Promise<string> {
+  return bundleSources(root, edits);
+}
+
+/** Returns the bundled code of a commit. It uses the packages that are installed now. */
+export async function bundleCommit(commit: string): Promise<string> {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), "hearsay-sources-")));
+  try {
+    const paths = ["src", "package.json", "tsconfig.json"];
+    execFileSync("git", ["archive", "--output", join(folder, "sources.tar"), commit, ...paths], { cwd: root });
+    execFileSync("tar", ["-xf", "sources.tar"], { cwd: folder });
+    return await bundleSources(folder, []);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+async function bundleSources(folder: string, edits: readonly Edit[]): Promise<string> {
+  const patch: Plugin = {
+    name: "patch",
+    setup: (bundler) =>
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+        contents: applyEdits(relative(folder, path).replaceAll("\\", "/"), readFileSync(path, "utf8"), edits),
+        loader: "ts",
+      })),
+  };
+  const { outputFiles } = await build({
+    stdin: { contents: entryOf(folder), resolveDir: folder },
+    nodePaths: [join(root, "node_modules")],
+    bundle: true,
+    write: false,
+    platform: "node",
+    format: "esm",
+    target: "node20",
+    // Drops comments and paths, so that a change to them alone reuses the cached results.
+    minifyWhitespace: true,
+    legalComments: "none",
+    plugins: edits.length > 0 ? [patch] : [],
+  });
+  return outputFiles[0]!.text;
+}
+
+/** Finds each export by its name, because its file may have moved between the two commits. */
+function entryOf(folder: string): string {
+  const files = readdirSync(join(folder, "src"), { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".ts"))
+    .map((name) => join(folder, "src", name))
+    .map((path) => ({ path, source: readFileSync(path, "utf8") }));
+  const lines = simulatorExports.map((name) => {
+    const declaration = new RegExp(`^export (?:async )?(?:function|class|const) ${name}\\b`, "m");
+    const found = files.filter(({ source }) => declaration.test(source));
+    if (found.length !== 1) throw new Error(`exactly one file in src/ must export ${name}, but ${found.length} do`);
+    return `export { ${name} } from ${JSON.stringify(found[0]!.path)};`;
+  });
+  return lines.join("\n");
+}
