@@ -25,7 +25,9 @@ function callsOf({ steps }: Plan): Call[] {
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   freeze: {
     violates: "host keeps running",
-    edits: [{ file: "src/core/event-router.ts", from: "parts.overlay.fallBackOn(now,", to: "parts.overlay.meet(now," }],
+    edits: [
+      { file: "src/core/wiring/event-router.ts", from: "parts.overlay.fallBackOn(now,", to: "parts.overlay.meet(now," },
+    ],
   },
   "stalled-queue": {
     violates: "no idle worker",

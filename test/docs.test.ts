@@ -55,8 +55,8 @@ describe("docs/api", () => {
   });
 
   test("has every status and every trait of a peer, and the codes of the other errors", () => {
-    const states = namesIn("src/core/record.ts", /"(\w+)"/g, "export type PeerStatus").slice(0, 4);
-    const fields = namesIn("src/core/record.ts", /^ {2}readonly (\w+):/gm, "export interface PeerState");
+    const states = namesIn("src/core/model/record.ts", /"(\w+)"/g, "export type PeerStatus").slice(0, 4);
+    const fields = namesIn("src/core/model/record.ts", /^ {2}readonly (\w+):/gm, "export interface PeerState");
     const traits = namesIn("src/api/peer-choice.ts", /^ {2}readonly (\w+)\?:/gm);
     expect(states).toContain("left");
     expect(fields).toContain("isSelf");

@@ -6,8 +6,8 @@
  * defaults. No messages are published, because their traffic would only give earlier signs of life.
  */
 import type { ClassicMessage } from "../../src/core/classic.js";
-import type { PeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
+import type { PeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { messageBytes } from "../../src/sim/message-bytes.js";
 import type { Progress, Values } from "./broadcast.js";
 import { Opinions } from "./opinions.js";

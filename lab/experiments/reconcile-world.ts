@@ -3,9 +3,10 @@
  * and no directory.
  */
 
-import type { Address } from "../../src/core/address.js";
-import type { Batch } from "../../src/core/batch.js";
+import { AntiEntropy, type AntiEntropyEvent } from "../../src/core/anti-entropy/anti-entropy.js";
+import { noDigests } from "../../src/core/anti-entropy/digest-index.js";
 import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
+import type { ComponentContext } from "../../src/core/component.js";
 import { type HistoryConfig, type HistoryLimits, peerDefaults, type ReconcileConfig } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { Fetch } from "../../src/core/history/fetch.js";
@@ -14,14 +15,13 @@ import { History } from "../../src/core/history/history.js";
 import { Inventory } from "../../src/core/history/inventory.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
-import type { Neighbor } from "../../src/core/identity.js";
-import { type PeerId, parsePeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
-import type { PartIo } from "../../src/core/part.js";
+import type { Address } from "../../src/core/model/address.js";
+import type { Batch } from "../../src/core/model/batch.js";
+import type { Neighbor } from "../../src/core/model/identity.js";
+import { type PeerId, parsePeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import type { Gap } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
-import { Comparison, type ComparisonEvent } from "../../src/core/sync/comparison.js";
-import { noVersions } from "../../src/core/sync/versions.js";
 import { Timers } from "../../src/core/timing/timers.js";
 import { createTiming } from "../../src/core/timing/timing.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
@@ -42,7 +42,7 @@ function idOf(number: number): PeerId {
   return parsePeerId(number.toString(16).padStart(32, "0"))!;
 }
 
-const nothing = { versionsFor: () => noVersions, isOver: () => true, tell: () => 0 };
+const nothing = { versionsFor: () => noDigests, isOver: () => true, tell: () => 0 };
 
 /** A peer of this world. */
 export class ReconcilePeer {
@@ -63,7 +63,7 @@ export class ReconcilePeer {
   readonly #serve: Serve;
   readonly #gaps: Gaps;
   readonly #inventory: Inventory;
-  readonly #comparison: Comparison;
+  readonly #comparison: AntiEntropy;
 
   constructor(world: ReconcileWorld, random: Random, options: WorldOptions) {
     this.#world = world;
@@ -77,7 +77,7 @@ export class ReconcilePeer {
       giveUp: (now, publisher, hole) => this.#gaps.giveUp(now, publisher, hole),
     });
     const config = { ...peerDefaults.reconcile, ...options.reconcile };
-    const io: PartIo<BroadcastEvent | GapsEvent | ServeEvent | ComparisonEvent> = {
+    const io: ComponentContext<BroadcastEvent | GapsEvent | ServeEvent | AntiEntropyEvent> = {
       ...createTiming(this.timers),
       random,
       neighbors: this.#neighbors,
@@ -99,7 +99,7 @@ export class ReconcilePeer {
       entries: nothing,
       topics: { ...nothing, versionsFor: () => undefined },
     };
-    this.#comparison = new Comparison(config.reconcileIntervalMs, sets, io);
+    this.#comparison = new AntiEntropy(config.reconcileIntervalMs, sets, io);
   }
 
   take(now: number, batch: Batch): void {
@@ -168,7 +168,7 @@ export class ReconcilePeer {
     this.timers.run(now);
   }
 
-  #on(now: number, event: BroadcastEvent | GapsEvent | ServeEvent | ComparisonEvent): void {
+  #on(now: number, event: BroadcastEvent | GapsEvent | ServeEvent | AntiEntropyEvent): void {
     if (event.type === "delivered") this.sequencer.arrived(now, event.batch);
     else if (event.type === "duplicate") this.duplicates++;
     else if (event.type === "skipped") this.sequencer.skipped(event.origin, event.epoch);

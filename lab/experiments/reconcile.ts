@@ -3,8 +3,8 @@
  *
  * The peers have only histories and reconciliation, on a link with 20 ms latency.
  */
-import { type Batch, NewBatch } from "../../src/core/batch.js";
-import { parsePeerId } from "../../src/core/identity.js";
+import { type Batch, NewBatch } from "../../src/core/model/batch.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, sample, seededRandom } from "../../src/core/random.js";
 import { encodeNative } from "../../src/wire/native.js";
 import type { Values } from "./broadcast.js";

@@ -1,11 +1,11 @@
 /** A simulated network for experiments. It runs the same cores as real peers, and counts their messages. */
 
-import { type Address, joinAddress } from "../../src/core/address.js";
-import type { Batch } from "../../src/core/batch.js";
 import type { ClassicMessage } from "../../src/core/classic.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
-import { type PeerId, parsePeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
+import type { Batch } from "../../src/core/model/batch.js";
+import { type PeerId, parsePeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { PeerCore } from "../../src/core/peer-core.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, seededRandom } from "../../src/core/random.js";

@@ -1,7 +1,8 @@
 /** The peers of a fleet on a virtual network with processors, and the counts of their work. */
-import { type Address, joinAddress } from "../../src/core/address.js";
+
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
-import { parsePeerId } from "../../src/core/identity.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { messageBytes } from "../../src/sim/message-bytes.js";

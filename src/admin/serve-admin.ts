@@ -4,7 +4,7 @@
 import { HearsayError } from "../api/errors.js";
 import { checkNames } from "../api/option-names.js";
 import type { Peer } from "../api/peer.js";
-import { isLoopback } from "../core/address.js";
+import { isLoopback } from "../core/model/address.js";
 import { peerSubject } from "../http/peer-subject.js";
 import { startEndpoint } from "../http/server.js";
 import { adminOptions, onErrorOf, tokenOf, tokenVariable, watchOf } from "./checks.js";

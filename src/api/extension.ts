@@ -1,6 +1,6 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
-import type { PeerId } from "../core/identity.js";
-import type { PeerState } from "../core/record.js";
+import type { PeerId } from "../core/model/identity.js";
+import type { PeerState } from "../core/model/record.js";
 import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./calls/call-events.js";
 import type { QuestionHandler } from "./calls/question.js";

@@ -1,6 +1,6 @@
 /** The listeners of `Peer.follow`. A change of members costs one pass over them, with one reading of the directory. */
-import type { PeerId } from "../core/identity.js";
-import type { PeerState } from "../core/record.js";
+import type { PeerId } from "../core/model/identity.js";
+import type { PeerState } from "../core/model/record.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-choice.js";
 import type { Schedule } from "./schedule.js";

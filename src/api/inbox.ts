@@ -7,8 +7,8 @@
  * No code of the application runs inside these calls. Promises and listeners run when the core has finished.
  */
 
-import type { Batch } from "../core/batch.js";
-import type { PeerId } from "../core/identity.js";
+import type { Batch } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
 import { listenedEvents, type PeerEvent } from "../core/peer-events.js";
 import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./calls/call-events.js";

@@ -7,8 +7,8 @@
  *
  * All listeners of a peer share one queue, so a publisher's order holds across topics and listeners.
  */
-import type { Batch } from "../core/batch.js";
-import type { PeerId } from "../core/identity.js";
+import type { Batch } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
 import type { Added } from "./added.js";
 import type { Interceptors } from "./interceptors.js";
 import { isExpired } from "./message-note.js";

@@ -5,8 +5,8 @@
  * Messages from history don't count, because they need little memory: the history holds their batches anyway.
  */
 
-import type { Batch, Content } from "../core/batch.js";
 import { Queue } from "../core/collections/queue.js";
+import type { Batch, Content } from "../core/model/batch.js";
 import { backlogMax } from "./handler-queue.js";
 import { isExpired, readNote } from "./message-note.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";

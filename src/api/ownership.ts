@@ -4,9 +4,10 @@
  * Each peer has a rank for each key, and the peer with the highest rank owns the key (rendezvous hashing; Thaler,
  * Ravishankar, 1998). So when a peer dies, only its own keys move, and they spread over all other peers.
  */
-import type { PeerId } from "../core/identity.js";
-import type { PeerState } from "../core/record.js";
-import { hashOf } from "../core/sync/versions.js";
+
+import { hashOf } from "../core/anti-entropy/digest-index.js";
+import type { PeerId } from "../core/model/identity.js";
+import type { PeerState } from "../core/model/record.js";
 
 /** Takes the place of a peer's id where only the key is hashed. */
 const nobody = "0".repeat(32) as PeerId;

@@ -4,9 +4,10 @@
  * A part's payload begins with two bytes that say the same: flags and a number. The adapters of release 0.2 see no
  * notes, and join the parts by these.
  */
-import { type Batch, type Content, NewBatch, unretainedSeqMin } from "../core/batch.js";
-import { setRecent } from "../core/collections/recent.js";
-import type { PeerId } from "../core/identity.js";
+
+import { lruSet } from "../core/collections/lru.js";
+import { type Batch, type Content, NewBatch, unretainedSeqMin } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
 import type { Gap } from "../core/peer-events.js";
 import { HearsayError } from "./errors.js";
 import { type Note, readNote, writeNote } from "./message-note.js";
@@ -131,7 +132,7 @@ export class PartJoiner {
   }
 
   #giveUp(way: string): void {
-    setRecent(this.#givenUp, way, this.#remove(way)!.first.seq, givenUpMax);
+    lruSet(this.#givenUp, way, this.#remove(way)!.first.seq, givenUpMax);
   }
 
   #remove(way: string): Begun | undefined {

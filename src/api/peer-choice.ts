@@ -1,11 +1,9 @@
 /** The option `where`: chooses peers from the directory. */
 
-import { observerTag, withObserverTag } from "../core/directory/observer.js";
 import type { Dialect } from "../core/effects.js";
-import type { PeerId } from "../core/identity.js";
-import { maxPauseLimitMs, maxPauseTag } from "../core/max-pause.js";
-import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../core/record.js";
-import { relaysTag } from "../core/undialable.js";
+import type { PeerId } from "../core/model/identity.js";
+import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../core/model/record.js";
+import { maxPauseLimitMs, maxPauseTag, observerTag, relaysTag, withObserverTag } from "../core/model/reserved-tags.js";
 import { HearsayError } from "./errors.js";
 import { choice } from "./option-names.js";
 

@@ -2,11 +2,11 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A running peer, as applications see it. It is the same over real sockets and in the virtual network. */
 
-import type { Address } from "../core/address.js";
-import type { Batch } from "../core/batch.js";
-import type { PeerId } from "../core/identity.js";
+import type { Address } from "../core/model/address.js";
+import type { Batch } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
+import type { PeerState, Tags } from "../core/model/record.js";
 import type { NeighborState } from "../core/peer-events.js";
-import type { PeerState, Tags } from "../core/record.js";
 import type { Bivariant } from "./added.js";
 import {
   type AskOptions,

@@ -7,6 +7,7 @@
  * A batch closes sooner when it has 64 KiB, or no room for the next message.
  */
 
+import type { PublishRequest } from "../core/broadcast/publisher.js";
 import {
   type Batch,
   batchMax,
@@ -15,9 +16,8 @@ import {
   type Content,
   hasRoomForNotes,
   type MessageId,
-} from "../core/batch.js";
-import type { PublishRequest } from "../core/broadcast/publisher.js";
-import type { PeerId } from "../core/identity.js";
+} from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { closedError, HearsayError } from "./errors.js";
 import { printMessageId } from "./received-message.js";

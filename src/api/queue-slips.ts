@@ -2,7 +2,7 @@
  * Notices calls that confuse a topic with a durable queue of the same name. `enqueue`, `dispatch` and `work` sound as
  * if they belonged to a queue, and nothing fails when they are mixed with one: the jobs just never run.
  */
-import type { TopicRole } from "../core/message.js";
+import type { TopicRole } from "../core/model/message.js";
 import type { NoWorkerEvent } from "./calls/call-events.js";
 import { warnOnce } from "./process-warning.js";
 import type { Schedule } from "./schedule.js";

@@ -1,6 +1,6 @@
-import type { Address } from "../core/address.js";
-import type { Batch, BatchHead, Envelope } from "../core/batch.js";
-import type { PeerId } from "../core/identity.js";
+import type { Address } from "../core/model/address.js";
+import type { Batch, BatchHead, Envelope } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
 import { type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
 import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
 

@@ -9,12 +9,12 @@
  * `ask` resolves when each peer has answered, died, left or timed out. So each missing answer has a peer and a reason.
  */
 
-import type { Content } from "../core/batch.js";
 import { BusyMap } from "../core/collections/busy-map.js";
-import type { PeerId } from "../core/identity.js";
-import type { Direct, DirectKind } from "../core/message.js";
+import type { Content } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
+import type { Direct, DirectKind } from "../core/model/message.js";
+import type { PeerState } from "../core/model/record.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../core/peer-events.js";
-import type { PeerState } from "../core/record.js";
 import type { OrderingKey, ReliableMessages } from "../core/session/reliable-lane.js";
 import { controlTopic } from "./calls/control.js";
 import type { LiveQuestion } from "./calls/question.js";

@@ -1,5 +1,5 @@
 /** Finds the subscriptions and listeners that get the messages of a batch. */
-import type { Batch, Envelope } from "../core/batch.js";
+import type { Batch, Envelope } from "../core/model/batch.js";
 import { GlobIndex } from "./glob-index.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "./received-message.js";
 import type { TopicFilter } from "./topic-filter.js";

@@ -1,7 +1,8 @@
 /** What the public API needs from the program that runs a core: the real driver, or a virtual process. */
-import type { Address } from "../core/address.js";
+
 import type { Core } from "../core/effects.js";
-import type { Entry } from "../core/message.js";
+import type { Address } from "../core/model/address.js";
+import type { Entry } from "../core/model/message.js";
 import type { PeerCore } from "../core/peer-core.js";
 
 /** A core without the inputs that only its driver may give. */

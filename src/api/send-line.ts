@@ -13,8 +13,8 @@
  * | a piece of a stream | its stream, which is not read beyond the reader's credit | 2 MiB for each stream |
  */
 
-import type { Content } from "../core/batch.js";
 import { Queue } from "../core/collections/queue.js";
+import type { Content } from "../core/model/batch.js";
 import { HearsayError } from "./errors.js";
 import type { Published } from "./publications.js";
 import type { Schedule } from "./schedule.js";

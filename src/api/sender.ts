@@ -10,9 +10,10 @@
  *
  * The first ack settles the promise. `calls/caller.ts` has the way of requests and jobs.
  */
-import type { Content } from "../core/batch.js";
+
 import { classicTopic } from "../core/classic.js";
-import type { PeerId } from "../core/identity.js";
+import type { Content } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
 import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options.js";
 import { abortError, closedError, HearsayError, rejectionWithCaller } from "./errors.js";
 import { noteOf, writeNote } from "./message-note.js";

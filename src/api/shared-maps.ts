@@ -1,12 +1,12 @@
 /** Connects the shared maps of an application with its core and its files. */
 
-import { type Entry, valueMaxBytes } from "../core/message.js";
-import type { PeerState } from "../core/record.js";
-import type { Held } from "../core/state/entry.js";
-import { type FlushOutcome, flushTimeoutMs } from "../core/state/flushes.js";
-import type { EntryRequest } from "../core/state/replica.js";
-import type { StateWatcher } from "../core/state/state.js";
-import { keysMax, valuesMaxBytes } from "../core/state/store.js";
+import type { StoredEntry } from "../core/maps/entry.js";
+import { type FlushOutcome, flushTimeoutMs } from "../core/maps/flushes.js";
+import type { EntryRequest } from "../core/maps/replica.js";
+import type { MapsWatcher } from "../core/maps/replicated-maps.js";
+import { keysMax, valuesMaxBytes } from "../core/maps/store.js";
+import { type Entry, valueMaxBytes } from "../core/model/message.js";
+import type { PeerState } from "../core/model/record.js";
 import { closedError, HearsayError } from "./errors.js";
 import type { Changes } from "./maps/changes.js";
 import { OpenMaps } from "./maps/open-maps.js";
@@ -62,7 +62,7 @@ const feedingMaxMs = 10_000;
 const noBytes = new Uint8Array(0);
 
 /** All shared maps of one peer. */
-export class SharedMaps implements MapSource, StateWatcher {
+export class SharedMaps implements MapSource, MapsWatcher {
   readonly #copies = new PayloadCopies(valueMaxBytes);
   readonly #open = {
     latest: new OpenMaps((name) => new Latest(this, name)),
@@ -177,8 +177,8 @@ export class SharedMaps implements MapSource, StateWatcher {
     });
   }
 
-  /** See {@link StateWatcher}. */
-  showing(held: Held, next: Entry | undefined, peer: PeerState | undefined): void {
+  /** See {@link MapsWatcher}. */
+  showing(held: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void {
     const { kind, map, key } = held.entry;
     const readers = this.#open[kind].readersOf(map);
     const before = readers.length > 0 ? viewOf(held, peer) : undefined;
@@ -190,7 +190,7 @@ export class SharedMaps implements MapSource, StateWatcher {
     for (const reader of readers) reader.add(held, { map, key, value, before }, origin, next?.value?.length ?? 0);
   }
 
-  /** See {@link StateWatcher}. */
+  /** See {@link MapsWatcher}. */
   progressed(): void {
     for (const check of this.#readyChecks) check();
   }
@@ -301,7 +301,7 @@ export class SharedMaps implements MapSource, StateWatcher {
 }
 
 /** The application's object for what a key shows. It is made once. */
-function viewOf(held: Held, peer: PeerState | undefined): SharedValue | undefined {
+function viewOf(held: StoredEntry, peer: PeerState | undefined): SharedValue | undefined {
   if (held.shown === undefined) return undefined;
   held.view ??= sharedValueOf(held.shown, peer);
   return held.view as SharedValue;

@@ -8,7 +8,7 @@
  * ```
  */
 
-import type { Batch } from "../core/batch.js";
+import type { Batch } from "../core/model/batch.js";
 import { abortError, HearsayError } from "./errors.js";
 import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { isExpired } from "./message-note.js";

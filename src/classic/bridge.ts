@@ -5,8 +5,7 @@
  * The Hearsay peers are connected by their own overlay. Every classic peer needs a link to them, though each Hearsay
  * peer knows only some of the others, and nothing coordinates them. `candidates` and `rungs` say how.
  */
-import { type Address, splitAddress } from "../core/address.js";
-import { type Batch, NewBatch } from "../core/batch.js";
+
 import {
   type ClassicIo,
   type ClassicPeerConfig,
@@ -15,6 +14,8 @@ import {
   classicTopic,
   type MakeClassicSide,
 } from "../core/classic.js";
+import { type Address, splitAddress } from "../core/model/address.js";
+import { type Batch, NewBatch } from "../core/model/batch.js";
 import type { NeighborState } from "../core/peer-events.js";
 import { ClassicMember, type MemberEvent } from "./member.js";
 import type { Neighbor } from "./neighbors.js";

@@ -1,7 +1,8 @@
 /** A classic peer: a member of the classic network that also sends messages of its own. */
-import { type Address, joinAddress } from "../core/address.js";
+
 import { type ClassicMessage, type ClassicPeerConfig, classicTimestamp, type Gossip } from "../core/classic.js";
 import type { Effects } from "../core/effects.js";
+import { type Address, joinAddress } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { ClassicMember, type MemberEvent } from "./member.js";
 import { composeGossip, gossipBytes, gossipMark, maxGossipBytes } from "./texts.js";

@@ -10,9 +10,9 @@
  * retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
  */
 
-import type { Address } from "../core/address.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { DownReason, Effects, LinkId } from "../core/effects.js";
+import type { Address } from "../core/model/address.js";
 import { backoffMs } from "../core/timing/backoff.js";
 
 /** After a timer this late, answers may wait unread. The classic timeouts are otherwise fixed by the protocol. */

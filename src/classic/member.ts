@@ -5,10 +5,10 @@
  * A classic peer is a member with messages of its own. The bridge is a member on behalf of a Hearsay peer.
  */
 
-import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.js";
-import { setRecent } from "../core/collections/recent.js";
+import { lruSet } from "../core/collections/lru.js";
 import type { Core, DownReason, Effects, LinkId } from "../core/effects.js";
+import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { Exchanges } from "./exchange.js";
 import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
@@ -181,7 +181,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
    */
   protected relay(now: number, gossip: Gossip, own: boolean): void {
     if (this.#seen.has(gossip.text)) return;
-    setRecent(this.#seen, gossip.text, { at: now, gossip }, this.#config.seenMax);
+    lruSet(this.#seen, gossip.text, { at: now, gossip }, this.#config.seenMax);
     for (const { address } of this.links.all) this.#exchanges.tell(now, address, gossip);
     this.on(now, { type: "gossip", gossip, own, seen: ++this.#seenTotal });
   }

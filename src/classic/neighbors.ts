@@ -9,7 +9,6 @@
  * 4. Renewal: the other side may have restarted or dropped the link, so Hearsay programs keep asking their neighbors.
  */
 
-import type { Address } from "../core/address.js";
 import {
   type ClassicPeerConfig,
   classicTimestamp,
@@ -18,7 +17,8 @@ import {
   type LivenessReply,
   type LivenessRequest,
 } from "../core/classic.js";
-import { setRecent } from "../core/collections/recent.js";
+import { lruSet } from "../core/collections/lru.js";
+import type { Address } from "../core/model/address.js";
 import { nearly, type Random, sample } from "../core/random.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import type { Exchanges, Outcome } from "./exchange.js";
@@ -175,7 +175,7 @@ export class Neighbors {
     const isFull = this.#all.size >= allMax || this.#reachable() >= (isInNeed ? inNeedMax : neighborsMax);
     // Two peers that ask each other at the same time both want the link.
     if (isFull && !this.#asking.has(from)) {
-      setRecent(this.#refused, from, now + refusalMemoryMs, refusedMax);
+      lruSet(this.#refused, from, now + refusalMemoryMs, refusedMax);
       return false;
     }
     this.#add(now, from, false, isHearsay);

@@ -6,8 +6,8 @@
  * A Hearsay seed closes the connection when the peer has ended its side, and an original never does.
  */
 
-import type { Address } from "../core/address.js";
 import type { ClassicPeerConfig } from "../core/classic.js";
+import type { Address } from "../core/model/address.js";
 import { nearly, type Random, sample } from "../core/random.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import type { Exchanges, Failure, Outcome } from "./exchange.js";

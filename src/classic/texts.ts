@@ -7,10 +7,11 @@
  * A forger can write the id of a native message into a text. Such a text is not translated. If the forger is faster
  * than the bridges, it can keep the real message from being translated. No message can arrive twice or circulate.
  */
-import { type Address, joinAddress, splitAddress } from "../core/address.js";
-import type { Envelope, MessageId } from "../core/batch.js";
+
 import { classicTopic, type Gossip, ipField } from "../core/classic.js";
-import { type PeerId, parsePeerId, peerIdBytes } from "../core/identity.js";
+import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
+import type { Envelope, MessageId } from "../core/model/batch.js";
+import { type PeerId, parsePeerId, peerIdBytes } from "../core/model/identity.js";
 
 /** The SHA-256 of some bytes: 64 lower-case hex digits. */
 export type Sha256 = (bytes: Uint8Array) => string;

@@ -5,9 +5,10 @@
  * On the wire, messages are plain texts, one per connection. A gossip is relayed byte for byte, because the hash of the
  * whole text identifies it. So fields that are relayed are kept as text.
  */
-import type { Address } from "./address.js";
-import type { Batch } from "./batch.js";
+
 import type { Core, Effects, LinkId } from "./effects.js";
+import type { Address } from "./model/address.js";
+import type { Batch } from "./model/batch.js";
 import type { NeighborState, PeerEvent } from "./peer-events.js";
 import type { Random } from "./random.js";
 

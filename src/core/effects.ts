@@ -9,7 +9,7 @@
  * - An overdue `wake` comes before any other input. Its delay tells the core how long the process was stopped.
  */
 
-import type { Address } from "./address.js";
+import type { Address } from "./model/address.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 
 /** Identifies one connection. The driver chooses it, and never uses it twice. */

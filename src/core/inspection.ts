@@ -3,16 +3,16 @@
  * and cost nothing unless they are used.
  */
 
-import type { MessageId } from "./batch.js";
 import { isInUse, type Tree } from "./broadcast/trees.js";
 import { countOf } from "./collections/ranges.js";
 import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
 import { type EpochView, firstHand } from "./history/history.js";
-import { type Contact, isCapable, type PeerId } from "./identity.js";
-import { type Entry, straightCapability } from "./message.js";
-import type { PeerParts } from "./peer-parts.js";
-import type { Accusation } from "./record.js";
+import type { MessageId } from "./model/batch.js";
+import { type Contact, isCapable, type PeerId } from "./model/identity.js";
+import { type Entry, straightCapability } from "./model/message.js";
+import type { Accusation } from "./model/record.js";
+import type { Components } from "./wiring/components.js";
 
 /** A peer's place in one broadcast tree. A snapshot. */
 export interface TreeState {
@@ -51,9 +51,9 @@ export interface EpochState {
 
 /** The views of one peer; see `PeerCore.inspection`. */
 export class Inspection {
-  readonly #parts: PeerParts;
+  readonly #parts: Components;
 
-  constructor(parts: PeerParts) {
+  constructor(parts: Components) {
     this.#parts = parts;
   }
 

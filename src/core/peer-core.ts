@@ -7,19 +7,21 @@
  * ends with the handling of their events.
  */
 
-import type { Address } from "./address.js";
-import type { Batch } from "./batch.js";
 import type { PublishRequest } from "./broadcast/publisher.js";
 import type { ClassicMessage, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
-import { EventRouter } from "./event-router.js";
 import type { SyncWait } from "./history/final-sync.js";
 import { inReleaseOrder } from "./history/sequencer.js";
-import type { Neighbor, PeerId } from "./identity.js";
 import { Inspection } from "./inspection.js";
 import { type LinkOwner, type StandingLink, type StandingLinks, transferPauseMs } from "./links/standing-links.js";
-import { maxPauseMsOf } from "./max-pause.js";
+import type { EntryRequest } from "./maps/replica.js";
+import type { ReplicatedMaps } from "./maps/replicated-maps.js";
+import { streamNonceMin } from "./maps/replication-stream.js";
+import type { StoreLimit } from "./maps/store.js";
+import type { Address } from "./model/address.js";
+import type { Batch } from "./model/batch.js";
+import type { Neighbor, PeerId } from "./model/identity.js";
 import {
   type Entry,
   type Hello,
@@ -29,24 +31,21 @@ import {
   type Repair,
   sessionCapability,
   undialableBit,
-} from "./message.js";
+} from "./model/message.js";
+import type { PeerProfile, PeerState } from "./model/record.js";
+import { maxPauseMsOf, relaysOf } from "./model/reserved-tags.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
-import { type PeerEffects, PeerParts } from "./peer-parts.js";
 import type { Random } from "./random.js";
-import type { PeerProfile, PeerState } from "./record.js";
 import type { Questions } from "./session/questions.js";
 import { questionAckDelayMs } from "./session/reliable-lane.js";
 import type { DirectRequest, Sessions } from "./session/sessions.js";
-import { feedNonceMin } from "./state/feed.js";
-import type { EntryRequest } from "./state/replica.js";
-import type { SharedState } from "./state/state.js";
-import type { StoreLimit } from "./state/store.js";
 import type { StraightWay } from "./straight/straight.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 import type { SheddableWork } from "./timing/admission.js";
 import type { Alarms } from "./timing/alarms.js";
 import type { Topics } from "./topics/topics.js";
-import { relaysOf } from "./undialable.js";
+import { Components, type PeerEffects } from "./wiring/components.js";
+import { EventRouter } from "./wiring/event-router.js";
 
 /** A part that gets the events of some links. */
 type LinkUser = Pick<LinkOwner, "linkUp" | "linkDown" | "receive">;
@@ -58,7 +57,7 @@ const earlyMaxBytes = 4_194_304;
 export class PeerCore implements Core<Message | ClassicMessage> {
   /** Views for dashboards and tests. */
   readonly inspection: Inspection;
-  readonly #parts: PeerParts;
+  readonly #parts: Components;
   readonly #router: EventRouter;
   readonly #users: readonly (LinkUser & { on(link: LinkId): object | undefined })[];
   readonly #drain = (now: number): void => this.#router.drain(now);
@@ -69,7 +68,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** @param makeClassic - makes the part that speaks the classic dialect */
   constructor(self: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
-    this.#parts = new PeerParts(self, config, makeClassic, random, effects);
+    this.#parts = new Components(self, config, makeClassic, random, effects);
     this.inspection = new Inspection(this.#parts);
     this.#router = new EventRouter(this.#parts);
     const { checker, registration, sessions, reverseDials, requestedDials, relays, dialability } = this.#parts;
@@ -214,18 +213,18 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** The shared maps. Its methods that take the time are inputs, but emit nothing. The next three do. */
-  get state(): Omit<SharedState, "set" | "restore" | "work"> {
+  get state(): Omit<ReplicatedMaps, "set" | "restore" | "work"> {
     return this.#parts.state;
   }
 
-  /** See {@link SharedState.set}. */
+  /** See {@link ReplicatedMaps.set}. */
   setEntry(now: number, request: EntryRequest): StoreLimit | undefined {
     const limit = this.#parts.state.set(now, request);
     this.#router.drain(now);
     return limit;
   }
 
-  /** See {@link SharedState.restore}. */
+  /** See {@link ReplicatedMaps.restore}. */
   restoreEntries(now: number, entries: Iterable<Entry>, isOlder: boolean): void {
     this.#parts.state.restore(now, entries, isOlder);
     this.#router.drain(now);
@@ -552,7 +551,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { link } = neighbor;
     // Most messages of an idle neighbor are of these types.
     if (message.type === "probe" || message.type === "ack") {
-      if (message.type === "ack" && message.nonce >= feedNonceMin)
+      if (message.type === "ack" && message.nonce >= streamNonceMin)
         this.#parts.state.acked(now, neighbor, message.nonce);
       else this.#parts.keepalive.receive(now, neighbor, message);
       return;

@@ -1,11 +1,12 @@
 /** What a peer reports to its application. */
-import type { Address } from "./address.js";
-import type { Batch } from "./batch.js";
+
 import type { Dialect } from "./effects.js";
-import type { Contact, PeerId } from "./identity.js";
-import type { Direct, Entry } from "./message.js";
-import type { PeerProfile, PeerState } from "./record.js";
-import type { Signatures } from "./signatures.js";
+import type { Address } from "./model/address.js";
+import type { Batch } from "./model/batch.js";
+import type { Contact, PeerId } from "./model/identity.js";
+import type { Direct, Entry } from "./model/message.js";
+import type { PeerProfile, PeerState } from "./model/record.js";
+import type { Signatures } from "./model/signatures.js";
 
 /** The current state of a neighbor. A snapshot. */
 export interface NeighborState {

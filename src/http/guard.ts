@@ -6,7 +6,7 @@
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
-import { isLoopback } from "../core/address.js";
+import { isLoopback } from "../core/model/address.js";
 import { RequestFailure } from "./request-failure.js";
 
 /** The parts of a request that the guard checks. */

@@ -1,8 +1,8 @@
 /** The shared maps of a running peer, for the admin endpoint. */
 import { readText } from "../api/payload.js";
 import type { Peer } from "../api/peer.js";
-import type { PeerId } from "../core/identity.js";
-import type { Entry } from "../core/message.js";
+import type { PeerId } from "../core/model/identity.js";
+import type { Entry } from "../core/model/message.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
 import { queuePrefix } from "../queue/replication/members.js";
 import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, Someone } from "./schemas.js";

@@ -8,8 +8,8 @@
 import { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { splitAddress } from "../core/address.js";
-import type { PeerId } from "../core/identity.js";
+import { splitAddress } from "../core/model/address.js";
+import type { PeerId } from "../core/model/identity.js";
 import { now } from "../net/clock.js";
 import { inNextTurn } from "../net/next-turn.js";
 import { sharedLookup } from "../net/shared-lookup.js";

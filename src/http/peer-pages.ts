@@ -2,11 +2,11 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import type { Address } from "../core/address.js";
-import type { Contact, PeerId } from "../core/identity.js";
 import type { EpochState, TreeState } from "../core/inspection.js";
+import type { Address } from "../core/model/address.js";
+import type { Contact, PeerId } from "../core/model/identity.js";
+import type { PeerState } from "../core/model/record.js";
 import type { NeighborState } from "../core/peer-events.js";
-import type { PeerState } from "../core/record.js";
 import { now } from "../net/clock.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
 import { linkSecurityOf } from "../observe/peer-watch.js";

@@ -1,6 +1,6 @@
 /** A seed behind an admin endpoint. */
 
-import type { Address } from "../core/address.js";
+import type { Address } from "../core/model/address.js";
 import { now } from "../net/clock.js";
 import type { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";

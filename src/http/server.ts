@@ -2,7 +2,7 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { isLoopback } from "../core/address.js";
+import { isLoopback } from "../core/model/address.js";
 import { listen } from "../net/listen.js";
 import { type ApplicationOptions, createApplication } from "./application.js";
 import type { Token } from "./guard.js";

@@ -7,7 +7,7 @@ import type { TopicsOptions } from "../api/call-options.js";
 import type { PeerTopics } from "../api/calls/survey.js";
 import type { Peer } from "../api/peer.js";
 import type { TopicState } from "../api/topic-counts.js";
-import type { PeerId } from "../core/identity.js";
+import type { PeerId } from "../core/model/identity.js";
 import type { PeerCounters } from "../core/peer-events.js";
 import { isOver } from "../net/security/security.js";
 import type { CustomMetrics } from "../observe/custom-metrics.js";

@@ -1,6 +1,6 @@
 /** The events of a local network. Peers and seeds are named `p1`, `s1` and so on. */
-import type { Address } from "../core/address.js";
-import type { PeerState, PeerStatus } from "../core/record.js";
+import type { Address } from "../core/model/address.js";
+import type { PeerState, PeerStatus } from "../core/model/record.js";
 import type { Evidence } from "../seed/seed-core.js";
 import type { StatusChange } from "./local-peer.js";
 

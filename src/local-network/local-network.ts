@@ -3,9 +3,9 @@
  * deliveries.
  */
 
-import { type Address, joinAddress, splitAddress } from "../core/address.js";
 import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
+import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
 import type { LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
 import { now } from "../net/clock.js";
 import { Seed } from "../runtime/create-seed.js";

@@ -1,5 +1,5 @@
 /** Records which peers consider which other peers suspect or dead. Classic peers have no directory, and no opinion. */
-import type { PeerStatus } from "../core/record.js";
+import type { PeerStatus } from "../core/model/record.js";
 
 /** How many peers consider one peer suspect or dead. */
 export interface Opinion {

@@ -2,8 +2,8 @@
 
 import type { Peer } from "../api/peer.js";
 import { PeerError } from "../classic/classic-peer-core.js";
-import type { Address } from "../core/address.js";
-import type { PeerId } from "../core/identity.js";
+import type { Address } from "../core/model/address.js";
+import type { PeerId } from "../core/model/identity.js";
 import { previewText } from "../http/message-preview.js";
 import { entryOf, pagesOf } from "../http/peer-pages.js";
 import { ask, publish, write } from "../http/peer-subject.js";

@@ -5,8 +5,14 @@
 
 import { connect, isIP, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { type Address, canonicalIp, splitAddress } from "../core/address.js";
-import { type DialOutcome, type Hello, type Message, relayCapability, straightCapability } from "../core/message.js";
+import { type Address, canonicalIp, splitAddress } from "../core/model/address.js";
+import {
+  type DialOutcome,
+  type Hello,
+  type Message,
+  relayCapability,
+  straightCapability,
+} from "../core/model/message.js";
 import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../wire/native.js";
 import { askerHello } from "./directory-query.js";
 import { endWith } from "./last-words.js";

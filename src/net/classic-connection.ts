@@ -3,9 +3,9 @@
  * after a short silence, or at once if the sender ends its side, as Hearsay does.
  */
 import type { Socket } from "node:net";
-import { type Address, isWildcard, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { LinkId } from "../core/effects.js";
+import { type Address, isWildcard, splitAddress, withIp } from "../core/model/address.js";
 import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../wire/classic.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 

@@ -8,10 +8,10 @@
  */
 
 import type { Socket } from "node:net";
-import { type Address, canonicalIp } from "../core/address.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
-import type { Message } from "../core/message.js";
+import { type Address, canonicalIp } from "../core/model/address.js";
+import type { Message } from "../core/model/message.js";
 import { onBytes } from "./direct-reads.js";
 import { isDenial } from "./permissions.js";
 import { warnOnce } from "./process-warning.js";

@@ -6,9 +6,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { HearsayError } from "../api/errors.js";
 import { abortable } from "../api/waiting.js";
-import { type Address, joinAddress, splitAddress } from "../core/address.js";
-import { type PeerId, parsePeerId } from "../core/identity.js";
 import { helloOf } from "../core/links/handshake.js";
+import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
+import { type PeerId, parsePeerId } from "../core/model/identity.js";
 import {
   type DirectoryEntry,
   type DirectoryPage,
@@ -16,7 +16,7 @@ import {
   type Hello,
   type Message,
   seedCapability,
-} from "../core/message.js";
+} from "../core/model/message.js";
 import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../wire/native.js";
 import { now } from "./clock.js";
 import { endWith } from "./last-words.js";

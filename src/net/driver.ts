@@ -12,8 +12,8 @@
 
 import { createServer, type Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { type Address, isLoopback, joinAddress, splitAddress } from "../core/address.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
+import { type Address, isLoopback, joinAddress, splitAddress } from "../core/model/address.js";
 import type { AckTiming } from "../core/timing/ack-delay.js";
 import { LocalLoad } from "../core/timing/local-load.js";
 import { defaultMaxPayloadBytes, distrustNotice } from "../wire/native.js";

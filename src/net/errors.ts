@@ -1,6 +1,6 @@
 /** Errors of real networks. Each has a code for programs, and a message for people. */
 import { HearsayError } from "../api/errors.js";
-import { joinAddress } from "../core/address.js";
+import { joinAddress } from "../core/model/address.js";
 
 /** Thrown when a seed or peer can't listen at the given address. */
 export class ListenError extends Error {

@@ -1,6 +1,6 @@
 /** Simulates faults on real sockets, for `hearsay up` and for tests: a frozen process, and cut paths (see wires.ts). */
 import type { Socket } from "node:net";
-import { splitAddress } from "../core/address.js";
+import { splitAddress } from "../core/model/address.js";
 import type { Connection } from "./connection.js";
 import type { Wires } from "./wires.js";
 

@@ -1,6 +1,6 @@
 /** Cuts frames into the fragments that the core asks for: see `core/links/send-queue.ts`. */
 import { Queue } from "../core/collections/queue.js";
-import type { Message } from "../core/message.js";
+import type { Message } from "../core/model/message.js";
 import { fragmentCode, fragmentMaxBytes } from "../wire/native/fragments.js";
 import { FrameWriter } from "../wire/native.js";
 

@@ -1,5 +1,5 @@
 /**
- * Connects two peers that can't dial each other, through a third: see `core/links/reverse-dials.ts`.
+ * Connects two peers that can't dial each other, through a third: see `core/nat/reverse-dials.ts`.
  *
  * Both dial the relay, and send the name of their meeting. The relay joins the two sockets. From then on it only copies
  * bytes, and the two peers treat the result like any connection, with TLS of their own.

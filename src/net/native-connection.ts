@@ -6,10 +6,10 @@
  */
 
 import type { Socket } from "node:net";
-import type { Address } from "../core/address.js";
-import type { Batch } from "../core/batch.js";
 import { type LinkId, progressBytes } from "../core/effects.js";
-import { type Message, sessionCapability } from "../core/message.js";
+import type { Address } from "../core/model/address.js";
+import type { Batch } from "../core/model/batch.js";
+import { type Message, sessionCapability } from "../core/model/message.js";
 import type { AckTiming } from "../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../wire/native.js";
 import { now } from "./clock.js";

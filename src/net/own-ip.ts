@@ -8,7 +8,7 @@
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP } from "node:net";
-import { canonicalIp, isLoopback } from "../core/address.js";
+import { canonicalIp, isLoopback } from "../core/model/address.js";
 import { isolated } from "./async-context.js";
 import { knownInterfaces } from "./interfaces.js";
 import { netDenial } from "./permissions.js";

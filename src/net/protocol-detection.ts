@@ -6,8 +6,8 @@
  * flood of silent connections keeps honest ones out only if it is faster than their first packets.
  */
 import type { Socket } from "node:net";
-import type { Address } from "../core/address.js";
 import type { Dialect } from "../core/effects.js";
+import type { Address } from "../core/model/address.js";
 import type { LocalLoad } from "../core/timing/local-load.js";
 import { dialectBytes, dialectOf } from "../wire/dialect.js";
 import { HandshakeDeadlines } from "./handshake-deadlines.js";

@@ -1,7 +1,7 @@
 /** Translates between sockets and the core: addresses and errors. */
 import { isIP, type Server } from "node:net";
-import { type Address, canonicalIp, isWildcard, joinAddress } from "../core/address.js";
 import type { DownReason } from "../core/effects.js";
+import { type Address, canonicalIp, isWildcard, joinAddress } from "../core/model/address.js";
 import { knownInterfaces } from "./interfaces.js";
 import { isDenial } from "./permissions.js";
 

@@ -7,8 +7,8 @@
  * Otherwise they follow one by one.
  */
 import { isIP } from "node:net";
-import { type Address, splitAddress } from "../core/address.js";
 import type { LinkId } from "../core/effects.js";
+import { type Address, splitAddress } from "../core/model/address.js";
 import type { Connection } from "./connection.js";
 
 interface Handshake {

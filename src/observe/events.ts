@@ -2,8 +2,8 @@
 
 import type { PeerEventMap } from "../api/inbox.js";
 import type { Peer } from "../api/peer.js";
-import type { Address } from "../core/address.js";
-import type { PeerState, Tags } from "../core/record.js";
+import type { Address } from "../core/model/address.js";
+import type { PeerState, Tags } from "../core/model/record.js";
 import { framesOf } from "./error-details.js";
 import { counted, printable, tagsText } from "./words.js";
 

@@ -5,8 +5,8 @@
 
 import { createHash } from "node:crypto";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
-import type { Address } from "../core/address.js";
 import type { ClassicMessage } from "../core/classic.js";
+import type { Address } from "../core/model/address.js";
 import type { Turned } from "../net/refusals.js";
 import { causeOf, nuisances, seedCauses } from "../net/refusals.js";
 import type { SeedEvent } from "../seed/seed-core.js";

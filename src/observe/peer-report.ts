@@ -3,11 +3,11 @@
  * whole network: see `src/http/overview.ts`. Before the first question, this costs only a short list of recent changes.
  */
 
-import type { PeerId } from "../core/identity.js";
+import { idOfText } from "../core/anti-entropy/digest-index.js";
 import type { Inspection } from "../core/inspection.js";
+import type { PeerId } from "../core/model/identity.js";
+import type { PeerState, PeerStatus } from "../core/model/record.js";
 import type { PeerCounters, PeerEvent } from "../core/peer-events.js";
-import type { PeerState, PeerStatus } from "../core/record.js";
-import { idOfText } from "../core/sync/versions.js";
 import { now } from "../net/clock.js";
 import { LoopDelay, processorWaitMs } from "./loop-delay.js";
 import { version } from "./version.js";

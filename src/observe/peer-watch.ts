@@ -1,9 +1,9 @@
 /** What code outside of the application may see of a running peer, and do to it. */
 
 import type { Peer } from "../api/peer.js";
-import type { Batch } from "../core/batch.js";
-import type { Contact } from "../core/identity.js";
 import type { Inspection } from "../core/inspection.js";
+import type { Batch } from "../core/model/batch.js";
+import type { Contact } from "../core/model/identity.js";
 import { now } from "../net/clock.js";
 import type { Wires } from "../net/wires.js";
 import { type PeerReport, type ReportedLink, type ReportQuestion, shortId } from "./peer-report.js";

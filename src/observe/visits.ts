@@ -1,7 +1,7 @@
 /** Logs and pages show no incident for an observer: people stop and kill tools all the time. */
 
 import type { Peer } from "../api/peer.js";
-import type { PeerState, PeerStatus } from "../core/record.js";
+import type { PeerState, PeerStatus } from "../core/model/record.js";
 import type { ToldEvent } from "./events.js";
 
 /** The status that operators see. An observer is there, or has left. */

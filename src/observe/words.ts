@@ -1,7 +1,7 @@
 /** Makes text for logs and terminals. */
 
 import type { ReceivedMessage } from "../api/received-message.js";
-import type { Tags } from "../core/record.js";
+import type { Tags } from "../core/model/record.js";
 
 /** Such as `1 peer` or `2 peers`. */
 export function counted(count: number, noun: string): string {

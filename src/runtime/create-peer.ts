@@ -9,7 +9,7 @@ import { Peer } from "../api/peer.js";
 import type { PeerRunner } from "../api/runner.js";
 import type { AnyTopics } from "../api/topic-types.js";
 import { bridgeWith } from "../classic/bridge.js";
-import type { PeerId } from "../core/identity.js";
+import type { PeerId } from "../core/model/identity.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { isolated } from "../net/async-context.js";

@@ -5,8 +5,15 @@
  * There is no HEARSAY_PORT: Kubernetes sets this variable to a URL if a service has the name `hearsay`.
  */
 import { HearsayError } from "../api/errors.js";
-import { type Address, canonicalIp, isWildcard, joinAddress, parseAddress, parseWireAddress } from "../core/address.js";
-import { maxPauseLimitMs } from "../core/max-pause.js";
+import {
+  type Address,
+  canonicalIp,
+  isWildcard,
+  joinAddress,
+  parseAddress,
+  parseWireAddress,
+} from "../core/model/address.js";
+import { maxPauseLimitMs } from "../core/model/reserved-tags.js";
 import { readVariable } from "../net/read-variable.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 import { warnOfQuotes } from "../net/security/quotes.js";

@@ -1,7 +1,7 @@
 /** The wait of `createPeer` for the network. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { abortable } from "../api/waiting.js";
-import { type Address, isLoopback, splitAddress } from "../core/address.js";
+import { type Address, isLoopback, splitAddress } from "../core/model/address.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import type { Turned } from "../net/refusals.js";
 import { distrustText } from "../net/security/security.js";

@@ -6,9 +6,9 @@
  */
 
 import { Exchanges, type Outcome } from "../classic/exchange.js";
-import type { Address } from "../core/address.js";
 import { type ClassicMessage, classicTimestamp } from "../core/classic.js";
 import type { Effects } from "../core/effects.js";
+import type { Address } from "../core/model/address.js";
 
 /** The result of a test. */
 export type Evidence = "answered" | "refused" | "silent";

@@ -4,8 +4,8 @@
  * All that a registration needs takes constant time, however many peers there are. So the same records are kept in
  * several orders: by arrival, by the end of their leases, and in two lists for random samples.
  */
-import type { Address } from "../core/address.js";
-import type { Contact, PeerId } from "../core/identity.js";
+import type { Address } from "../core/model/address.js";
+import type { Contact, PeerId } from "../core/model/identity.js";
 import type { Random } from "../core/random.js";
 
 /** A link in the chain of registrations, ordered by the end of their leases. */

@@ -7,17 +7,17 @@
  *   They are on the classic list as well, because they answer both dialects on their port.
  */
 
-import { type Address, isWildcard, splitAddress, withIp } from "../core/address.js";
 import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
-import { setRecent } from "../core/collections/recent.js";
+import { lruSet } from "../core/collections/lru.js";
 import { PageBudget, pageAfter } from "../core/directory/page.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
-import type { Contact, PeerId } from "../core/identity.js";
 import { type HelloSelf, helloOf } from "../core/links/handshake.js";
-import { type Hello, type Message, seedCapability, undialableBit } from "../core/message.js";
+import { type Address, isWildcard, splitAddress, withIp } from "../core/model/address.js";
+import type { Contact, PeerId } from "../core/model/identity.js";
+import { type Hello, type Message, seedCapability, undialableBit } from "../core/model/message.js";
+import { emptyProfile } from "../core/model/record.js";
 import type { CredentialsEvent } from "../core/peer-events.js";
 import type { Random } from "../core/random.js";
-import { emptyProfile } from "../core/record.js";
 import { Checks, type Evidence, type Finding } from "./checks.js";
 import { type Outcome, type RegisteredView, Registry } from "./registry.js";
 
@@ -272,7 +272,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     const most = this.#registry.isRenewalDue(now, peer.id, epoch) ? renewalMax : contactsMax;
     const outcome = this.#registry.registerNative(now, peer, epoch, visitor.isDialable);
     if (outcome.type === "stale") {
-      setRecent(this.#displaced, peer.id, peer.address, removedMax);
+      lruSet(this.#displaced, peer.id, peer.address, removedMax);
       this.#refuse(visitor, "register", "stale");
       return;
     }
@@ -387,7 +387,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   #found(now: number, { peer, evidence, reporters, roundTripMs }: Finding): void {
     if (evidence !== "answered") {
       if (!this.#registry.remove(peer)) return;
-      setRecent(this.#removed, peer, true, removedMax);
+      lruSet(this.#removed, peer, true, removedMax);
       this.#effects.notify({ type: "removed", peer, evidence, reporters });
       return;
     }

@@ -1,7 +1,7 @@
 /** The kernel's state of each side of a link, and the events in its queue. */
 
-import type { Address } from "../core/address.js";
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
+import type { Address } from "../core/model/address.js";
 import type { AckTiming } from "../core/timing/ack-delay.js";
 import type { Parcel, Pipe } from "./pipe.js";
 import type { Queued } from "./queue.js";

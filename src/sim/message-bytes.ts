@@ -1,6 +1,6 @@
 /** Computes the size of a message on a link, as the real driver writes it. */
 import type { ClassicMessage } from "../core/classic.js";
-import type { Message } from "../core/message.js";
+import type { Message } from "../core/model/message.js";
 import { encodeClassic } from "../wire/classic.js";
 import { codecs } from "../wire/native/messages.js";
 import { FrameWriter } from "../wire/native.js";

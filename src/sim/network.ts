@@ -12,8 +12,8 @@
  * ```
  */
 import type { VirtualLogs } from "../api/runner.js";
-import type { Address } from "../core/address.js";
 import type { Core } from "../core/effects.js";
+import type { Address } from "../core/model/address.js";
 import { type Random, seededRandom } from "../core/random.js";
 import { SimulationError } from "./errors.js";
 import type { SimEvent } from "./link-ends.js";

@@ -1,5 +1,5 @@
 /** A virtual process: a core, its timer, and the inputs that wait while it is frozen, blocked or busy. */
-import { type Address, splitAddress } from "../core/address.js";
+
 import {
   type Core,
   type Dialect,
@@ -10,6 +10,7 @@ import {
   type MeetingEffects,
   progressBytes,
 } from "../core/effects.js";
+import { type Address, splitAddress } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { SimulationError } from "./errors.js";
 import { type Farewell, type LinkEnd, SimEvent } from "./link-ends.js";

@@ -6,8 +6,8 @@
  * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 
-import { type Address, joinAddress } from "../core/address.js";
 import type { Dialect, LinkId } from "../core/effects.js";
+import { type Address, joinAddress } from "../core/model/address.js";
 import type { AckTiming } from "../core/timing/ack-delay.js";
 import { frameHeadBytes } from "../wire/native/byte-writer.js";
 import { Alarms } from "./alarms.js";

@@ -9,8 +9,9 @@
  * The buffer is bounded as in the real driver: from {@link queueMaxBytes} on, a link is congested until a quarter is
  * left. Far above that, it breaks.
  */
-import type { Address } from "../core/address.js";
+
 import { progressBytes } from "../core/effects.js";
+import type { Address } from "../core/model/address.js";
 import { type LinkEnd, SimEvent } from "./link-ends.js";
 import { type Parcel, Pipe } from "./pipe.js";
 import type { EventQueue } from "./queue.js";

@@ -4,9 +4,9 @@
  * higher one, even if the machine's clock was set back.
  */
 import { readFile, rename } from "node:fs/promises";
-import type { Address } from "../core/address.js";
-import type { PeerId } from "../core/identity.js";
-import { canBeOutdone } from "../core/record.js";
+import type { Address } from "../core/model/address.js";
+import type { PeerId } from "../core/model/identity.js";
+import { canBeOutdone } from "../core/model/record.js";
 import { now } from "../net/clock.js";
 import { queryDirectory } from "../net/directory-query.js";
 import { whenUnlocked } from "../net/file-locks.js";

@@ -3,7 +3,7 @@
  * and a header such as `IP,Port` are fine. Anything else is refused with its line number: if a peer ignored a seed, it
  * would compute a wrong majority.
  */
-import { type Address, isWildcard, parseAddress, splitAddress } from "../core/address.js";
+import { type Address, isWildcard, parseAddress, splitAddress } from "../core/model/address.js";
 import { SeedsFileError } from "../net/errors.js";
 import { quotedUnlessKey, withoutKeys } from "../net/security/key-text.js";
 import { normalizeText, readTextFile, type TextFileError } from "../net/text-file.js";

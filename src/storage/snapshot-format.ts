@@ -5,7 +5,7 @@
  * release 0.2 skips. The head says how many bytes count, so a crash while more are appended damages nothing.
  */
 import { createHash, type Hash } from "node:crypto";
-import type { Entry } from "../core/message.js";
+import type { Entry } from "../core/model/message.js";
 import { nextTurn } from "../net/next-turn.js";
 import { isProven } from "../net/security/signatures.js";
 import { frameHeadBytes } from "../wire/native/byte-writer.js";

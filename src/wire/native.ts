@@ -8,7 +8,7 @@
  * A batch is encoded once, by its publisher. All others pass on the same bytes.
  */
 
-import type { Message } from "../core/message.js";
+import type { Message } from "../core/model/message.js";
 import type { AckTiming } from "../core/timing/ack-delay.js";
 import { batchFrameMaxBytes, encodeBatch } from "./native/batch.js";
 import { ByteReader } from "./native/byte-reader.js";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { NewBatch } from "../../src/core/batch.js";
+import { NewBatch } from "../../src/core/model/batch.js";
 import type { PeerEvent, PublishFailure } from "../../src/core/peer-events.js";
 import { address, id, scene, settled } from "./stand-in-core.js";
 

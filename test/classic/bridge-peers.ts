@@ -1,11 +1,11 @@
 /** A network of both kinds in virtual time: Hearsay peers with a classic side and a toy of a native one, and classic peers. */
 
-import { type Address, splitAddress } from "../../src/core/address.js";
-import { type Batch, NewBatch } from "../../src/core/batch.js";
 import type { ClassicMessage, ClassicSide } from "../../src/core/classic.js";
 import type { Dialect, DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import { parsePeerId } from "../../src/core/identity.js";
-import type { NativeGossip } from "../../src/core/message.js";
+import { type Address, splitAddress } from "../../src/core/model/address.js";
+import { type Batch, NewBatch } from "../../src/core/model/batch.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
+import type { NativeGossip } from "../../src/core/model/message.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, sample } from "../../src/core/random.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { bridgeWith, calledFor } from "../../src/classic/bridge.js";
 import { classicForm } from "../../src/classic/texts.js";
-import { type Address, parseAddress } from "../../src/core/address.js";
-import { type Batch, NewBatch } from "../../src/core/batch.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import { type Batch, NewBatch } from "../../src/core/model/batch.js";
 import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
 import { OriginalSeedCore } from "../support/toy-cores.js";

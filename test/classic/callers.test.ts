@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { calledFor } from "../../src/classic/bridge.js";
-import { type Address, parseAddress } from "../../src/core/address.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
 import { sample, seededRandom } from "../../src/core/random.js";
 
 const peers = addresses("10.0.0.", 200);

@@ -1,7 +1,7 @@
 /** Classic peers on the virtual network, and what a test wants to know about them. */
 import { ClassicPeerCore, type ClassicPeerEvent } from "../../src/classic/classic-peer-core.js";
-import { type Address, parseAddress, splitAddress } from "../../src/core/address.js";
 import { type ClassicPeerConfig, classicPeerDefaults } from "../../src/core/classic.js";
+import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
 import { componentsOf, type Graph, oneWayLinks } from "../support/graph.js";
 import { type Member, World, type WorldOptions } from "../support/world.js";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { PeerError } from "../../src/classic/classic-peer-core.js";
-import { parseAddress } from "../../src/core/address.js";
+import { parseAddress } from "../../src/core/model/address.js";
 import { seededRuns } from "../seeded.js";
 import { seedAddress } from "../support/world.js";
 import { ClassicWorld, deliveredTo } from "./classic-peers.js";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { type Address, parseAddress } from "../../src/core/address.js";
 import type { ClassicMessage } from "../../src/core/classic.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
 import { seededRuns } from "../seeded.js";
 import { ClassicWorld } from "./classic-peers.js";
 

@@ -11,10 +11,10 @@ import {
   parseGossip,
   toClassic,
 } from "../../src/classic/texts.js";
-import { type Address, parseAddress } from "../../src/core/address.js";
-import { type Envelope, NewBatch } from "../../src/core/batch.js";
 import type { Gossip } from "../../src/core/classic.js";
-import { parsePeerId } from "../../src/core/identity.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import { type Envelope, NewBatch } from "../../src/core/model/batch.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { ClassicReader, encodeClassic } from "../../src/wire/classic.js";
 import { encodeBatch } from "../../src/wire/native/batch.js";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { secretsHeld, secretsLine } from "../../src/cli/commands/peers/secrets-held.js";
-import type { Address } from "../../src/core/address.js";
-import type { DirectoryEntry } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import type { DirectoryEntry } from "../../src/core/model/message.js";
 
 function peers(count: number, secrets: readonly string[], changes: Partial<DirectoryEntry> = {}): DirectoryEntry[] {
   return Array.from({ length: count }, (_, index) => ({

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { messagesThatFit, publishInterval } from "../../src/cli/commands/up/pace.js";
 import { renderView, type ViewState } from "../../src/cli/commands/up/view.js";
 import { column, cut, line } from "../../src/cli/terminal/terminal.js";
-import { joinAddress } from "../../src/core/address.js";
+import { joinAddress } from "../../src/core/model/address.js";
 import { Deliveries } from "../../src/local-network/deliveries.js";
 import type { PeerState } from "../../src/local-network/local-network.js";
 

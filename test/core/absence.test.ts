@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { peerDefaults } from "../../src/core/config.js";
 import { Absence } from "../../src/core/history/absence.js";
-import { historyCapability } from "../../src/core/message.js";
+import { historyCapability } from "../../src/core/model/message.js";
 import { idOf } from "../support/numbered.js";
 import { PeerWorld } from "../support/peer-world.js";
 

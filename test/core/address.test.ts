@@ -8,7 +8,7 @@ import {
   parseAddress,
   splitAddress,
   withIp,
-} from "../../src/core/address.js";
+} from "../../src/core/model/address.js";
 
 describe("an address", () => {
   test.each([

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { type Address, joinAddress } from "../../src/core/address.js";
-import type { Contact } from "../../src/core/identity.js";
 import { Handshakes } from "../../src/core/links/handshake.js";
 import { Reconnect } from "../../src/core/membership/reconnect.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
+import type { Contact } from "../../src/core/model/identity.js";
 import { seededRuns } from "../seeded.js";
 import { addressOf, contactOf } from "../support/numbered.js";
 import { PeerWorld } from "../support/peer-world.js";

@@ -1,7 +1,5 @@
 /** One peer's part in the broadcast, message by message: what it sends when it is told what. */
 import { describe, expect, test } from "vitest";
-import type { Address } from "../../src/core/address.js";
-import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { announcementsMax } from "../../src/core/broadcast/announcements.js";
 import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
 import { treesMax } from "../../src/core/broadcast/trees.js";
@@ -9,7 +7,9 @@ import { peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
-import type { Announcement, Beacon } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import { type Batch, NewBatch } from "../../src/core/model/batch.js";
+import type { Announcement, Beacon } from "../../src/core/model/message.js";
 import { spreadIdOf as idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 

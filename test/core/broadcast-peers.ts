@@ -1,13 +1,14 @@
 /** Peers that are nothing but their part in the broadcast. Links are given, and stay until they break. */
-import type { Address } from "../../src/core/address.js";
-import { NewBatch } from "../../src/core/batch.js";
+
 import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
 import { peerDefaults } from "../../src/core/config.js";
 import type { Effects, LinkId } from "../../src/core/effects.js";
 import { Fetch } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
-import type { Neighbor, PeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import type { Neighbor, PeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { addressOf, neighborOf, spreadIdOf } from "../support/numbered.js";

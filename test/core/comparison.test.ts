@@ -1,17 +1,17 @@
 import { describe, expect, test } from "vitest";
-import { joinAddress } from "../../src/core/address.js";
+import { AntiEntropy, type ReplicatedSet } from "../../src/core/anti-entropy/anti-entropy.js";
+import { noDigests } from "../../src/core/anti-entropy/digest-index.js";
+import type { ComponentContext } from "../../src/core/component.js";
 import { peerDefaults } from "../../src/core/config.js";
-import { NewsSpreader } from "../../src/core/directory/news.js";
+import { DirectoryGossip } from "../../src/core/directory/gossip.js";
 import { DirectoryTable } from "../../src/core/directory/table.js";
 import type { LinkId } from "../../src/core/effects.js";
-import type { Neighbor } from "../../src/core/identity.js";
-import { type PeerId, parsePeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
-import type { PartIo } from "../../src/core/part.js";
+import { joinAddress } from "../../src/core/model/address.js";
+import type { Neighbor } from "../../src/core/model/identity.js";
+import { type PeerId, parsePeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
+import type { PeerRecord } from "../../src/core/model/record.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
-import type { PeerRecord } from "../../src/core/record.js";
-import { type ComparedSet, Comparison } from "../../src/core/sync/comparison.js";
-import { noVersions } from "../../src/core/sync/versions.js";
 import { Timers } from "../../src/core/timing/timers.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { seededRuns } from "../seeded.js";
@@ -29,7 +29,7 @@ class Pair {
   ];
   readonly said: Message[] = [];
   now = 1_000_000;
-  readonly #sides: [Comparison, Comparison];
+  readonly #sides: [AntiEntropy, AntiEntropy];
   #onTheWay: { readonly to: 0 | 1; readonly message: Message }[] = [];
 
   constructor(random: Random) {
@@ -40,16 +40,16 @@ class Pair {
         if (!isOfOthers) this.said.push(message);
         this.#onTheWay.push({ to: own === 0 ? 1 : 0, message });
       };
-      const io: PartIo<never> = { ...partIo().io, random, send, neighbors: [neighbor] };
+      const io: ComponentContext<never> = { ...partIo().io, random, send, neighbors: [neighbor] };
       const table = this.tables[own];
-      const news = new NewsSpreader(50, table, io);
-      const directory: ComparedSet = {
+      const news = new DirectoryGossip(50, table, io);
+      const directory: ReplicatedSet = {
         versionsFor: () => table.versions,
         isOver: (id: PeerId) => table.get(id) !== undefined,
         tell: (now, to, ids) => news.tellOf(now, to, ids),
       };
-      const messages: ComparedSet = { versionsFor: () => noVersions, isOver: () => true, tell: () => 0 };
-      return new Comparison(
+      const messages: ReplicatedSet = { versionsFor: () => noDigests, isOver: () => true, tell: () => 0 };
+      return new AntiEntropy(
         2_000,
         { directory, messages, entries: messages, topics: { ...messages, versionsFor: () => undefined } },
         { ...io, emit: () => {} },

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { Neighbor } from "../../src/core/identity.js";
-import { Dialability, type DialabilityEvent } from "../../src/core/membership/dialability.js";
-import { relayCapability } from "../../src/core/message.js";
+import type { Neighbor } from "../../src/core/model/identity.js";
+import { relayCapability } from "../../src/core/model/message.js";
+import { Dialability, type DialabilityEvent } from "../../src/core/nat/dialability.js";
 import { addressOf, idOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 

@@ -1,5 +1,5 @@
 import { describe, expect } from "vitest";
-import type { Evidence } from "../../src/core/record.js";
+import type { Evidence } from "../../src/core/model/record.js";
 import { worldRegions } from "../../src/sim/scenario/latency.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { at, corrupt, count, type ScenarioParts, scenario, slow, type Who } from "../../src/sim/scenario/scenario.js";

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { joinAddress } from "../../src/core/address.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
-import { EventRouter } from "../../src/core/event-router.js";
-import { type PeerEffects, PeerParts } from "../../src/core/peer-parts.js";
+import { joinAddress } from "../../src/core/model/address.js";
 import { seededRandom } from "../../src/core/random.js";
+import { Components, type PeerEffects } from "../../src/core/wiring/components.js";
+import { EventRouter } from "../../src/core/wiring/event-router.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { batch, idOf } from "../support/numbered.js";
 
@@ -29,7 +29,7 @@ function scene(tuning: PeerTuning = {}, effects: Partial<PeerEffects> = {}) {
   const told: (number | string)[] = [];
   const self = { contact: { id: idOf(9), address: joinAddress("10.0.0.9", 5000)! }, epoch: 1, network: "test" };
   const unused = () => expect.unreachable();
-  const parts = new PeerParts(self, peerConfig(tuning), virtualClassicSide, seededRandom(1), {
+  const parts = new Components(self, peerConfig(tuning), virtualClassicSide, seededRandom(1), {
     ...{ dial: unused, send: unused, end: unused, close: unused, arrived() {} },
     notify: (event) => told.push(event.type === "gap" ? `gap ${event.first}` : event.type),
     ordered: ({ seq }) => told.push(seq),

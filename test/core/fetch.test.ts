@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { peerDefaults } from "../../src/core/config.js";
 import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
-import { type Neighbor, parsePeerId } from "../../src/core/identity.js";
+import { type Neighbor, parsePeerId } from "../../src/core/model/identity.js";
 import { createTiming } from "../../src/core/timing/timing.js";
 
 test("a neighbor that keeps a message no longer is not waited for: another one is asked at once", () => {

@@ -1,8 +1,8 @@
 /** What a member says that is no forgery, and would turn honest peers against each other, or silence one of them. */
 import { expect, test } from "vitest";
-import { NewBatch } from "../../src/core/batch.js";
-import type { Message, News } from "../../src/core/message.js";
-import type { PeerRecord } from "../../src/core/record.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import type { Message, News } from "../../src/core/model/message.js";
+import type { PeerRecord } from "../../src/core/model/record.js";
 import type { Foe } from "../support/peer-world.js";
 import { PeerWorld, type TestPeer } from "../support/peer-world.js";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../src/core/config.js";
-import type { Contact, Neighbor } from "../../src/core/identity.js";
 import { Keepalive, type KeepaliveEvent } from "../../src/core/links/keepalive.js";
+import type { Contact, Neighbor } from "../../src/core/model/identity.js";
 import { partIo } from "./part-io.js";
 
 interface Scene {

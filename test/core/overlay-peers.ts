@@ -1,11 +1,12 @@
 /** A network of peers that have an overlay and nothing else, and what a test wants to know about its shape. */
-import type { Address } from "../../src/core/address.js";
+
 import { type OverlayConfig, peerDefaults } from "../../src/core/config.js";
 import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import type { Contact, PeerId } from "../../src/core/identity.js";
 import type { HelloSelf } from "../../src/core/links/handshake.js";
 import { Overlay, type OverlayEvent } from "../../src/core/membership/overlay.js";
-import type { Message } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import type { Contact, PeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { type Random, sample } from "../../src/core/random.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { componentsOf, type Graph, oneWayLinks } from "../support/graph.js";

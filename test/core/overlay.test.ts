@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Address } from "../../src/core/address.js";
+import type { Address } from "../../src/core/model/address.js";
 import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
 import { twoWay } from "../support/graph.js";

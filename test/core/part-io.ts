@@ -1,9 +1,10 @@
 /** What one part of a peer needs, for a test of that part alone. */
-import type { Address } from "../../src/core/address.js";
+
+import type { ComponentContext } from "../../src/core/component.js";
 import type { LinkId } from "../../src/core/effects.js";
-import type { Neighbor } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
-import type { PartIo } from "../../src/core/part.js";
+import type { Address } from "../../src/core/model/address.js";
+import type { Neighbor } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
 import { createTiming } from "../../src/core/timing/timing.js";
 
@@ -13,7 +14,7 @@ export function partIo<Event>(emit: (now: number, event: Event) => void = () => 
   const dialed: Address[] = [];
   const closed: LinkId[] = [];
   const neighbors: Neighbor[] = [];
-  const io: PartIo<Event> = {
+  const io: ComponentContext<Event> = {
     ...createTiming(),
     random: seededRandom(1),
     neighbors,

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { type Batch, NewBatch } from "../../src/core/batch.js";
 import { Publisher, type PublisherEvent } from "../../src/core/broadcast/publisher.js";
 import { type PublishConfig, peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
-import type { PeerId } from "../../src/core/identity.js";
+import { type Batch, NewBatch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
 import { Uplink } from "../../src/core/straight/uplink.js";
 import { neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type ReconcilePeer, ReconcileWorld } from "../../lab/experiments/reconcile-world.js";
-import type { Batch } from "../../src/core/batch.js";
-import type { PeerId } from "../../src/core/identity.js";
+import type { Batch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
 import { type Random, sample, seededRandom } from "../../src/core/random.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { seededRuns } from "../seeded.js";

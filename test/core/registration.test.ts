@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { LinkId } from "../../src/core/effects.js";
 import { Registration, type RegistrationEvent } from "../../src/core/membership/registration.js";
-import { type Hello, seedCapability } from "../../src/core/message.js";
+import { type Hello, seedCapability } from "../../src/core/model/message.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { helloOf, peerAddress, type RegisteringCore, SeedWorld } from "../seed/registering-peers.js";
 import { seededRuns } from "../seeded.js";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { Batch } from "../../src/core/batch.js";
 import { inReleaseOrder } from "../../src/core/history/sequencer.js";
-import type { PeerId } from "../../src/core/identity.js";
+import type { Batch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
 
 function batch(origin: string, epoch: number, seq: number): Batch {
   return { origin: origin as PeerId, epoch, seq } as Batch;

@@ -1,10 +1,10 @@
 /** Which dials a member may ask for. The dials are only recorded. */
 import { expect, test } from "vitest";
-import { type Address, parseAddress } from "../../src/core/address.js";
+import type { ComponentContext } from "../../src/core/component.js";
 import { helloOf } from "../../src/core/links/handshake.js";
-import { RequestedDials, type RequestedDialsSources } from "../../src/core/links/requested-dials.js";
 import type { StandingLink } from "../../src/core/links/standing-links.js";
-import type { PartIo } from "../../src/core/part.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import { RequestedDials, type RequestedDialsSources } from "../../src/core/nat/requested-dials.js";
 import { idOf } from "../support/numbered.js";
 
 const at = (host: string) => parseAddress(`${host}:7946`)!;
@@ -32,7 +32,7 @@ function asked(remote: string, inHello: string) {
   const part = new RequestedDials(
     selfOf(1, "10.0.0.1"),
     sources as unknown as RequestedDialsSources,
-    io as unknown as PartIo<never>,
+    io as unknown as ComponentContext<never>,
   );
   const standing = { remote: at(remote), hello: helloOf(selfOf(2, inHello)) } as StandingLink;
   return {

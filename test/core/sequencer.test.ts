@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import type { Batch } from "../../src/core/batch.js";
 import { type HistoryConfig, type HistoryLimits, peerDefaults } from "../../src/core/config.js";
 import { gapOf, History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
-import type { PeerId } from "../../src/core/identity.js";
+import type { Batch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
 import type { Gap } from "../../src/core/peer-events.js";
 import { sample, seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";

@@ -3,8 +3,8 @@ import { peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { History } from "../../src/core/history/history.js";
 import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
-import type { Want } from "../../src/core/message.js";
-import { noSignatures } from "../../src/core/signatures.js";
+import type { Want } from "../../src/core/model/message.js";
+import { noSignatures } from "../../src/core/model/signatures.js";
 import { batch, idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 

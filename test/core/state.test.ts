@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Neighbor, PeerId } from "../../src/core/identity.js";
-import type { Entry, Message } from "../../src/core/message.js";
-import { noSignatures } from "../../src/core/signatures.js";
-import { SharedState } from "../../src/core/state/state.js";
+import { ReplicatedMaps } from "../../src/core/maps/replicated-maps.js";
+import type { Neighbor, PeerId } from "../../src/core/model/identity.js";
+import type { Entry, Message } from "../../src/core/model/message.js";
+import { noSignatures } from "../../src/core/model/signatures.js";
 import { partIo } from "./part-io.js";
 
 const self = { contact: { id: "1".repeat(32) as PeerId, address: "10.0.0.1:5000" }, epoch: 1_000, network: "test" };
@@ -23,7 +23,7 @@ function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
   const get = (id: PeerId) =>
     epochs[id] === undefined ? undefined : ({ epoch: epochs[id], status: "alive" } as never);
   const sources = { members: { get }, peer: get, signatures: noSignatures, clockMs: (now: number) => now };
-  const state = new SharedState(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
+  const state = new ReplicatedMaps(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
   state.alone(0);
   state.neighborUp(0, neighbor);
   const pass = (from: number, until: number) => run(until, from);

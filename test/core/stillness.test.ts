@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { ExperimentWorld } from "../../lab/experiments/world.js";
-import { Stillness } from "../../src/core/timing/stillness.js";
+import { IdleDetector } from "../../src/core/timing/idle-detector.js";
 
 describe("stillness", () => {
   test("begins 30 s after the last change, and the next one ends it", () => {
-    const stillness = new Stillness();
+    const stillness = new IdleDetector();
     expect(stillness.factor(0)).toBe(4);
     expect(stillness.markActive(100)).toBe(true);
     expect(stillness.markActive(200)).toBe(false);

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import type { PeerId } from "../../src/core/identity.js";
-import type { PrefixSums } from "../../src/core/message.js";
-import { hashOf, Versions } from "../../src/core/sync/versions.js";
+import { DigestIndex, hashOf } from "../../src/core/anti-entropy/digest-index.js";
+import type { PeerId } from "../../src/core/model/identity.js";
+import type { PrefixSums } from "../../src/core/model/message.js";
 
 interface HashVector {
   readonly id: PeerId;
@@ -30,7 +30,7 @@ test.each(hashes)("the hash of $id, epoch $epoch and $numbers", ({ id, epoch, nu
 
 describe("versions", () => {
   test("add up to the sums of the page, and what is taken out leaves nothing", () => {
-    const versions = new Versions();
+    const versions = new DigestIndex();
     const chosen = sums.hashes.map((index) => hashes[index]!);
     for (const one of chosen) versions.tally(one.id, one, 1);
     const { lower, upper, count, parts } = sums;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { Address } from "../../src/core/address.js";
 import { peerDefaults } from "../../src/core/config.js";
-import { parsePeerId } from "../../src/core/identity.js";
 import { Views } from "../../src/core/membership/views.js";
+import type { Address } from "../../src/core/model/address.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
 import { seededRandom } from "../../src/core/random.js";
 
 /** Which IPs the neighbors have that may give way to a new one. */

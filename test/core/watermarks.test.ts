@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { peerConfig } from "../../src/core/config.js";
 import { Watermarks } from "../../src/core/history/watermarks.js";
-import { historyCapability, type Message, type Watermark } from "../../src/core/message.js";
+import { historyCapability, type Message, type Watermark } from "../../src/core/model/message.js";
 import { idOf } from "../support/numbered.js";
 import { PeerWorld } from "../support/peer-world.js";
 import { partIo } from "./part-io.js";

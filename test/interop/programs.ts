@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Address, joinAddress } from "../../src/core/address.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { patienceMs, until } from "../patience.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
 

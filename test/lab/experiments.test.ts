@@ -16,7 +16,7 @@ import { experimentNamed, experiments } from "../../lab/experiments/registry.js"
 import { type ExperimentRow, experimentRow, row } from "../../lab/experiments/rows.js";
 import { addressOf, ExperimentWorld } from "../../lab/experiments/world.js";
 import { lackOf } from "../../lab/table.js";
-import { joinAddress } from "../../src/core/address.js";
+import { joinAddress } from "../../src/core/model/address.js";
 import { seededRandom } from "../../src/core/random.js";
 import { seededRuns, statistically } from "../seeded.js";
 

@@ -1,9 +1,9 @@
 /** Whoever speaks Hearsay's own protocol with bad intent: says anything, in any order, as a stranger or as a neighbor. */
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { type Address, parseAddress, splitAddress } from "../../src/core/address.js";
-import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.js";
-import type { Hello, Message } from "../../src/core/message.js";
+import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
+import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
+import type { Hello, Message } from "../../src/core/model/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { until } from "../patience.js";

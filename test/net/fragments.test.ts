@@ -1,10 +1,10 @@
 /** Two connections, between which the test carries the bytes. */
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { NewBatch } from "../../src/core/batch.js";
 import { helloOf } from "../../src/core/links/handshake.js";
 import { SendQueue } from "../../src/core/links/send-queue.js";
-import { sessionCapability } from "../../src/core/message.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import { sessionCapability } from "../../src/core/model/message.js";
 import { UplinkWindow } from "../../src/core/timing/uplink-window.js";
 import { NativeConnection } from "../../src/net/native-connection.js";
 import { addressOf, idOf } from "../support/numbered.js";

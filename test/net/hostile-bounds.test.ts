@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { Address } from "../../src/core/address.js";
-import { NewBatch } from "../../src/core/batch.js";
-import type { PeerId } from "../../src/core/identity.js";
-import type { Announcement, Message } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
+import type { Announcement, Message } from "../../src/core/model/message.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { until } from "../patience.js";
 import { bytesInUse } from "../support/memory.js";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { NewBatch } from "../../src/core/batch.js";
-import type { PeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, nativePreamble } from "../../src/wire/native.js";
 import { until } from "../patience.js";

@@ -1,6 +1,6 @@
 /** Where a peer listens, and which names it asks the resolver for. */
 import { describe, expect, test, vi } from "vitest";
-import { splitAddress } from "../../src/core/address.js";
+import { splitAddress } from "../../src/core/model/address.js";
 import { readListenPlace } from "../../src/runtime/environment.js";
 import { startTestPeer } from "../support/loopback.js";
 import { freePort } from "../support/ports.js";

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Batch } from "../../src/core/batch.js";
-import type { Message } from "../../src/core/message.js";
+import type { Batch } from "../../src/core/model/batch.js";
+import type { Message } from "../../src/core/model/message.js";
 import { until } from "../patience.js";
 import { listenAsPeer, openWire, startListener, type Wire } from "../support/sockets.js";
 import { cutAt, gossip, heardOn, linked, probe, spoken, startToy, type ToyOnStage } from "./native-toys.js";

@@ -2,7 +2,7 @@ import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { progressBytes } from "../../src/core/effects.js";
-import type { Straight } from "../../src/core/message.js";
+import type { Straight } from "../../src/core/model/message.js";
 import { NativeReader } from "../../src/wire/native.js";
 import { until } from "../patience.js";
 import { atEnd } from "../support/cleanup.js";

@@ -2,12 +2,13 @@
  * What tests of native links are made of: a core that notes what it is told and does as it was bid, and the other end of
  * a link, which says any bytes.
  */
-import type { Address } from "../../src/core/address.js";
-import { NewBatch } from "../../src/core/batch.js";
+
 import type { ClassicMessage } from "../../src/core/classic.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import type { PeerId } from "../../src/core/identity.js";
-import type { Message, NativeGossip } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
+import type { Message, NativeGossip } from "../../src/core/model/message.js";
 import type { DialectOptions } from "../../src/net/dialect-options.js";
 import { Driver } from "../../src/net/driver.js";
 import type { Turned } from "../../src/net/refusals.js";

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
-import type { Address } from "../../src/core/address.js";
 import type { PeerTuning } from "../../src/core/config.js";
+import type { Address } from "../../src/core/model/address.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { createSeed, type Seed } from "../../src/runtime/create-seed.js";
 import { patienceMs, until } from "../patience.js";

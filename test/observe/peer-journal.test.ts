@@ -2,10 +2,10 @@ import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { PeerInbox } from "../../src/api/inbox.js";
 import { Peer } from "../../src/api/peer.js";
-import { joinAddress } from "../../src/core/address.js";
-import { parsePeerId } from "../../src/core/identity.js";
+import { joinAddress } from "../../src/core/model/address.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
+import type { PeerState } from "../../src/core/model/record.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
-import type { PeerState } from "../../src/core/record.js";
 import { journalOf } from "../../src/observe/peer-journal.js";
 
 const id = parsePeerId("0123456789abcdef0123456789abcdef")!;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { type Address, joinAddress } from "../../src/core/address.js";
-import type { Hello, Message } from "../../src/core/message.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
+import type { Hello, Message } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
 import { Driver } from "../../src/net/driver.js";
 import { createSeed } from "../../src/runtime/create-seed.js";

@@ -1,9 +1,10 @@
 /** Peers that do nothing but register with seeds and answer their liveness tests. */
-import { type Address, parseAddress } from "../../src/core/address.js";
+
 import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import type { HelloSelf } from "../../src/core/links/handshake.js";
 import { Registration, type RegistrationEvent } from "../../src/core/membership/registration.js";
-import type { Message } from "../../src/core/message.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import type { Message } from "../../src/core/model/message.js";
 import type { Random } from "../../src/core/random.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { idOf } from "../support/numbered.js";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Address, parseAddress } from "../../src/core/address.js";
-import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { type Outcome, Registry } from "../../src/seed/registry.js";
 import { seededRuns } from "../seeded.js";

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { type Address, parseAddress } from "../../src/core/address.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
 import {
   type DirectoryEntry,
   type DirectoryPage,
   entryKey,
   type Message,
   type Registered,
-} from "../../src/core/message.js";
+} from "../../src/core/model/message.js";
 import { idOf } from "../support/numbered.js";
 import { seedAddress } from "../support/world.js";
 import { helloOf, peerAddress, SeedWorld } from "./registering-peers.js";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { type Address, parseAddress, splitAddress } from "../../src/core/address.js";
 import { nativeVersion } from "../../src/core/links/handshake.js";
-import type { Message, Registered } from "../../src/core/message.js";
+import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
+import type { Message, Registered } from "../../src/core/model/message.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { seededRuns } from "../seeded.js";
 import { idOf } from "../support/numbered.js";

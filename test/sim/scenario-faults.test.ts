@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Message } from "../../src/core/message.js";
+import type { Message } from "../../src/core/model/message.js";
 import { messageBytes } from "../../src/sim/message-bytes.js";
 import { runScenario, ScenarioRun } from "../../src/sim/scenario/run.js";
 import {

@@ -1,6 +1,6 @@
 /** Whom a fault befalls, for how long, and what the trace tells of it. */
 import { describe, expect, test } from "vitest";
-import { joinAddress } from "../../src/core/address.js";
+import { joinAddress } from "../../src/core/model/address.js";
 import { Overrides } from "../../src/sim/scenario/overrides.js";
 import { runScenario, ScenarioRun } from "../../src/sim/scenario/run.js";
 import {

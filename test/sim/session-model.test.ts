@@ -1,6 +1,6 @@
 /** Sessions on random histories, against a model of two lists that knows nothing of links, numbers or routes. */
 import { afterEach, expect, test, vi } from "vitest";
-import { sessionCapability } from "../../src/core/message.js";
+import { sessionCapability } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
 import { BroadcastLane } from "../../src/core/session/broadcast-lane.js";
 import { Lane } from "../../src/core/session/lane.js";

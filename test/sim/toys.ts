@@ -1,5 +1,5 @@
-import { type Address, joinAddress, parseAddress, splitAddress } from "../../src/core/address.js";
 import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.js";
+import { type Address, joinAddress, parseAddress, splitAddress } from "../../src/core/model/address.js";
 import type { Random } from "../../src/core/random.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";

@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
-import { type Address, joinAddress, splitAddress } from "../../src/core/address.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
+import { type Address, joinAddress, splitAddress } from "../../src/core/model/address.js";
 import { SeedCore, seedDefaults } from "../../src/seed/seed-core.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";

@@ -6,7 +6,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import type { Peer } from "../../src/api/peer.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
-import { noSignatures, type Signatures } from "../../src/core/signatures.js";
+import { noSignatures, type Signatures } from "../../src/core/model/signatures.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { messageBytes } from "../../src/sim/message-bytes.js";
 import { type Travel, VirtualNetwork } from "../../src/sim/network.js";

@@ -1,8 +1,9 @@
 /** Ids, addresses, neighbors and batches for tests, made from numbers. */
-import { type Address, joinAddress } from "../../src/core/address.js";
-import { type Batch, NewBatch } from "../../src/core/batch.js";
+
 import type { LinkId } from "../../src/core/effects.js";
-import { type Contact, type Neighbor, type PeerId, parsePeerId } from "../../src/core/identity.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
+import { type Batch, NewBatch } from "../../src/core/model/batch.js";
+import { type Contact, type Neighbor, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 
 /** Ids sort like their numbers. */

@@ -1,15 +1,15 @@
 /** Whole peers without the public API. They can start again as another, elsewhere, and with a wrong clock. */
 
-import type { Address } from "../../src/core/address.js";
-import type { MessageId } from "../../src/core/batch.js";
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
-import type { PeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import type { MessageId } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { PeerCore } from "../../src/core/peer-core.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
-import type { PeerEffects } from "../../src/core/peer-parts.js";
 import { sample } from "../../src/core/random.js";
+import type { PeerEffects } from "../../src/core/wiring/components.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { ShiftedCore } from "../../src/sim/scenario/shifted-core.js";
 import { addressOf, randomId } from "./numbered.js";

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClassicPeerEvent } from "../../src/classic/classic-peer-core.js";
-import { type Address, joinAddress } from "../../src/core/address.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { ClassicPeer, type ClassicPeerOptions } from "../../src/runtime/classic-peer.js";
 import { Seed, type SeedOptions } from "../../src/runtime/create-seed.js";
 import type { SeedEvent } from "../../src/seed/seed-core.js";

@@ -1,7 +1,8 @@
 /** Small cores that a test puts beside real ones, or around one part of a peer. */
-import { type Address, splitAddress, withIp } from "../../src/core/address.js";
+
+import type { ComponentContext } from "../../src/core/component.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import type { PartIo } from "../../src/core/part.js";
+import { type Address, splitAddress, withIp } from "../../src/core/model/address.js";
 import type { Random } from "../../src/core/random.js";
 import { Timers } from "../../src/core/timing/timers.js";
 import { createTiming } from "../../src/core/timing/timing.js";
@@ -41,7 +42,7 @@ export class ToyCore<Event = never> implements Core<AnyMessage> {
   }
 
   /** Connects one part of a peer to this core's links and timers. */
-  protected partIo<PartEvent>(random: Random, emit: PartIo<PartEvent>["emit"]): PartIo<PartEvent> {
+  protected partIo<PartEvent>(random: Random, emit: ComponentContext<PartEvent>["emit"]): ComponentContext<PartEvent> {
     return {
       ...this.timing,
       random,

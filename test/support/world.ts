@@ -2,10 +2,11 @@
  * Any cores on the virtual network of `src/sim`, with real seeds. All messages go through their bytes, and all events
  * are recorded. A subclass adds its kind of peer: `peer-world.ts` has whole ones.
  */
-import { type Address, parseAddress } from "../../src/core/address.js";
+
 import type { ClassicMessage } from "../../src/core/classic.js";
 import type { Core, Effects } from "../../src/core/effects.js";
-import type { Message } from "../../src/core/message.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import type { Message } from "../../src/core/model/message.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../../src/seed/seed-core.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.js";

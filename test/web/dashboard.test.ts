@@ -2,8 +2,8 @@
 import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { splitAddress } from "../../src/core/address.js";
-import type { PeerStatus } from "../../src/core/record.js";
+import { splitAddress } from "../../src/core/model/address.js";
+import type { PeerStatus } from "../../src/core/model/record.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
 import { createSecret } from "../../src/net/security/secret.js";

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { splitAddress } from "../../src/core/address.js";
+import { splitAddress } from "../../src/core/model/address.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
 import { Wires } from "../../src/net/wires.js";

@@ -1,9 +1,9 @@
 /** Messages as somebody sends them who means harm, or is out of his mind, to a peer that he is linked to. */
 import fc from "fast-check";
-import type { Address } from "../../src/core/address.js";
-import { NewBatch } from "../../src/core/batch.js";
-import type { Contact, PeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
+import type { Address } from "../../src/core/model/address.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import type { Contact, PeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { message as anyMessage } from "./native-messages.js";
 
 /** Nobody listens there, and nobody beyond this machine is troubled. */

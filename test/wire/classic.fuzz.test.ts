@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Address, joinAddress } from "../../src/core/address.js";
 import type { ClassicMessage, Gossip } from "../../src/core/classic.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { type ClassicExpectation, ClassicReader, type ClassicReading, encodeClassic } from "../../src/wire/classic.js";
 
 const numRuns = process.env.HEARSAY_LONG ? 50_000 : 400;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { type Address, parseAddress } from "../../src/core/address.js";
 import type { ClassicMessage, DeathReport, LivenessRequest } from "../../src/core/classic.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
 import {
   answerTo,
   type ClassicExpectation,

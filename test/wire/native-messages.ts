@@ -1,8 +1,8 @@
 /** Arbitrary messages of Hearsay's own protocol, and what tests of it need to compare and to cut bytes. */
 import fc from "fast-check";
-import { type Address, joinAddress } from "../../src/core/address.js";
-import { type Batch, type BatchHead, type Content, NewBatch } from "../../src/core/batch.js";
-import { type Contact, type PeerId, parsePeerId } from "../../src/core/identity.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
+import { type Batch, type BatchHead, type Content, NewBatch } from "../../src/core/model/batch.js";
+import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import {
   type Announcement,
   dialOutcomes,
@@ -12,8 +12,8 @@ import {
   pollKinds,
   setNames,
   topicRoles,
-} from "../../src/core/message.js";
-import { tagsFault } from "../../src/core/record.js";
+} from "../../src/core/model/message.js";
+import { tagsFault } from "../../src/core/model/record.js";
 import { sealedBatch } from "../../src/wire/native/batch.js";
 import { growingMax } from "../../src/wire/native/fields.js";
 import { signedPartOf } from "../../src/wire/native/signed.js";

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { type BatchHead, type Content, NewBatch } from "../../src/core/batch.js";
-import { parsePeerId } from "../../src/core/identity.js";
-import type { EpochInventory, InventoryList, Message, NativeGossip } from "../../src/core/message.js";
+import { type BatchHead, type Content, NewBatch } from "../../src/core/model/batch.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
+import type { EpochInventory, InventoryList, Message, NativeGossip } from "../../src/core/model/message.js";
 import { sealedBatch } from "../../src/wire/native/batch.js";
 import { codecs } from "../../src/wire/native/messages.js";
 import { encodeBatch, encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../src/wire/native.js";

@@ -1,9 +1,9 @@
 /** The two forms of notes on the wire, and heads that repeat. */
 import { describe, expect, test } from "vitest";
-import { NewBatch } from "../../src/core/batch.js";
-import { parsePeerId } from "../../src/core/identity.js";
+import { NewBatch } from "../../src/core/model/batch.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
+import { proofBytes } from "../../src/core/model/record.js";
 import { seededRandom } from "../../src/core/random.js";
-import { proofBytes } from "../../src/core/record.js";
 import { encodeNative, FrameWriter } from "../../src/wire/native.js";
 import { read } from "./native-messages.js";
 

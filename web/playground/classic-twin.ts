@@ -2,10 +2,11 @@
  * The original classic network, run beside Hearsay's for comparison. It has as many peers and seeds, and the same
  * packet loss and latency. Peer 7 of one network starts, publishes and dies at the same time as peer 7 of the other.
  */
-import { type Address, joinAddress } from "../../src/core/address.js";
+
 import type { ClassicMessage } from "../../src/core/classic.js";
 import type { Effects } from "../../src/core/effects.js";
-import { parsePeerId } from "../../src/core/identity.js";
+import { type Address, joinAddress } from "../../src/core/model/address.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
 import { SeedCore, seedDefaults } from "../../src/seed/seed-core.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";

@@ -8,9 +8,9 @@
  */
 
 import { composeGossip } from "../../src/classic/texts.js";
-import { type Address, joinAddress, splitAddress } from "../../src/core/address.js";
 import { type ClassicMessage, classicTimestamp, type Gossip } from "../../src/core/classic.js";
 import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.js";
+import { type Address, joinAddress, splitAddress } from "../../src/core/model/address.js";
 import { type Random, sample } from "../../src/core/random.js";
 
 /** Events of an original peer. */

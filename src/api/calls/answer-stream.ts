@@ -1,7 +1,7 @@
 /** Reads the answer of a responder that streams. The responder pushes pieces against this reader's credit in bytes. */
 
 import { Queue } from "../../core/collections/queue.js";
-import type { PeerId } from "../../core/identity.js";
+import type { PeerId } from "../../core/model/identity.js";
 import { pullsAheadOf } from "../../legacy/api/pulled-pieces.js";
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";

@@ -1,5 +1,5 @@
 /** The events about requests and jobs. */
-import type { PeerId } from "../../core/identity.js";
+import type { PeerId } from "../../core/model/identity.js";
 
 /** A responder or worker of this peer has thrown an error that is no `AnswerError`, or its result can't be sent. */
 export interface HandlerErrorEvent {

@@ -1,9 +1,10 @@
 /** A request or job, from the application's call until its promise is settled. */
-import type { Content } from "../../core/batch.js";
+
 import type { BusyMap } from "../../core/collections/busy-map.js";
-import type { PeerId } from "../../core/identity.js";
+import type { Content } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { PeerState } from "../../core/model/record.js";
 import type { Random } from "../../core/random.js";
-import type { PeerState } from "../../core/record.js";
 import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
 import type { Note } from "../message-note.js";
 import type { Asked, Miss } from "../requests.js";

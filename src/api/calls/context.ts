@@ -1,4 +1,4 @@
-import type { PeerId } from "../../core/identity.js";
+import type { PeerId } from "../../core/model/identity.js";
 import type { Topics } from "../../core/topics/topics.js";
 import type { Interceptors } from "../interceptors.js";
 import type { Requests } from "../requests.js";

@@ -1,6 +1,6 @@
 /** A job at its dispatcher: it waits in a queue, runs at a worker, or pauses after an error. */
 
-import type { PeerId } from "../../core/identity.js";
+import type { PeerId } from "../../core/model/identity.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import { HearsayError } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";

@@ -3,7 +3,7 @@
  * Finagle's failure accrual and Envoy's outlier detection, it is ejected for a time, and then gets one probe.
  */
 
-import { setRecent } from "../../core/collections/recent.js";
+import { lruSet } from "../../core/collections/lru.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import { isWantedTopic } from "../topic.js";
 
@@ -47,7 +47,7 @@ export class FailureAccrual {
 
   failed(responder: string, now: number): void {
     const failures = this.#failures.get(responder) ?? { count: 0, probes: 0, probeAt: 0 };
-    setRecent(this.#failures, responder, failures, respondersMax);
+    lruSet(this.#failures, responder, failures, respondersMax);
     failures.count = Math.min(failuresMax, failures.count + 1);
     if (failures.count === failuresMax && failures.probeAt === 0) failures.probeAt = now + ejectionMinMs;
   }

@@ -1,7 +1,7 @@
 /** The peers that may take this peer's requests and jobs. The table of topics says what each of them offers. */
 
-import { setRecent } from "../../core/collections/recent.js";
-import type { PeerId } from "../../core/identity.js";
+import { lruSet } from "../../core/collections/lru.js";
+import type { PeerId } from "../../core/model/identity.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
 import { OfferWatch } from "../../legacy/api/offer-watch.js";
 import type { NativePeerState } from "../peer-choice.js";
@@ -155,7 +155,7 @@ export class Providers {
   unanswered({ id, epoch }: NativePeerState, reason: Miss): void {
     const { schedule } = this.#sources;
     if ((reason !== "dead" && reason !== "timeout") || (this.#abandoned.get(id) ?? -1) >= epoch) return;
-    setRecent(this.#abandoned, id, epoch, topicsMax);
+    lruSet(this.#abandoned, id, epoch, topicsMax);
     schedule.soon(() => schedule.after(cancelAgainMs, () => this.outdate(true)));
   }
 

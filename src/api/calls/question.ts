@@ -1,6 +1,6 @@
 /** Questions and jobs as handlers get them, and what handlers return. */
-import type { Batch } from "../../core/batch.js";
-import { epochKey } from "../../core/message.js";
+import type { Batch } from "../../core/model/batch.js";
+import { epochKey } from "../../core/model/message.js";
 import type { Added } from "../added.js";
 import type { HearsayError } from "../errors.js";
 import { type Note, type NoteOptions, readNote } from "../message-note.js";

@@ -3,8 +3,8 @@
  * near ones first, or the owner of its key.
  */
 
+import type { PeerState } from "../../core/model/record.js";
 import type { Random } from "../../core/random.js";
-import type { PeerState } from "../../core/record.js";
 import { HearsayError } from "../errors.js";
 import { type Note, writeNote } from "../message-note.js";
 import { ownerOf } from "../ownership.js";

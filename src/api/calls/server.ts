@@ -1,8 +1,9 @@
 /** The answering side of a peer: its responders and workers, and which of them gets a question. */
-import type { Batch } from "../../core/batch.js";
+
 import { saysGone } from "../../core/failure/suspicion.js";
-import type { PeerId } from "../../core/identity.js";
-import { epochKey, type TopicRole } from "../../core/message.js";
+import type { Batch } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import { epochKey, type TopicRole } from "../../core/model/message.js";
 import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
 import { OwnOffers } from "../../legacy/api/own-offers.js";

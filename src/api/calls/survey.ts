@@ -1,6 +1,6 @@
 /** Finds out what peers do with topics: from the table of topics, and by a question where that does not say enough. */
 
-import { topicRoles } from "../../core/message.js";
+import { topicRoles } from "../../core/model/message.js";
 import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
 import type { Added } from "../added.js";
 import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../call-options.js";

@@ -8,8 +8,9 @@
  * peer.presence("room:42").track("ann");
  * ```
  */
-import type { Entry } from "../../core/message.js";
-import type { EntryRequest } from "../../core/state/replica.js";
+
+import type { EntryRequest } from "../../core/maps/replica.js";
+import type { Entry } from "../../core/model/message.js";
 import { warnOfUnknown } from "../unknown-options.js";
 import type { Change } from "./changes.js";
 import type { Present, SharedValue } from "./values.js";

@@ -1,7 +1,7 @@
 /** The flags and the help of `hearsay peer`, and the dialect that each flag needs. */
 
 import { Command, Option } from "commander";
-import { maxPauseLimitMs } from "../../core/max-pause.js";
+import { maxPauseLimitMs } from "../../core/model/reserved-tags.js";
 import { action } from "../action.js";
 import { usageFailure } from "../failure.js";
 import {

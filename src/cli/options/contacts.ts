@@ -1,6 +1,6 @@
 /** Reads the seeds and peers that a command joins through, from options, variables and `config.txt`. */
 import { existsSync } from "node:fs";
-import type { Address } from "../../core/address.js";
+import type { Address } from "../../core/model/address.js";
 import { environment } from "../../runtime/environment.js";
 import { usageFailure } from "../failure.js";
 

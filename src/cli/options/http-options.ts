@@ -1,5 +1,5 @@
 /** Options and start of a command's admin endpoint. The endpoint's code is loaded only if `--http` is given. */
-import { isLoopback } from "../../core/address.js";
+import { isLoopback } from "../../core/model/address.js";
 import type { Endpoint } from "../../http/server.js";
 import type { Subject } from "../../http/subject.js";
 import { followTokenFile, readTokenFile, tokenIn } from "../../net/security/token.js";

@@ -1,7 +1,7 @@
 /** Starts a peer with the options of a command. */
 
 import type { PresetName } from "../../core/config.js";
-import type { Tags } from "../../core/record.js";
+import type { Tags } from "../../core/model/record.js";
 import { type StartedPeer, startPeer } from "../../runtime/create-peer.js";
 import { environment } from "../../runtime/environment.js";
 import { given } from "../../runtime/option-checks.js";

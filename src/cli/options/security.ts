@@ -1,5 +1,5 @@
 /** The options for secrets and certificates. */
-import { type Address, isLoopback } from "../../core/address.js";
+import { type Address, isLoopback } from "../../core/model/address.js";
 import { checkExposure, isConfined } from "../../net/security/exposure.js";
 import { createIdentity } from "../../net/security/keys.js";
 import { securityOf, tlsVariables } from "../../net/security/options.js";

@@ -3,8 +3,8 @@ import { InvalidArgumentError } from "commander";
 import ms from "ms";
 import { HearsayError } from "../../api/errors.js";
 import { checkTopic, topicBytesMax } from "../../api/topic.js";
-import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/address.js";
-import { type Tags, tagsFault } from "../../core/record.js";
+import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/model/address.js";
+import { type Tags, tagsFault } from "../../core/model/record.js";
 import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../runtime/environment.js";
 import type { HttpPlace } from "./http-options.js";
 

@@ -9,8 +9,8 @@
  */
 
 import type { BroadcastConfig } from "../config.js";
-import { bySlot, type Neighbor, type PeerId } from "../identity.js";
-import type { Announcement } from "../message.js";
+import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
+import type { Announcement } from "../model/message.js";
 import { never, type Timer, type TimerHandler } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";
 

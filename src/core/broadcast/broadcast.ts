@@ -5,15 +5,15 @@
  * announcements only.
  */
 
-import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
 import { intersect, subtract } from "../collections/ranges.js";
+import type { ComponentContext } from "../component.js";
 import type { BroadcastConfig } from "../config.js";
 import { type Expected, type Fetch, untreed } from "../history/fetch.js";
 import type { History } from "../history/history.js";
 import { repairOf } from "../history/serve.js";
-import type { Neighbor, PeerId } from "../identity.js";
-import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair } from "../message.js";
-import type { PartIo } from "../part.js";
+import { type Batch, lastOfBatch, type MessageId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair } from "../model/message.js";
 import type { Timer } from "../timing/timers.js";
 import { Announcements } from "./announcements.js";
 import { type Tree, Trees } from "./trees.js";
@@ -32,14 +32,20 @@ const inquiriesMax = 3;
 export class Broadcast {
   readonly trees: Trees;
   readonly #history: History;
-  readonly #io: PartIo<BroadcastEvent>;
+  readonly #io: ComponentContext<BroadcastEvent>;
   readonly #inquiryTimer: Timer;
   readonly #announcements: Announcements;
   readonly #fetch: Fetch;
   /** How many more times neighbors are asked for missing messages. */
   #inquiriesLeft = 0;
 
-  constructor(self: PeerId, config: BroadcastConfig, history: History, fetch: Fetch, io: PartIo<BroadcastEvent>) {
+  constructor(
+    self: PeerId,
+    config: BroadcastConfig,
+    history: History,
+    fetch: Fetch,
+    io: ComponentContext<BroadcastEvent>,
+  ) {
     this.#history = history;
     this.#fetch = fetch;
     this.#io = io;

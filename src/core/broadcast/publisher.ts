@@ -7,16 +7,16 @@
  * memory does not grow.
  */
 
-import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import { includes } from "../collections/ranges.js";
+import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { PublishConfig } from "../config.js";
 import type { History } from "../history/history.js";
-import type { Neighbor } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
-import type { InventoryList } from "../message.js";
-import type { PartIo, PartSelf } from "../part.js";
+import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
+import type { Neighbor } from "../model/identity.js";
+import type { InventoryList } from "../model/message.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import type { StraightWay } from "../straight/straight.js";
 import { never, type Timer } from "../timing/timers.js";
@@ -105,7 +105,7 @@ const lazyReceiptMs = 2_500;
 export class Publisher {
   readonly #config: PublishConfig;
   readonly #parts: PublisherParts;
-  readonly #io: PartIo<PublisherEvent>;
+  readonly #io: ComponentContext<PublisherEvent>;
   readonly #askTimer: Timer;
   readonly #deadlineTimer: Timer;
   readonly #waiting = new Queue<Waiting>();
@@ -122,7 +122,7 @@ export class Publisher {
   #lastMark = 0;
   #hasLeft = false;
 
-  constructor(config: PublishConfig, parts: PublisherParts, io: PartIo<PublisherEvent>) {
+  constructor(config: PublishConfig, parts: PublisherParts, io: ComponentContext<PublisherEvent>) {
     this.#config = config;
     this.#parts = parts;
     this.#io = io;
@@ -486,12 +486,12 @@ const skippedMax = 1_000;
 
 /** Numbers this process's messages, and notices forged ones: without signatures, members can use another's name. */
 export class OwnEpoch {
-  readonly #self: PartSelf;
+  readonly #self: ComponentSelf;
   readonly #history: History;
   #seq = 0;
   #unretainedSeq = unretainedSeqMin;
 
-  constructor(self: PartSelf, history: History) {
+  constructor(self: ComponentSelf, history: History) {
     this.#self = self;
     this.#history = history;
   }

@@ -9,9 +9,9 @@
  * neighbor cannot be below this peer in the tree. Changes under a tenth are ignored, so updates soon end.
  */
 
-import { bySlot, type Neighbor, type PeerId } from "../identity.js";
-import type { Beacon } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { ComponentContext } from "../component.js";
+import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
+import type { Beacon } from "../model/message.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
 
@@ -94,7 +94,7 @@ const never = Number.NEGATIVE_INFINITY;
 /** All trees that one peer knows. */
 export class Trees {
   readonly #self: PeerId;
-  readonly #io: PartIo<never>;
+  readonly #io: ComponentContext<never>;
   readonly #growTimer: Timer;
   readonly #pruneTimer: Timer;
   readonly #trees = new Map<PeerId, Tree>();
@@ -108,7 +108,7 @@ export class Trees {
   #share = 0;
   #epoch = 0;
 
-  constructor(self: PeerId, io: PartIo<never>) {
+  constructor(self: PeerId, io: ComponentContext<never>) {
     this.#self = self;
     this.#io = io;
     this.#growTimer = io.timers.add("grow-tree", (now) => this.grow(now));

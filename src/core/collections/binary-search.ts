@@ -1,5 +1,5 @@
 /** The first index below `length` that fails the test, or else `length`. All that pass it must come first. */
-export function countWhile(length: number, isBefore: (index: number) => boolean): number {
+export function partitionPoint(length: number, isBefore: (index: number) => boolean): number {
   let low = 0;
   let high = length;
   while (low < high) {

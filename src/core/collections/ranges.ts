@@ -2,7 +2,7 @@
  * Arithmetic on {@link Ranges}: sets of sequence numbers, stored as ranges. The time of an operation depends on the
  * number of ranges only. So a claim of 2⁵³ messages costs no more than a claim of two.
  */
-import type { Ranges } from "../message.js";
+import type { Ranges } from "../model/message.js";
 
 /** The most ranges in one {@link Ranges} on the wire. */
 export const rangesMax = 256;

@@ -7,20 +7,20 @@
  * counts as dead.
  */
 
-import type { Address } from "../address.js";
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
+import { type Digest, type DigestIndex, noDigests } from "../anti-entropy/digest-index.js";
+import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { PeerConfig } from "../config.js";
 import { accusersMax, isAbout, outweighs, type SuspicionEvent } from "../failure/suspicion.js";
-import type { Contact, Neighbor, PeerId } from "../identity.js";
-import type { News } from "../message.js";
-import type { PartIo, PartSelf } from "../part.js";
-import { type Accusation, canBeOutdone, isNewer, type PeerProfile, type PeerRecord } from "../record.js";
-import type { Signatures, Statement } from "../signatures.js";
-import type { ComparedSet } from "../sync/comparison.js";
-import { noVersions, type Version, type Versions } from "../sync/versions.js";
-import type { Stillness } from "../timing/stillness.js";
-import { withRelays } from "../undialable.js";
-import { Introductions } from "./introductions.js";
-import { NewsSpreader, type RecordKind } from "./news.js";
+import type { Address } from "../model/address.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
+import type { News } from "../model/message.js";
+import { type Accusation, canBeOutdone, isNewer, type PeerProfile, type PeerRecord } from "../model/record.js";
+import { withRelays } from "../model/reserved-tags.js";
+import type { Signatures, Statement } from "../model/signatures.js";
+import type { IdleDetector } from "../timing/idle-detector.js";
+import { DirectoryGossip, type RecordKind } from "./gossip.js";
+import { JoinRateLimiter } from "./join-rate-limiter.js";
 import { OwnRecord } from "./own-record.js";
 import { type PartitionEvent, Partitions } from "./partitions.js";
 import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
@@ -51,17 +51,17 @@ export type DirectoryEvent =
 const outdatedAfterMs = 300_000;
 
 /** One peer's directory. */
-export class Directory implements ComparedSet {
+export class Directory implements ReplicatedSet {
   /** The entries. Outside, only the verdicts of failure detection change them. */
   readonly table: DirectoryTable;
-  readonly news: NewsSpreader;
+  readonly news: DirectoryGossip;
   readonly partitions: Partitions;
-  readonly #io: PartIo<DirectoryEvent>;
+  readonly #io: ComponentContext<DirectoryEvent>;
   readonly #own: OwnRecord;
   readonly #signatures: Signatures;
   /** Whether the message that is being read contains a forged statement. */
   #hasForgery = false;
-  readonly #introductions = new Introductions();
+  readonly #introductions = new JoinRateLimiter();
   readonly #holdsAll: boolean;
   /** Since when this peer has had no neighbor. */
   #aloneSince = Number.POSITIVE_INFINITY;
@@ -71,7 +71,7 @@ export class Directory implements ComparedSet {
   /** Undefined while this peer can be dialed. */
   #relays: readonly Address[] | undefined;
 
-  constructor(self: PartSelf, config: PeerConfig, stillness: Stillness, io: PartIo<DirectoryEvent>) {
+  constructor(self: ComponentSelf, config: PeerConfig, stillness: IdleDetector, io: ComponentContext<DirectoryEvent>) {
     this.#io = io;
     this.#holdsAll = config.directory.directory === "full";
     this.#own = new OwnRecord(self, io.timers, (now, record) => {
@@ -83,7 +83,7 @@ export class Directory implements ComparedSet {
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.table = new DirectoryTable(config.directory, io.timers, changed, config.history.retainedMaxAgeMs);
-    this.news = new NewsSpreader(config.directory.newsHoldMs, this.table, io);
+    this.news = new DirectoryGossip(config.directory.newsHoldMs, this.table, io);
     this.partitions = new Partitions(self.contact.id, this.table, stillness, io);
     io.timers.add("send-pulse", (now) => {
       if (this.partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));
@@ -94,17 +94,17 @@ export class Directory implements ComparedSet {
     return this.#own.record;
   }
 
-  /** See {@link ComparedSet}. Directories that hold neighbors only have nothing in common to compare. */
-  versionsFor(): Versions {
-    return this.#holdsAll ? this.table.versions : noVersions;
+  /** See {@link ReplicatedSet}. Directories that hold neighbors only have nothing in common to compare. */
+  versionsFor(): DigestIndex {
+    return this.#holdsAll ? this.table.versions : noDigests;
   }
 
-  /** See {@link ComparedSet}. Other peers may still tell of a peer that ended long ago. */
+  /** See {@link ReplicatedSet}. Other peers may still tell of a peer that ended long ago. */
   isOver(id: PeerId): boolean {
     return this.table.get(id) !== undefined;
   }
 
-  /** See {@link ComparedSet}. */
+  /** See {@link ReplicatedSet}. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     return this.news.tellOf(now, neighbor, ids);
   }
@@ -214,7 +214,7 @@ export class Directory implements ComparedSet {
   }
 
   /** A random peer has sent its summary. `isOfNeighbor`: a neighbor has sent the same one since the last change. */
-  compared(now: number, record: PeerRecord, { lower, upper }: Version, isOfNeighbor: boolean): void {
+  compared(now: number, record: PeerRecord, { lower, upper }: Digest, isOfNeighbor: boolean): void {
     const own = this.versionsFor();
     const isSame = lower === own.lower && upper === own.upper;
     this.partitions.compared(now, record, isSame || isOfNeighbor);

@@ -2,9 +2,9 @@
  * A peer's own record. If others say something wrong about the peer, it refutes: it renews the record, with a higher
  * incarnation than any that was claimed for it.
  */
-import type { PartSelf } from "../part.js";
-import { type PeerProfile, type PeerRecord, profileOf } from "../record.js";
-import type { Signatures } from "../signatures.js";
+import type { ComponentSelf } from "../component.js";
+import { type PeerProfile, type PeerRecord, profileOf } from "../model/record.js";
+import type { Signatures } from "../model/signatures.js";
 import type { Timer, Timers } from "../timing/timers.js";
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
@@ -24,7 +24,7 @@ export class OwnRecord {
   #above = 0;
 
   /** The first incarnation is the epoch. `refuted` spreads the record of each refutation. */
-  constructor(self: PartSelf, timers: Timers, refuted: (now: number, record: PeerRecord) => void) {
+  constructor(self: ComponentSelf, timers: Timers, refuted: (now: number, record: PeerRecord) => void) {
     const { contact, epoch, signatures } = self;
     const { id, address } = contact;
     this.#signatures = signatures;

@@ -4,15 +4,15 @@
  * A request has six bytes, but its answer reads every entry. A kilobyte of requests would keep a peer of a large
  * network busy until others take it for dead. So a budget limits the number of entries that are read.
  */
-import type { Address } from "../address.js";
-import { countWhile } from "../collections/binary-search.js";
-import type { PeerId } from "../identity.js";
-import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../message.js";
+
+import { partitionPoint } from "../collections/binary-search.js";
+import type { Address } from "../model/address.js";
+import type { PeerId } from "../model/identity.js";
+import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../model/message.js";
+import { emptyProfile, type PeerState, profileOf, recordBytes } from "../model/record.js";
+import { withObserverTag, withRelays } from "../model/reserved-tags.js";
 import type { NeighborState } from "../peer-events.js";
-import { emptyProfile, type PeerState, profileOf, recordBytes } from "../record.js";
 import { TokenBucket } from "../timing/rate-limits.js";
-import { withRelays } from "../undialable.js";
-import { withObserverTag } from "./observer.js";
 
 /** Entries read per second on average. This takes a few percent of one processor. */
 const entriesPerSecond = 1_000_000;
@@ -51,7 +51,7 @@ export function pageAfter<T extends { readonly id: PeerId | undefined; readonly 
   for (const one of all) {
     const key = entryKey(one);
     if (key <= after || (lowest.length > pageMax && key >= lowest[pageMax]!.key)) continue;
-    const place = countWhile(lowest.length, (index) => lowest[index]!.key < key);
+    const place = partitionPoint(lowest.length, (index) => lowest[index]!.key < key);
     lowest.splice(place, 0, { key, one });
     if (lowest.length > pageMax + 1) lowest.pop();
   }

@@ -10,9 +10,9 @@
  * One link joins the parts, so this peer then dials a peer of the other part.
  */
 
-import type { Contact, PeerId } from "../identity.js";
-import type { PartIo } from "../part.js";
-import type { Stillness } from "../timing/stillness.js";
+import type { ComponentContext } from "../component.js";
+import type { Contact, PeerId } from "../model/identity.js";
+import type { IdleDetector } from "../timing/idle-detector.js";
 import type { Timer } from "../timing/timers.js";
 import type { DirectoryTable } from "./table.js";
 
@@ -37,14 +37,14 @@ const strangersMax = 64;
 export class Partitions {
   readonly #ownId: PeerId;
   readonly #table: DirectoryTable;
-  readonly #stillness: Stillness;
-  readonly #io: PartIo<PartitionEvent>;
+  readonly #stillness: IdleDetector;
+  readonly #io: ComponentContext<PartitionEvent>;
   readonly #pulseTimer: Timer;
   readonly #strangerTimer: Timer;
   readonly #strangers = new Map<PeerId, Contact>();
   #differences = 0;
 
-  constructor(ownId: PeerId, table: DirectoryTable, stillness: Stillness, io: PartIo<PartitionEvent>) {
+  constructor(ownId: PeerId, table: DirectoryTable, stillness: IdleDetector, io: ComponentContext<PartitionEvent>) {
     this.#ownId = ownId;
     this.#table = table;
     this.#stillness = stillness;

@@ -1,20 +1,19 @@
 /** The directory as applications and strangers see it: records, with this peer's own observations. */
 import type { ClassicSide } from "../classic.js";
-import type { Checker } from "../failure/checker.js";
-import type { Neighbor, PeerId } from "../identity.js";
+import type { HealthChecker } from "../failure/health-checker.js";
 import type { Keepalive } from "../links/keepalive.js";
-import type { Message } from "../message.js";
-import { type PeerRecord, type PeerState, profileOf } from "../record.js";
-import { isUndialable } from "../undialable.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Message } from "../model/message.js";
+import { type PeerRecord, type PeerState, profileOf } from "../model/record.js";
+import { applicationTags, isObserver, isUndialable } from "../model/reserved-tags.js";
 import type { Directory } from "./directory.js";
-import { applicationTags, isObserver } from "./observer.js";
 import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
 
 interface Sources {
   readonly directory: Directory;
   readonly classic: ClassicSide;
   readonly neighbors: readonly Neighbor[];
-  readonly checker: Checker;
+  readonly checker: HealthChecker;
   readonly keepalive: Keepalive;
 }
 

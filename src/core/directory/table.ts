@@ -5,15 +5,15 @@
  * Neighbors are told of them, but not in the last minute: then these entries only keep old news out. So all peers
  * forget them at about the same time, no matter when each heard of the end.
  */
+
+import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
 import type { DirectoryConfig } from "../config.js";
-import type { PeerId } from "../identity.js";
-import type { Members } from "../members.js";
-import type { Summary } from "../message.js";
-import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../record.js";
-import { hashOf, type Version, Versions } from "../sync/versions.js";
+import type { PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import type { Summary } from "../model/message.js";
+import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../model/record.js";
+import { applicationTags, isUndialable } from "../model/reserved-tags.js";
 import type { Timer, Timers } from "../timing/timers.js";
-import { isUndialable } from "../undialable.js";
-import { applicationTags } from "./observer.js";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";
@@ -47,7 +47,7 @@ const lookMs = 10_000;
 /** The entries of one directory. */
 export class DirectoryTable implements Members {
   /** Versions of the entries that neighbors are told of. */
-  readonly versions = new Versions();
+  readonly versions = new DigestIndex();
   /** How long neighbors are told of a peer that has died or left. */
   readonly endedMaxAgeMs: number;
   /** When an entry last changed. A new incarnation without other changes does not count. */
@@ -300,6 +300,6 @@ function areEqual(one: PeerRecord["tags"], other: PeerRecord["tags"]): boolean {
 }
 
 /** A hash of one state of a peer. */
-export function versionOf({ id, epoch, incarnation }: PeerRecord, isDead: boolean): Version {
+export function versionOf({ id, epoch, incarnation }: PeerRecord, isDead: boolean): Digest {
   return hashOf(id, epoch, [incarnation, isDead ? 1 : 0]);
 }

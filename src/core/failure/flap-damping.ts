@@ -10,12 +10,12 @@
  * resumes after a stop looks the same.
  */
 
-import { setRecent } from "../collections/recent.js";
+import { lruSet } from "../collections/lru.js";
+import type { ComponentContext } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
-import type { PartIo } from "../part.js";
-import type { PeerRecord } from "../record.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { PeerRecord } from "../model/record.js";
 import { backoffMs } from "../timing/backoff.js";
 
 /** A neighbor that was declared dead counts as alive again. */
@@ -62,11 +62,11 @@ const deathsMax = 4_096;
 export class FlapDamping {
   readonly #config: DirectoryConfig;
   readonly #keepalive: Pick<Keepalive, "probeNow">;
-  readonly #io: PartIo<FlapDampingEvent>;
+  readonly #io: ComponentContext<FlapDampingEvent>;
   readonly #trials = new WeakMap<Neighbor, Trial>();
   readonly #deaths = new Map<PeerId, Death>();
 
-  constructor(config: DirectoryConfig, keepalive: Pick<Keepalive, "probeNow">, io: PartIo<FlapDampingEvent>) {
+  constructor(config: DirectoryConfig, keepalive: Pick<Keepalive, "probeNow">, io: ComponentContext<FlapDampingEvent>) {
     this.#config = config;
     this.#keepalive = keepalive;
     this.#io = io;
@@ -77,7 +77,7 @@ export class FlapDamping {
     const isAgain = before !== undefined && now - before.at <= againMs;
     const count = isAgain ? before.count + 1 : 1;
     const isFlapping = wasUnresponsive || (isAgain && before.wasUnresponsive);
-    setRecent(this.#deaths, id, { count, at: now, wasUnresponsive: isFlapping }, deathsMax);
+    lruSet(this.#deaths, id, { count, at: now, wasUnresponsive: isFlapping }, deathsMax);
   }
 
   /** The deaths of earlier processes say nothing about the path to this one. */

@@ -8,19 +8,18 @@
  * This is the suspicion of SWIM (Das et al., DSN 2002) with the several observers of Rapid (Suresh et al., ATC 2018).
  */
 
+import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { StandingLinks } from "../links/standing-links.js";
-import { maxPauseMsOf } from "../max-pause.js";
-import type { Members } from "../members.js";
-import { smallNetworkMax } from "../members.js";
-import type { PartIo, PartSelf } from "../part.js";
-import type { Accusation, Evidence, PeerRecord } from "../record.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import { smallNetworkMax } from "../model/members.js";
+import type { Accusation, Evidence, PeerRecord } from "../model/record.js";
+import { isUndialable, maxPauseMsOf, relaysOf } from "../model/reserved-tags.js";
 import { never, type Timer } from "../timing/timers.js";
-import { isUndialable, relaysOf } from "../undialable.js";
+import { AccusationDamping } from "./accusation-damping.js";
 import { Connectivity } from "./connectivity.js";
-import { Credibility } from "./credibility.js";
 import type { UntestedPeers } from "./untested-peers.js";
 
 /** Events of the suspicion. */
@@ -123,16 +122,21 @@ export function accusersNeeded(most: number, others: number): number {
 
 /** Decides for one peer which others are dead. */
 export class Suspicion {
-  readonly #self: PartSelf;
+  readonly #self: ComponentSelf;
   readonly #config: DirectoryConfig;
   readonly #sources: SuspicionSources;
-  readonly #io: PartIo<SuspicionEvent>;
+  readonly #io: ComponentContext<SuspicionEvent>;
   readonly #timer: Timer;
-  readonly credibility = new Credibility();
+  readonly credibility = new AccusationDamping();
   readonly connectivity: Connectivity;
   readonly #cases = new Map<PeerId, Case>();
 
-  constructor(self: PartSelf, config: DirectoryConfig, sources: SuspicionSources, io: PartIo<SuspicionEvent>) {
+  constructor(
+    self: ComponentSelf,
+    config: DirectoryConfig,
+    sources: SuspicionSources,
+    io: ComponentContext<SuspicionEvent>,
+  ) {
     this.#self = self;
     this.#config = config;
     this.#sources = sources;

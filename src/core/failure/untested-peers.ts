@@ -1,6 +1,6 @@
 /** Tracks the peers that are new at their address. Such a peer may be behind a NAT, and not have found out yet. */
-import { setRecent } from "../collections/recent.js";
-import type { PeerId } from "../identity.js";
+import { lruSet } from "../collections/lru.js";
+import type { PeerId } from "../model/identity.js";
 import { never } from "../timing/timers.js";
 
 const rememberedMax = 4_096;
@@ -12,7 +12,7 @@ export class UntestedPeers {
 
   /** @param unloadedUntil - when it would have had that time without an allowance for load */
   add(id: PeerId, until: number, unloadedUntil: number = until): void {
-    setRecent(this.#times, id, { until, unloadedUntil }, rememberedMax);
+    lruSet(this.#times, id, { until, unloadedUntil }, rememberedMax);
   }
 
   /** When a peer stops counting as untested. */

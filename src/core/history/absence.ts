@@ -2,10 +2,11 @@
  * Notices an absence that has no witness. This peer lost touch with a neighbor, which may have gone on publishing.
  * It meets peers that began anew after that. They can't tell what it has missed, and so nobody can.
  */
-import type { EpochId } from "../batch.js";
+
 import type { LinkConfig } from "../config.js";
-import { isCapable, type Neighbor, type PeerId } from "../identity.js";
-import { historyCapability, type WatermarkList } from "../message.js";
+import type { EpochId } from "../model/batch.js";
+import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import { historyCapability, type WatermarkList } from "../model/message.js";
 
 /** A process that went out of reach, and when it last answered. */
 export interface LostTouch extends EpochId {

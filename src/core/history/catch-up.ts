@@ -5,10 +5,12 @@
  * to subscribers, has expired, or was reported as a gap.
  */
 
-import type { EpochId, MessageId } from "../batch.js";
+import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
 import { lastOf, subtract } from "../collections/ranges.js";
+import type { ComponentContext } from "../component.js";
 import type { ReconcileConfig } from "../config.js";
-import { isCapable, type Neighbor } from "../identity.js";
+import type { EpochId, MessageId } from "../model/batch.js";
+import { isCapable, type Neighbor } from "../model/identity.js";
 import {
   type CatchingUp,
   type EpochInventory,
@@ -16,10 +18,8 @@ import {
   historyCapability,
   type InventoryList,
   type Ranges,
-} from "../message.js";
-import type { PartIo } from "../part.js";
+} from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
-import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
 import type { HistoryParts } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
 import type { Sequencer } from "./sequencer.js";
@@ -53,13 +53,13 @@ export interface Past extends EpochId {
 export class CatchUp extends InitialSync {
   readonly #config: ReconcileConfig;
   readonly #parts: CatchUpParts;
-  readonly #io: PartIo<CatchUpEvent>;
+  readonly #io: ComponentContext<CatchUpEvent>;
   readonly #past = new Map<string, Past>();
   readonly #listed = new WeakSet<Neighbor>();
   /** Time since a message of the past has come, counted in checks, because this process may be stopped. */
   #stalledMs = 0;
 
-  constructor(config: ReconcileConfig, parts: CatchUpParts, io: PartIo<CatchUpEvent>) {
+  constructor(config: ReconcileConfig, parts: CatchUpParts, io: ComponentContext<CatchUpEvent>) {
     super(rules, io.timers, parts.isSearching);
     this.#config = config;
     this.#parts = parts;

@@ -3,11 +3,11 @@
  * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
  */
 
-import type { Batch, EpochId, MessageId } from "../batch.js";
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
-import type { Neighbor, PeerId } from "../identity.js";
 import { transferPauseMs } from "../links/standing-links.js";
-import { epochKey, type Ranges } from "../message.js";
+import type { Batch, EpochId, MessageId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { epochKey, type Ranges } from "../model/message.js";
 import type { Timer } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";
 import type { History } from "./history.js";

@@ -1,6 +1,6 @@
-import type { Neighbor, PeerId } from "../identity.js";
-import type { InventoryList } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { ComponentContext } from "../component.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { InventoryList } from "../model/message.js";
 import type { CatchUp, Past } from "./catch-up.js";
 import type { HistoryParts } from "./gaps.js";
 
@@ -29,13 +29,13 @@ export interface SyncWait {
 /** The last sync of one peer's history. */
 export class FinalSync {
   readonly #parts: FinalSyncParts;
-  readonly #io: PartIo<never>;
+  readonly #io: ComponentContext<never>;
   readonly #missing = new Map<string, Past>();
   /** The origins that each neighbor has yet to list. */
   readonly #asked = new Map<Neighbor, Set<PeerId>>();
   #isPolling = false;
 
-  constructor(parts: FinalSyncParts, io: PartIo<never>) {
+  constructor(parts: FinalSyncParts, io: ComponentContext<never>) {
     this.#parts = parts;
     this.#io = io;
   }

@@ -14,12 +14,12 @@
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */
 
-import type { EpochId, MessageId } from "../batch.js";
 import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../collections/ranges.js";
+import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
-import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { EpochId, MessageId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { type EpochInventory, epochKey, listMax, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
 import type { Fetch } from "./fetch.js";
@@ -72,13 +72,19 @@ export class Gaps {
   readonly #history: History;
   readonly #fetch: Fetch;
   readonly #isRunning: IsRunning;
-  readonly #io: PartIo<GapsEvent>;
+  readonly #io: ComponentContext<GapsEvent>;
   readonly #timer: Timer;
   readonly #holes = new Map<EpochView, Hole>();
   /** By epoch: numbers that were not given up, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
 
-  constructor(config: PeerConfig, history: History, fetch: Fetch, isRunning: IsRunning, io: PartIo<GapsEvent>) {
+  constructor(
+    config: PeerConfig,
+    history: History,
+    fetch: Fetch,
+    isRunning: IsRunning,
+    io: ComponentContext<GapsEvent>,
+  ) {
     this.#config = config;
     this.#history = history;
     this.#fetch = fetch;

@@ -10,15 +10,15 @@
  * Messages that will never arrive are given up, and count as seen. {@link Gaps} reports them, unless nobody wants them.
  */
 
-import { type Batch, lastOfBatch, type MessageId } from "../batch.js";
-import { countWhile } from "../collections/binary-search.js";
+import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
+import { partitionPoint } from "../collections/binary-search.js";
+import { lruSet } from "../collections/lru.js";
 import { holesOf, lastOf, rangesMax, SequenceRanges, union } from "../collections/ranges.js";
-import { setRecent } from "../collections/recent.js";
 import type { HistoryConfig, HistoryLimits } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
-import { epochKey, type Ranges } from "../message.js";
+import { type Batch, lastOfBatch, type MessageId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { epochKey, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
-import { hashOf, type Version, Versions } from "../sync/versions.js";
 import { type Timer, Timers } from "../timing/timers.js";
 import { Reserve, reserveMs } from "./reserve.js";
 import { TopicIndex } from "./topic-index.js";
@@ -58,7 +58,7 @@ class EpochLog {
   /** When a neighbor last got an announcement in place of a batch. */
   announcedAt = Number.NEGATIVE_INFINITY;
   /** This epoch's part in the version of its origin. Undefined while none of its messages is kept. */
-  version: Version | undefined = undefined;
+  version: Digest | undefined = undefined;
 
   constructor(origin: PeerId, epoch: number) {
     this.origin = origin;
@@ -109,7 +109,7 @@ export class History {
   readonly #texts = new Set<PeerId>();
   /** The last number of each epoch that `#limitEpochs` has removed. All numbers up to it count as seen. */
   readonly #ended = new Map<string, number>();
-  readonly #versions = new Versions();
+  readonly #versions = new DigestIndex();
   /** Epochs that have changed since their versions were computed. */
   readonly #changed = new Set<EpochLog>();
   readonly #expiryTimer: Timer;
@@ -288,7 +288,7 @@ export class History {
   }
 
   /** Versions for comparisons. The version of an origin covers what was seen of its epochs that have kept messages. */
-  get versions(): Versions {
+  get versions(): DigestIndex {
     for (const log of this.#changed) {
       if (log.version !== undefined) this.#versions.tally(log.origin, log.version, -1);
       log.version = log.count === 0 ? undefined : hashOf(log.origin, log.epoch, log.seen.bounds);
@@ -353,7 +353,7 @@ export class History {
   #end(now: number, logs: EpochLog[], log: EpochLog): void {
     logs.splice(logs.indexOf(log), 1);
     this.#letGo(now, log);
-    setRecent(this.#ended, epochKey(log), log.seen.last, endedMax);
+    lruSet(this.#ended, epochKey(log), log.seen.last, endedMax);
   }
 
   /** Forgets the origin that was silent for longest. Classic texts go first: anybody can make thousands of them. */
@@ -497,5 +497,5 @@ export function gapOf(origin: PeerId, epoch: number, first: number, last: number
 function placeOf(batches: readonly Kept[], seq: number): number {
   const { length } = batches;
   if (length === 0 || batches[length - 1]!.batch.seq < seq) return length;
-  return countWhile(length, (index) => batches[index]!.batch.seq < seq);
+  return partitionPoint(length, (index) => batches[index]!.batch.seq < seq);
 }

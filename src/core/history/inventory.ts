@@ -3,12 +3,12 @@
  * to fetch, and what nobody has any more.
  */
 
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
+import { type DigestIndex, noDigests } from "../anti-entropy/digest-index.js";
 import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
-import { isCapable, type Neighbor, type PeerId } from "../identity.js";
-import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../message.js";
-import type { PartIo } from "../part.js";
-import type { ComparedSet } from "../sync/comparison.js";
-import { noVersions, type Versions } from "../sync/versions.js";
+import type { ComponentContext } from "../component.js";
+import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../model/message.js";
 import { untreed } from "./fetch.js";
 import type { GapsEvent, HistoryParts } from "./gaps.js";
 import type { History } from "./history.js";
@@ -23,21 +23,21 @@ const quietMs = 1_000;
 const messageMaxBytes = 32_768;
 
 /** One peer's messages, as its neighbors see them. */
-export class Inventory implements ComparedSet {
+export class Inventory implements ReplicatedSet {
   readonly #parts: HistoryParts;
-  readonly #io: PartIo<GapsEvent>;
+  readonly #io: ComponentContext<GapsEvent>;
 
-  constructor(parts: HistoryParts, io: PartIo<GapsEvent>) {
+  constructor(parts: HistoryParts, io: ComponentContext<GapsEvent>) {
     this.#parts = parts;
     this.#io = io;
   }
 
-  /** See {@link ComparedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
-  versionsFor(): Versions {
-    return this.#parts.gaps.isNew ? noVersions : this.#parts.history.versions;
+  /** See {@link ReplicatedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
+  versionsFor(): DigestIndex {
+    return this.#parts.gaps.isNew ? noDigests : this.#parts.history.versions;
   }
 
-  /** See {@link ComparedSet}. `mayEnd`: the whole list ends the past of a newcomer. */
+  /** See {@link ReplicatedSet}. `mayEnd`: the whole list ends the past of a newcomer. */
   tell(
     _now: number,
     neighbor: Neighbor,

@@ -6,10 +6,10 @@
  * the messages of other publishers.
  */
 
-import { type Batch, lastOfBatch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import { intersect, noRanges, SequenceRanges } from "../collections/ranges.js";
-import type { Ranges } from "../message.js";
+import { type Batch, lastOfBatch } from "../model/batch.js";
+import type { Ranges } from "../model/message.js";
 
 /** A batch stays at least this long, if there is room. By default a slower neighbor loses its link. */
 export const reserveMs = 10_000;

@@ -7,10 +7,11 @@
  * In a burst, more messages than the limit can arrive before one repair. So a young hole gets more room. The messages
  * behind it are then released in slices, which fit into the buffers of subscribers.
  */
-import { type Batch, type EpochId, lastOfBatch } from "../batch.js";
+
 import type { HistoryConfig } from "../config.js";
-import type { PeerId } from "../identity.js";
-import { epochKey, type Ranges } from "../message.js";
+import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
+import { epochKey, type Ranges } from "../model/message.js";
 import type { Timer, Timers } from "../timing/timers.js";
 import type { History, Retained } from "./history.js";
 import { reserveMs } from "./reserve.js";

@@ -5,13 +5,13 @@
  * and the bytes for releases up to 0.3, which acknowledge no fragments.
  */
 
-import { type Batch, lastOfBatch } from "../batch.js";
 import { intersect, noRanges, subtract, union } from "../collections/ranges.js";
-import type { Neighbor } from "../identity.js";
+import type { ComponentContext } from "../component.js";
 import type { StandingLinks } from "../links/standing-links.js";
-import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../message.js";
-import type { PartIo } from "../part.js";
-import { noSignatures, type Signatures } from "../signatures.js";
+import { type Batch, lastOfBatch } from "../model/batch.js";
+import type { Neighbor } from "../model/identity.js";
+import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../model/message.js";
+import { noSignatures, type Signatures } from "../model/signatures.js";
 import type { Timer } from "../timing/timers.js";
 import { firstHand, type History, type Retained } from "./history.js";
 
@@ -67,7 +67,7 @@ const signatureBytes = 8_192;
 /** Serves the neighbors of one peer. */
 export class Serve {
   readonly #history: History;
-  readonly #io: PartIo<ServeEvent>;
+  readonly #io: ComponentContext<ServeEvent>;
   readonly #timer: Timer;
   /** The neighbor that was served last comes last. */
   readonly #askers = new Map<Neighbor, Asker>();
@@ -77,7 +77,12 @@ export class Serve {
   #at = 0;
   #sentBytes = 0;
 
-  constructor(history: History, io: PartIo<ServeEvent>, signatures: Signatures = noSignatures, links?: ServedLinks) {
+  constructor(
+    history: History,
+    io: ComponentContext<ServeEvent>,
+    signatures: Signatures = noSignatures,
+    links?: ServedLinks,
+  ) {
     this.#links = links;
     this.#signatures = signatures;
     this.#history = history;

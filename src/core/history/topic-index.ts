@@ -1,6 +1,6 @@
 /** Finds kept batches by topic, so that a subscription does not pay for the history of other topics. */
 
-import { countWhile } from "../collections/binary-search.js";
+import { partitionPoint } from "../collections/binary-search.js";
 
 /** A page of sorted topics is split above this length. */
 const pageMax = 512;
@@ -80,8 +80,8 @@ class SortedTexts {
 
   #placeOf(text: string): [page: number, index: number] {
     const pages = this.#pages;
-    const number = countWhile(pages.length - 1, (i) => pages[i]!.at(-1)! < text);
+    const number = partitionPoint(pages.length - 1, (i) => pages[i]!.at(-1)! < text);
     const page = pages[number]!;
-    return [number, countWhile(page.length, (i) => page[i]! < text)];
+    return [number, partitionPoint(page.length, (i) => page[i]! < text)];
   }
 }

@@ -8,12 +8,12 @@
  * Watermarks have no signature. So they only cause reports: their numbers do not count as seen.
  */
 
-import { lastOfBatch } from "../batch.js";
 import { lastOf } from "../collections/ranges.js";
+import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
-import { isCapable, type Neighbor } from "../identity.js";
-import { epochKey, historyCapability, listMax, type Watermark, type WatermarkList } from "../message.js";
-import type { PartIo } from "../part.js";
+import { lastOfBatch } from "../model/batch.js";
+import { isCapable, type Neighbor } from "../model/identity.js";
+import { epochKey, historyCapability, listMax, type Watermark, type WatermarkList } from "../model/message.js";
 import type { PeerSelf } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
 import { Absence } from "./absence.js";
@@ -42,7 +42,7 @@ export class Watermarks {
   readonly #ownKey: string;
   readonly #config: PeerConfig;
   readonly #parts: HistoryParts;
-  readonly #io: PartIo<WatermarksEvent>;
+  readonly #io: ComponentContext<WatermarksEvent>;
   readonly #timer: Timer;
   /** The one that changed last is at the end. */
   readonly #marks = new Map<string, Mark>();
@@ -55,7 +55,7 @@ export class Watermarks {
   /** The earliest start of all processes whose watermarks have reached this one. */
   #knownSince = 0;
 
-  constructor(self: PeerSelf, config: PeerConfig, parts: HistoryParts, io: PartIo<WatermarksEvent>) {
+  constructor(self: PeerSelf, config: PeerConfig, parts: HistoryParts, io: ComponentContext<WatermarksEvent>) {
     this.#ownKey = epochKey({ origin: self.contact.id, epoch: self.epoch });
     this.#config = config;
     this.#parts = parts;

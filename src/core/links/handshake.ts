@@ -4,11 +4,12 @@
  * Both sides say hello first: the dialing side when the link is up, the other side after it has received that hello.
  * Each step has a deadline from the timing model.
  */
-import type { Address } from "../address.js";
+
+import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { Contact, PeerId } from "../identity.js";
-import { type Hello, type Message, seedCapability } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { Address } from "../model/address.js";
+import type { Contact, PeerId } from "../model/identity.js";
+import { type Hello, type Message, seedCapability } from "../model/message.js";
 import type { PeerSelf } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer, type TimerName } from "../timing/timers.js";
@@ -45,14 +46,14 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
   /** Oldest first. Read-only outside. */
   readonly all: One[] = [];
   protected readonly self: HelloSelf;
-  protected readonly io: PartIo<Event>;
+  protected readonly io: ComponentContext<Event>;
   protected readonly timer: Timer;
   /** When the regular work of a subclass is due, beside the deadlines. Only {@link setDue} changes it. */
   protected dueAt = never;
   readonly #timeoutMs: number;
 
   /** @param timeoutMs - limit for a dial and its hello together, and then for each answer */
-  constructor(timer: TimerName, timeoutMs: number, self: HelloSelf, io: PartIo<Event>) {
+  constructor(timer: TimerName, timeoutMs: number, self: HelloSelf, io: ComponentContext<Event>) {
     this.self = self;
     this.io = io;
     this.timer = io.timers.add(timer, (now) => this.timeout(now));
@@ -219,7 +220,7 @@ export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
   /** Limits dials to contacts named by others, who may have invented them. Even many new peers at once need fewer. */
   readonly #searches = new TokenBucket(10, 100);
 
-  constructor(self: HelloSelf, io: PartIo<never>, onFailed: Handshakes["failed"] = () => {}) {
+  constructor(self: HelloSelf, io: ComponentContext<never>, onFailed: Handshakes["failed"] = () => {}) {
     super("expire-handshakes", timeoutMs, self, io);
     this.failed = onFailed;
   }

@@ -13,10 +13,10 @@
  * `failure/checker.ts` checks peers by new connections.
  */
 
+import type { ComponentContext } from "../component.js";
 import type { LinkConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
-import type { Ack, Probe } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Ack, Probe } from "../model/message.js";
 import type { NeighborState } from "../peer-events.js";
 import { never, type Timer } from "../timing/timers.js";
 
@@ -104,14 +104,14 @@ export class Keepalive {
   lastHeardAt = -never;
   readonly #all = new Map<Neighbor, Watched>();
   readonly #config: LinkConfig;
-  readonly #io: PartIo<KeepaliveEvent>;
+  readonly #io: ComponentContext<KeepaliveEvent>;
   readonly #timer: Timer;
   readonly #isLarge: () => boolean;
   #lastNonce = 0;
   #takesTurns = false;
 
   /** @param isLarge - whether the network is large. In a small one, every link counts, and all are probed often */
-  constructor(config: LinkConfig, io: PartIo<KeepaliveEvent>, isLarge: () => boolean = () => false) {
+  constructor(config: LinkConfig, io: ComponentContext<KeepaliveEvent>, isLarge: () => boolean = () => false) {
     this.#isLarge = isLarge;
     this.#config = config;
     this.#io = io;

@@ -4,12 +4,13 @@
  *
  * The receiver acknowledges each fragment. Frames that travel whole are followed by an empty one now and then.
  */
-import type { Batch } from "../batch.js";
+
 import { Queue } from "../collections/queue.js";
 import type { Effects, LinkId } from "../effects.js";
-import type { Copy, Entries, Message, Straight } from "../message.js";
+import type { Batch } from "../model/batch.js";
+import type { Copy, Entries, Message, Straight } from "../model/message.js";
 import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
-import { packetBytes } from "../timing/fan-out.js";
+import { packetBytes } from "../timing/flow-start-limiter.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
 
 /** Unacknowledged bytes: 1 Gbit/s at a round trip of 30 ms. */

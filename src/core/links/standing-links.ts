@@ -11,10 +11,10 @@
  * A link to a peer that can't be dialed is *called*: it waits until that peer opens a connection (`reverse-dials.ts`).
  */
 
-import type { Address } from "../address.js";
-import type { Batch } from "../batch.js";
 import type { Core, DownReason, Effects, LinkId } from "../effects.js";
-import type { PeerId } from "../identity.js";
+import type { Address } from "../model/address.js";
+import type { Batch } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
 import {
   type Channel,
   type Direct,
@@ -27,7 +27,7 @@ import {
   straightCapability,
   type TimedReceipt,
   undialableBit,
-} from "../message.js";
+} from "../model/message.js";
 import type { AckTiming } from "../timing/ack-delay.js";
 import type { Timer } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";

@@ -4,10 +4,11 @@
  * Only a hello is proof. A record or a registration with this id may be left over from before a restart, so it merely
  * leads to a dial of its address.
  */
-import { isWildcard, splitAddress } from "../address.js";
-import { setRecent } from "../collections/recent.js";
+
+import { lruSet } from "../collections/lru.js";
 import type { HelloSelf } from "../links/handshake.js";
-import type { Hello } from "../message.js";
+import { isWildcard, splitAddress } from "../model/address.js";
+import type { Hello } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
 
 const reportedMax = 64;
@@ -33,7 +34,7 @@ export class DuplicateIdentity {
   report({ self: { id, address }, epoch }: Hello): PeerEventOf<"duplicate-identity"> | undefined {
     const key = `${address} ${epoch}`;
     if (this.#reported.has(key)) return undefined;
-    setRecent(this.#reported, key, true, reportedMax);
+    lruSet(this.#reported, key, true, reportedMax);
     const message =
       `the process at ${address} has the same identity as this peer (id ${id}), so both lose messages and requests. ` +
       "Give each process its own identity file: delete the copy, and restart that process";

@@ -10,21 +10,21 @@
  *   farthest neighbor. (*X-BOT*: Leitão, Marques, Pereira, Rodrigues, SRDS 2009, needs more messages for that.)
  */
 
-import { type Address, splitAddress } from "../address.js";
+import type { ComponentContext } from "../component.js";
 import type { OverlayConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { type Handshake, Handshakes, type HelloFailure, type HelloSelf } from "../links/handshake.js";
-import { type Direct, type Hello, type Message, type Receipt, topicsCapability } from "../message.js";
-import type { PartIo } from "../part.js";
+import { type Address, splitAddress } from "../model/address.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
+import { type Direct, type Hello, type Message, type Receipt, topicsCapability } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
 import { jittered, nearly, sample } from "../random.js";
 import { backoffMs } from "../timing/backoff.js";
+import { IdleDetector } from "../timing/idle-detector.js";
 import { TokenBucket } from "../timing/rate-limits.js";
-import { Stillness } from "../timing/stillness.js";
 import type { Timer } from "../timing/timers.js";
 import { DuplicateIdentity } from "./duplicate-identity.js";
-import { Reconnect, type ReconnectQuestions } from "./reconnect.js";
+import { Reconnect, type ReconnectSources } from "./reconnect.js";
 import { Views } from "./views.js";
 
 /** Simultaneous dials in search of neighbors. With two, a dial that hangs does not stop the search. */
@@ -105,7 +105,7 @@ export type OverlayEvent =
   | PeerEventOf<"turned-away">;
 
 /** Questions of the overlay to other parts. */
-export interface OverlayQuestions extends ReconnectQuestions {
+export interface OverlaySources extends ReconnectSources {
   /** Whether a seed was asked that has neither answered nor failed. */
   isWaitingForSeeds(): boolean;
   /** Whether the directory lists another peer as alive or suspect. Default: false. */
@@ -122,15 +122,15 @@ export interface OverlayQuestions extends ReconnectQuestions {
 /** One peer's part in the overlay. */
 export class Overlay {
   readonly #self: Contact;
-  readonly #ask: OverlayQuestions;
-  readonly #io: PartIo<OverlayEvent>;
+  readonly #ask: OverlaySources;
+  readonly #io: ComponentContext<OverlayEvent>;
   readonly #shuffleTimer: Timer;
   readonly #searchTimer: Timer;
   readonly #views: Views;
   readonly #handshakes: Handshakes;
   readonly #reconnect: Reconnect;
   readonly #duplicates: DuplicateIdentity;
-  readonly #stillness = new Stillness();
+  readonly #stillness = new IdleDetector();
   readonly #evictions = new TokenBucket(evictionsPerSecond, evictionsBurst);
   readonly #failedDials = new TokenBucket(failedDialsPerSecond, failedDialsBurst);
   readonly #spareDials = new TokenBucket(spareDialsPerSecond, spareDialsBurst);
@@ -157,7 +157,7 @@ export class Overlay {
   /** Peers that the directory has reported so far. */
   #joins = 0;
 
-  constructor(self: HelloSelf, config: OverlayConfig, ask: OverlayQuestions, io: PartIo<OverlayEvent>) {
+  constructor(self: HelloSelf, config: OverlayConfig, ask: OverlaySources, io: ComponentContext<OverlayEvent>) {
     this.#self = self.contact;
     this.#ask = ask;
     this.#io = io;

@@ -9,10 +9,10 @@
  * these addresses stay short. A refused connection costs no handshake.
  */
 
-import type { Address } from "../address.js";
-import type { Contact, Neighbor, PeerId } from "../identity.js";
+import type { ComponentContext } from "../component.js";
 import type { Handshake, Handshakes } from "../links/handshake.js";
-import type { PartIo } from "../part.js";
+import type { Address } from "../model/address.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { jittered } from "../random.js";
 import type { Timer } from "../timing/timers.js";
 
@@ -35,7 +35,7 @@ const forgetMs = 86_400_000;
 const settledMs = 8_000;
 
 /** Questions of {@link Reconnect} to other parts. */
-export interface ReconnectQuestions {
+export interface ReconnectSources {
   /** All peers that are alive, as far as this one knows. */
   known(): Iterable<Contact>;
   /** Whether `known` is the whole network. If not, an unknown peer may still belong to this part of the network. */
@@ -56,15 +56,15 @@ interface Place {
 /** One peer's search for lost parts of the network. */
 export class Reconnect {
   readonly #handshakes: Handshakes;
-  readonly #ask: ReconnectQuestions;
-  readonly #io: PartIo<never>;
+  readonly #ask: ReconnectSources;
+  readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
   /** Oldest first. */
   readonly #places = new Map<Address, Place>();
   /** The peer that has last answered at each start address. That may be a name, which no record has. */
   readonly #sightings = new Map<Address, PeerId>();
 
-  constructor(handshakes: Handshakes, ask: ReconnectQuestions, io: PartIo<never>) {
+  constructor(handshakes: Handshakes, ask: ReconnectSources, io: ComponentContext<never>) {
     this.#handshakes = handshakes;
     this.#ask = ask;
     this.#io = io;

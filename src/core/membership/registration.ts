@@ -7,12 +7,12 @@
  * the classic side of the peer takes over, and the pauses between hellos grow to ten minutes.
  */
 
-import { type Address, isWildcard } from "../address.js";
+import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { Contact } from "../identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
-import { type Hello, type Message, type Registered, seedCapability } from "../message.js";
-import type { PartIo } from "../part.js";
+import { type Address, isWildcard } from "../model/address.js";
+import type { Contact } from "../model/identity.js";
+import { type Hello, type Message, type Registered, seedCapability } from "../model/message.js";
 import { jittered, sample } from "../random.js";
 import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
@@ -86,7 +86,7 @@ export class Registration extends Conversations<Question, RegistrationEvent> {
   #helpAt = 0;
   #helps = 0;
 
-  constructor(self: HelloSelf, io: PartIo<RegistrationEvent>) {
+  constructor(self: HelloSelf, io: ComponentContext<RegistrationEvent>) {
     super("register-with-seeds", timeoutMs, self, io);
   }
 

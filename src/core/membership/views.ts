@@ -6,9 +6,10 @@
  * Shuffles keep the passive view a random sample of the living peers: two peers send each other some of their contacts.
  * Both prefer to forget contacts that they have sent. So contacts move through the network, and do not multiply.
  */
-import type { Address } from "../address.js";
+
 import type { OverlayConfig } from "../config.js";
-import type { Contact, Neighbor, PeerId } from "../identity.js";
+import type { Address } from "../model/address.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { type Random, sample } from "../random.js";
 
 /** This many neighbors may share an IP before they have to make room for peers with other IPs. */

@@ -6,11 +6,11 @@
  */
 
 import { InterestExchange } from "../../legacy/core/session/interest-exchange.js";
-import { type Batch, lastOfBatch, NewBatch, unretainedSeqMin } from "../batch.js";
 import { includes, subtract } from "../collections/ranges.js";
 import { broken } from "../invariant.js";
-import { smallNetworkMax } from "../members.js";
-import type { Direct, Dropped, Ranges, Straight, StraightMessage, StraightReceipt } from "../message.js";
+import { type Batch, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
+import { smallNetworkMax } from "../model/members.js";
+import type { Direct, Dropped, Ranges, Straight, StraightMessage, StraightReceipt } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import { never } from "../timing/timers.js";
 import type { TopicSet } from "../topics/topic-set.js";

@@ -3,11 +3,11 @@
  * of it, and `links/standing-links.ts` makes a new connection only if that channel is not accepted.
  */
 
+import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { Contact } from "../identity.js";
 import { type Conversation, Conversations } from "../links/handshake.js";
-import { type Hello, type Message, sessionCapability, straightCapability } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { Contact } from "../model/identity.js";
+import { type Hello, type Message, sessionCapability, straightCapability } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
 import type { Session, SessionContext } from "./session.js";
@@ -41,7 +41,7 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   readonly #context: SessionContext;
   #hasLeft = false;
 
-  constructor(context: SessionContext, io: PartIo<DialerEvent>) {
+  constructor(context: SessionContext, io: ComponentContext<DialerEvent>) {
     super("dial-sessions", dialTimeoutMs, context.self, io);
     this.#context = context;
   }

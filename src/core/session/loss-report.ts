@@ -4,8 +4,8 @@
  * They travel in the reliable lane, so a neighbor can relay them. There they are failures of a question that nobody has
  * asked: the lane keeps these for an absent receiver, and older releases acknowledge and ignore them.
  */
-import type { Content } from "../batch.js";
-import type { Direct } from "../message.js";
+import type { Content } from "../model/batch.js";
+import type { Direct } from "../model/message.js";
 import type { ReliableMessages } from "./reliable-lane.js";
 
 /** The `about` of a loss report. No question has this number. */

@@ -1,5 +1,5 @@
 /** The loss reports of one session: see `loss-report.ts`. */
-import type { Direct, Dropped } from "../message.js";
+import type { Direct, Dropped } from "../model/message.js";
 import { blankLoss, decodeLosses, encodeLosses, type Loss } from "./loss-report.js";
 import type { ReliableLane } from "./reliable-lane.js";
 

@@ -12,15 +12,15 @@
  */
 
 import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
-import { type Batch, type Content, lastOfBatch, NewBatch } from "../batch.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
-import { ackDelayCapability, type Direct, type DirectKind, sessionCapability } from "../message.js";
+import { type Batch, type Content, lastOfBatch, NewBatch } from "../model/batch.js";
+import { ackDelayCapability, type Direct, type DirectKind, sessionCapability } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
 import { backoffMs } from "../timing/backoff.js";
-import { Distance } from "../timing/distance.js";
+import { MinRttEstimator } from "../timing/min-rtt.js";
 import { never } from "../timing/timers.js";
 import type { Flow } from "../timing/uplink-window.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
@@ -131,7 +131,7 @@ export class ReliableLane {
   /** Whether it holds only failures for an absent asker. These cause no dials. */
   isParked = false;
   readonly joiner = new SliceJoiner();
-  readonly distance = new Distance();
+  readonly distance = new MinRttEstimator();
   /** When the oldest unacknowledged frame was written, if it measures the distance. */
   #timedAt = never;
   readonly #remote: RemoteProcess;

@@ -8,15 +8,15 @@
 
 import type { DirectLinks } from "../../legacy/core/session/direct-links.js";
 import type { OwnInterest } from "../../legacy/core/session/interest.js";
+import { hashOf } from "../anti-entropy/digest-index.js";
+import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { Directory } from "../directory/directory.js";
 import type { LinkId } from "../effects.js";
-import type { Contact, Neighbor, PeerId } from "../identity.js";
 import { lastProgressAt, type StandingLink, type StandingLinks } from "../links/standing-links.js";
-import { type Direct, epochKey, type Receipt, sessionCapability } from "../message.js";
-import type { PartIo, PartSelf } from "../part.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
+import { type Direct, epochKey, type Receipt, sessionCapability } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { sample } from "../random.js";
-import { hashOf } from "../sync/versions.js";
 import { never } from "../timing/timers.js";
 import type { Topics } from "../topics/topics.js";
 import type { Questions } from "./questions.js";
@@ -47,8 +47,8 @@ export interface SessionSources {
 
 /** What all sessions of a peer share. */
 export interface LaneContext extends SessionSources {
-  readonly self: PartSelf;
-  readonly io: Omit<PartIo<never>, "dial" | "send" | "close" | "emit">;
+  readonly self: ComponentSelf;
+  readonly io: Omit<ComponentContext<never>, "dial" | "send" | "close" | "emit">;
   readonly questions: Questions;
   readonly ownInterest: OwnInterest;
   readonly directLinks: DirectLinks;

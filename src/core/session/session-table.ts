@@ -1,7 +1,8 @@
 /** Finds the session of a process, knows which processes are present, and forgets those that have ended. */
-import { isCapable, type PeerId } from "../identity.js";
+
 import { lastProgressAt, type StandingLink, transferPauseMs } from "../links/standing-links.js";
-import { straightCapability } from "../message.js";
+import { isCapable, type PeerId } from "../model/identity.js";
+import { straightCapability } from "../model/message.js";
 import { never } from "../timing/timers.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
 import { Session, type SessionContext } from "./session.js";

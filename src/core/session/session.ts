@@ -9,7 +9,7 @@
  */
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
-import type { Direct, Receipt } from "../message.js";
+import type { Direct, Receipt } from "../model/message.js";
 import type { AckTiming } from "../timing/ack-delay.js";
 import { never } from "../timing/timers.js";
 import { BroadcastLane, type ParcelObserver } from "./broadcast-lane.js";

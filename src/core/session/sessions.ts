@@ -2,13 +2,13 @@
 
 import { DirectLinks } from "../../legacy/core/session/direct-links.js";
 import { OwnInterest } from "../../legacy/core/session/interest.js";
-import { NewBatch } from "../batch.js";
+import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { LinkId } from "../effects.js";
-import type { PeerId } from "../identity.js";
 import { broken } from "../invariant.js";
 import type { StandingLink } from "../links/standing-links.js";
-import { type Direct, epochKey, type Hello, type Receipt, type TimedReceipt } from "../message.js";
-import type { PartIo, PartSelf } from "../part.js";
+import { NewBatch } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
+import { type Direct, epochKey, type Hello, type Receipt, type TimedReceipt } from "../model/message.js";
 import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
@@ -50,7 +50,7 @@ export class Sessions {
   readonly context: SessionContext;
   readonly table: SessionTable;
   readonly dialer: Dialer;
-  readonly #io: PartIo<SessionEvent>;
+  readonly #io: ComponentContext<SessionEvent>;
   readonly #timer: Timer;
   readonly #questions = new Questions();
   /** Sessions whose reliable lane has a deadline. */
@@ -62,7 +62,7 @@ export class Sessions {
   #hasLeft = false;
   #admits: (topic: string) => boolean = () => true;
 
-  constructor(self: PartSelf, sources: SessionSources, io: PartIo<SessionEvent>) {
+  constructor(self: ComponentSelf, sources: SessionSources, io: ComponentContext<SessionEvent>) {
     this.#io = io;
     this.#timer = io.timers.add("retransmit", (now) => this.#timeout(now));
     const checkTimer = io.timers.get("check-readers");

@@ -1,6 +1,6 @@
 /** Large payloads cross a link in slices, so that other frames pass them. `timing/uplink-window.ts` admits each slice. */
-import { type Content, NewBatch } from "../batch.js";
-import type { Direct } from "../message.js";
+import { type Content, NewBatch } from "../model/batch.js";
+import type { Direct } from "../model/message.js";
 
 /** The note of a slice: its offset, the size of the whole, and in the last one the message's own note. */
 const sliceNote = /^slice (\d+) (\d+) (.*)/;

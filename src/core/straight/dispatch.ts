@@ -3,11 +3,12 @@
  *
  * Interest says when a retained batch is written, never whether: a peer that does not read it gets it a moment later.
  */
-import type { Batch } from "../batch.js";
-import { isObserver } from "../directory/observer.js";
+
+import type { ComponentContext } from "../component.js";
 import { transferPauseMs } from "../links/standing-links.js";
-import type { Forward } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { Batch } from "../model/batch.js";
+import type { Forward } from "../model/message.js";
+import { isObserver } from "../model/reserved-tags.js";
 import { type BroadcastLane, type Parcel, parcelBytesOf } from "../session/broadcast-lane.js";
 import { broadcastLimits } from "../session/lane.js";
 import type { RemoteProcess } from "../session/remote-process.js";
@@ -30,7 +31,7 @@ export type DispatchEvent = { readonly type: "reader-confirmed"; readonly batch:
 export class Dispatch {
   readonly #sessions: Sessions;
   readonly #uplink: Uplink;
-  readonly #io: PartIo<DispatchEvent>;
+  readonly #io: ComponentContext<DispatchEvent>;
   readonly #holdTimer: Timer;
   readonly #askTimer: Timer;
   readonly #checkTimer: Timer;
@@ -42,7 +43,7 @@ export class Dispatch {
   /** The reader that sent the last awaited ack: it is alive and quick. */
   #quickest: BroadcastLane | undefined;
 
-  constructor(sessions: Sessions, uplink: Uplink, io: PartIo<DispatchEvent>) {
+  constructor(sessions: Sessions, uplink: Uplink, io: ComponentContext<DispatchEvent>) {
     this.#sessions = sessions;
     this.#uplink = uplink;
     this.#io = io;

@@ -1,5 +1,5 @@
 /** Waits until other processes have acknowledged a version of this peer's interest: see `InterestExchange`. */
-import type { Content } from "../batch.js";
+import type { Content } from "../model/batch.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timing/timers.js";

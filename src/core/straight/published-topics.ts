@@ -5,7 +5,7 @@
  * off when this one started, or has subscribed during a partition. So each new subscriber is told what was published
  * before it was known. Only it can tell whether that is a loss: see `subscription-times.ts`.
  */
-import { type Batch, unretainedSeqMin } from "../batch.js";
+import { type Batch, unretainedSeqMin } from "../model/batch.js";
 import type { Tally } from "../session/loss-reporter.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";

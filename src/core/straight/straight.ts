@@ -5,12 +5,13 @@
  *
  * Gossip is the safety net. If a reader stops acknowledging, the others announce what it lacks, and then trees take over.
  */
-import { type Batch, type EpochId, lastOfBatch, type MessageId, unretainedSeqMin } from "../batch.js";
+
+import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
-import { isObserver } from "../directory/observer.js";
-import type { Neighbor, PeerId } from "../identity.js";
 import type { StandingLink } from "../links/standing-links.js";
-import { smallNetworkMax } from "../members.js";
+import { type Batch, type EpochId, lastOfBatch, type MessageId, unretainedSeqMin } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
 import {
   type Direct,
   type Forward,
@@ -19,8 +20,8 @@ import {
   listMax,
   type StraightMessage,
   type Want,
-} from "../message.js";
-import type { PartIo } from "../part.js";
+} from "../model/message.js";
+import { isObserver } from "../model/reserved-tags.js";
 import type { Gap } from "../peer-events.js";
 import { ackDelayMs, type BroadcastLane, parcelBytesOf } from "../session/broadcast-lane.js";
 import { lossReportNumber } from "../session/loss-report.js";
@@ -86,14 +87,14 @@ export class StraightWay {
   readonly #sources: StraightSources;
   readonly #context: SessionContext;
   readonly #table: SessionTable;
-  readonly #io: PartIo<StraightEvent>;
+  readonly #io: ComponentContext<StraightEvent>;
   readonly #checkTimer: Timer;
   readonly #early = new Map<StandingLink, StraightMessage[]>();
   #earlyBytes = 0;
   #hasUsedTable = false;
   #hasLeft = false;
 
-  constructor(config: PeerConfig, sources: StraightSources, io: PartIo<StraightEvent>) {
+  constructor(config: PeerConfig, sources: StraightSources, io: ComponentContext<StraightEvent>) {
     const { sessions } = sources;
     this.#config = config;
     this.#sources = sources;

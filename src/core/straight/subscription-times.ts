@@ -5,7 +5,7 @@
  * it was not, the message is from the moment before `ready()`, for which nothing is guaranteed. Ages stand in for
  * times, so clocks need not agree. A report that is delayed makes messages seem newer, which never hides a loss.
  */
-import type { PeerId } from "../identity.js";
+import type { PeerId } from "../model/identity.js";
 import type { Gap } from "../peer-events.js";
 import type { Loss } from "../session/loss-report.js";
 import type { PeerProcess } from "../session/remote-process.js";

@@ -1,6 +1,6 @@
 /** Decides when work may start, so that a timeout never adds unbounded work and messages go before maintenance. */
 
-import { smallNetworkMax } from "../members.js";
+import { smallNetworkMax } from "../model/members.js";
 import { DialQueue } from "./dial-queue.js";
 import type { LocalLoad } from "./local-load.js";
 import type { PeerDelays } from "./peer-delays.js";

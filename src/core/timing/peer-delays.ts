@@ -7,9 +7,9 @@
  * local load. The cap keeps a slow peer from inflating its own allowance.
  */
 
-import { setRecent } from "../collections/recent.js";
-import type { PeerId } from "../identity.js";
-import { smallNetworkMax } from "../members.js";
+import { lruSet } from "../collections/lru.js";
+import type { PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
 import type { LocalLoad } from "./local-load.js";
 import { TokenBucket } from "./rate-limits.js";
 import { RoundTrip } from "./round-trip.js";
@@ -82,7 +82,7 @@ export class PeerDelays {
   /** A peer is alive, and has kept this one waiting for so long. That counts until its next prompt reply. */
   heardLate(now: number, id: PeerId, waitedMs: number): void {
     const ms = Math.max(waitedMs, this.#overdueMs(id, now));
-    setRecent(this.#overdue, id, { ms, until: now + Math.min(backlogMaxMs, capFactor * ms) }, rememberedMax);
+    lruSet(this.#overdue, id, { ms, until: now + Math.min(backlogMaxMs, capFactor * ms) }, rememberedMax);
   }
 
   #overdueMs(id: PeerId | undefined, at: number): number {
@@ -123,7 +123,7 @@ export class PeerDelays {
    * That lasts no longer than this peer's own uptime, because all peers appear new to one that has just started.
    */
   joined(now: number, id: PeerId, peerCount: number, uptimeMs: number): void {
-    if (peerCount > smallNetworkMax) setRecent(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), rememberedMax);
+    if (peerCount > smallNetworkMax) lruSet(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), rememberedMax);
   }
 
   /**

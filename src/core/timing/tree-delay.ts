@@ -4,9 +4,10 @@
  *
  * Round trips to neighbors can't show this. A tree has many hops, and its longest queues are at other peers.
  */
-import type { Batch } from "../batch.js";
-import { setRecent } from "../collections/recent.js";
-import type { PeerId } from "../identity.js";
+
+import { lruSet } from "../collections/lru.js";
+import type { Batch } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
 
 /** Weight of a new measurement, as in TCP's smoothed round trip (RFC 6298). */
 const gain = 1 / 8;
@@ -28,7 +29,7 @@ export class TreeDelay {
     const oneWayMs = now - publishedAt;
     const base = this.#bases.get(origin);
     if (base === undefined) {
-      setRecent(this.#bases, origin, { baseMs: oneWayMs, at: now }, originsMax);
+      lruSet(this.#bases, origin, { baseMs: oneWayMs, at: now }, originsMax);
       return;
     }
     const isClockSet = oneWayMs - base.baseMs > queueMaxMs;

@@ -8,7 +8,7 @@
  * A delay that only one flow sees is on its own path, and lowers only that flow's cap. The time that data waits for a
  * busy process is no delay of the link at all: see `ack-delay.ts`.
  */
-import { FanOut, firstWindowBytes, InFlight, sliceMinBytes } from "./fan-out.js";
+import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./flow-start-limiter.js";
 import type { LocalLoad } from "./local-load.js";
 
 /** Half a second at 128 kbit/s, which control frames on the same uplink can wait. */
@@ -46,7 +46,7 @@ export class UplinkWindow {
   /** When the window last had to shrink, and since when it has had to again and again. */
   queuedSince = 0;
   queuedAt = Number.NEGATIVE_INFINITY;
-  readonly fanOut = new FanOut();
+  readonly fanOut = new FlowStartLimiter();
   readonly load: Pick<LocalLoad, "lagMs">;
 
   constructor(load: Pick<LocalLoad, "lagMs">) {

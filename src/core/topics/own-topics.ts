@@ -1,5 +1,5 @@
 /** What this process does with topics, as entries for the other peers. */
-import { type TopicEntry, type TopicRole, topicRoles } from "../message.js";
+import { type TopicEntry, type TopicRole, topicRoles } from "../model/message.js";
 import { approximate, exact } from "./topic-set.js";
 
 /** More subscriptions or responders than this are told by their beginnings. Each peer pays some 200 bytes for one. */

@@ -7,13 +7,13 @@
  * The ack of a `drain` stays behind the retained messages of its sender, which may be seconds late on their tree.
  */
 
-import type { EpochId } from "../batch.js";
-import { setRecent } from "../collections/recent.js";
+import { lruSet } from "../collections/lru.js";
+import type { ComponentContext } from "../component.js";
 import type { DirectoryTable } from "../directory/table.js";
-import type { Neighbor, PeerId } from "../identity.js";
 import { type StandingLinks, transferPauseMs } from "../links/standing-links.js";
-import type { Poll, PollAck, PollKind, TopicHead } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { EpochId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Poll, PollAck, PollKind, TopicHead } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
@@ -113,7 +113,7 @@ interface Series {
 /** The polls of one peer, and its part in those of others. */
 export class Polls {
   readonly #sources: PollSources;
-  readonly #io: PartIo<never>;
+  readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
   readonly #budget = new TokenBucket(acksPerSecond, acksBurst);
   /** By nonce: the neighbor that brought the poll, or the place of an own poll. */
@@ -123,7 +123,7 @@ export class Polls {
   readonly #held = new Map<PollAck, HeldAck>();
   #polls = 0;
 
-  constructor(sources: PollSources, io: PartIo<never>) {
+  constructor(sources: PollSources, io: ComponentContext<never>) {
     this.#sources = sources;
     this.#io = io;
     this.#timer = io.timers.add("poll-peers", (now) => this.#timeout(now));
@@ -146,7 +146,7 @@ export class Polls {
 
   receive(now: number, from: Neighbor, poll: Poll): void {
     if (this.#routes.has(poll.nonce)) return;
-    setRecent(this.#routes, poll.nonce, { from, poll, since: now }, routesMax);
+    lruSet(this.#routes, poll.nonce, { from, poll, since: now }, routesMax);
     this.#sources.feed.spreadPoll(now, poll, from);
     if (poll.kind === "read") {
       this.#budget.spend(now, this.#sources.members.present);
@@ -154,7 +154,7 @@ export class Polls {
     }
     const deferred = { until: now + deferredMaxMs };
     if (this.#acknowledge(now, poll, deferred)) return;
-    setRecent(this.#deferred, poll, deferred, routesMax);
+    lruSet(this.#deferred, poll, deferred, routesMax);
     this.#timer.setBy(now + lookMs);
   }
 
@@ -211,7 +211,7 @@ export class Polls {
     const { feed, fetchMessages, isSubscriber } = this.#sources;
     if (route.poll.kind === "drain" && isSubscriber(route.poll)) {
       const isFetched = fetchMessages(now, { origin: ack.id, epoch: ack.epoch });
-      setRecent(this.#held, ack, { route, isFetched }, routesMax);
+      lruSet(this.#held, ack, { route, isFetched }, routesMax);
       this.#timer.setBy(now);
     } else feed.sendAck(now, route.from, ack);
   }
@@ -308,7 +308,7 @@ export class Polls {
     const nonce = this.#io.random.below(2 ** 24) * 2 ** 24 + this.#io.random.below(2 ** 24);
     const number = ++this.#polls;
     series.polledAt = now;
-    setRecent(this.#routes, nonce, { series, number }, routesMax);
+    lruSet(this.#routes, nonce, { series, number }, routesMax);
     feed.spreadPoll(now, { nonce, kind: series.kind, ...ownHead() });
     return number;
   }

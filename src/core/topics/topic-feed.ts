@@ -3,10 +3,18 @@
  *
  * Small changes are pushed. Of a large one a neighbor gets only the head, and may ask for it: see `topic-fetch.ts`.
  */
-import { isCapable, type Neighbor, type PeerId } from "../identity.js";
-import { listMax, type Poll, type PollAck, type TopicHead, type TopicPage, topicsCapability } from "../message.js";
-import type { PartIo } from "../part.js";
-import { proofBytes } from "../record.js";
+
+import type { ComponentContext } from "../component.js";
+import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import {
+  listMax,
+  type Poll,
+  type PollAck,
+  type TopicHead,
+  type TopicPage,
+  topicsCapability,
+} from "../model/message.js";
+import { proofBytes } from "../model/record.js";
 import { Throttle } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
 import { pagesFrom, type TopicTable } from "./topic-table.js";
@@ -55,14 +63,14 @@ function pageBytes({ entries }: TopicPage): number {
 /** The sending side of one peer's table of topics. */
 export class TopicFeed {
   readonly #table: TopicTable;
-  readonly #io: PartIo<never>;
+  readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
   readonly #throttle = new Throttle(burst);
   /** Only neighbors that know the table. */
   readonly #due = new Map<Neighbor, Due>();
 
   /** The owner handles the timer `send-topics` */
-  constructor(table: TopicTable, io: PartIo<never>) {
+  constructor(table: TopicTable, io: ComponentContext<never>) {
     this.#table = table;
     this.#io = io;
     this.#timer = io.timers.get("send-topics");

@@ -3,10 +3,10 @@
  * behind a gap or before the record of their process. One neighbor is asked at a time, so a large log comes once.
  */
 
-import { setRecent } from "../collections/recent.js";
-import type { Neighbor, PeerId } from "../identity.js";
-import type { TopicHead } from "../message.js";
-import type { PartIo } from "../part.js";
+import { lruSet } from "../collections/lru.js";
+import type { ComponentContext } from "../component.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { TopicHead } from "../model/message.js";
 import type { Timer } from "../timing/timers.js";
 import type { TopicFeed } from "./topic-feed.js";
 import type { TopicTable } from "./topic-table.js";
@@ -38,7 +38,12 @@ export class TopicFetch {
   readonly #fetches = new Map<PeerId, Fetch>();
 
   /** @param givenUp - no neighbor has sent the pages of this process */
-  constructor(table: TopicTable, feed: TopicFeed, givenUp: (now: number, id: PeerId) => void, io: PartIo<never>) {
+  constructor(
+    table: TopicTable,
+    feed: TopicFeed,
+    givenUp: (now: number, id: PeerId) => void,
+    io: ComponentContext<never>,
+  ) {
     this.#table = table;
     this.#feed = feed;
     this.#givenUp = givenUp;
@@ -66,7 +71,7 @@ export class TopicFetch {
     const head = { id, epoch, version };
     if (!this.#table.lacks(head)) return;
     const fetch = this.#fetches.get(id) ?? { heads: new Map(), asked: undefined, movedAt: now, first: undefined };
-    setRecent(this.#fetches, id, fetch, fetchesMax);
+    lruSet(this.#fetches, id, fetch, fetchesMax);
     fetch.heads.set(neighbor, head);
     this.#advance(now, id, fetch);
   }

@@ -1,5 +1,5 @@
 /** What one process does with topics, built from its pages. `config/*` stands for all topics that begin so. */
-import type { TopicEntry, TopicRole } from "../message.js";
+import type { TopicEntry, TopicRole } from "../model/message.js";
 
 /** The value of an entry that may stand for more topics than its process uses: a glob, or a shortened topic. */
 export const approximate = 1;

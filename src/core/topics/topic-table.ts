@@ -5,10 +5,11 @@
  * can pass them on. When the changes outweigh the snapshot, the process begins a new log. This is Scuttlebutt's state
  * for each node (van Renesse, Dumitriu, Gough, Thomas, LADIS 2008), with a signature on each step.
  */
-import type { PeerId } from "../identity.js";
-import type { Members } from "../members.js";
-import type { TopicHead, TopicPage } from "../message.js";
-import { hashOf, Versions } from "../sync/versions.js";
+
+import { DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
+import type { PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import type { TopicHead, TopicPage } from "../model/message.js";
 import { TopicSet } from "./topic-set.js";
 
 /** The memory of an entry with its index, and of a page with its signature, beside the texts. */
@@ -41,7 +42,7 @@ interface Log {
 /** The logs that one peer holds, its own included. */
 export class TopicTable {
   /** Versions of the logs of present processes. */
-  readonly versions = new Versions();
+  readonly versions = new DigestIndex();
   readonly #members: Members;
   readonly #logs = new Map<PeerId, Log>();
   /** Present processes that say that they have a neighbor of an older release. */

@@ -5,11 +5,14 @@
  * New pages flood the overlay like the news of the directory, and comparisons find what gets lost. `polls.ts` serves
  * those that must know that gossip has arrived.
  */
+
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
+import type { DigestSource } from "../anti-entropy/digest-index.js";
+import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Directory } from "../directory/directory.js";
-import { isObserver } from "../directory/observer.js";
-import { isCapable, type Neighbor, type PeerId } from "../identity.js";
-import { smallNetworkMax } from "../members.js";
+import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
 import {
   type PollKind,
   type TopicEntry,
@@ -17,10 +20,8 @@ import {
   type TopicNews,
   type TopicPage,
   topicsCapability,
-} from "../message.js";
-import type { PartIo, PartSelf } from "../part.js";
-import type { ComparedSet } from "../sync/comparison.js";
-import type { ComparedVersions } from "../sync/versions.js";
+} from "../model/message.js";
+import { isObserver } from "../model/reserved-tags.js";
 import { Throttle } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
 import { OwnTopics } from "./own-topics.js";
@@ -56,7 +57,7 @@ const spreadMinMs = 250;
 const legacyLingerMs = 10_000;
 
 /** One peer's table of topics. */
-export class Topics implements ComparedSet {
+export class Topics implements ReplicatedSet {
   /** Called after each change of the table or (`isOfPeers`) the directory, within the core's input. */
   onChange: (isOfPeers: boolean) => void = () => {};
   /** Whether {@link refreshOnce} has ended. */
@@ -64,11 +65,11 @@ export class Topics implements ComparedSet {
   /** The topics of this process. A change of them is no input: see {@link announce}. */
   readonly own = new OwnTopics();
   #firstUsers: ((now: number) => void)[] | undefined;
-  readonly #self: PartSelf;
+  readonly #self: ComponentSelf;
   readonly #config: DirectoryConfig;
   readonly #sources: TopicsSources;
   readonly #members: Directory["table"];
-  readonly #io: PartIo<TopicsEvent>;
+  readonly #io: ComponentContext<TopicsEvent>;
   readonly #table: TopicTable;
   readonly #feed: TopicFeed;
   readonly #fetch: TopicFetch;
@@ -86,7 +87,7 @@ export class Topics implements ComparedSet {
   #isHeld = false;
   #isWriteDue = false;
 
-  constructor(self: PartSelf, config: DirectoryConfig, sources: TopicsSources, io: PartIo<TopicsEvent>) {
+  constructor(self: ComponentSelf, config: DirectoryConfig, sources: TopicsSources, io: ComponentContext<TopicsEvent>) {
     this.#self = self;
     this.#config = config;
     this.#sources = sources;
@@ -282,18 +283,18 @@ export class Topics implements ComparedSet {
 
   // Comparisons
 
-  /** See {@link ComparedSet}. */
-  versionsFor(neighbor: Neighbor): ComparedVersions | undefined {
+  /** See {@link ReplicatedSet}. */
+  versionsFor(neighbor: Neighbor): DigestSource | undefined {
     const isShared = this.#config.directory === "full" && isCapable(neighbor, topicsCapability);
     return isShared ? this.#table.versions : undefined;
   }
 
-  /** See {@link ComparedSet}. */
+  /** See {@link ReplicatedSet}. */
   isOver(id: PeerId): boolean {
     return this.#members.get(id) !== undefined && !this.#members.isPresent(id);
   }
 
-  /** See {@link ComparedSet}. */
+  /** See {@link ReplicatedSet}. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     return this.#feed.sendLogs(now, neighbor, ids);
   }

@@ -6,8 +6,8 @@
 import type { CallContext } from "../../api/calls/context.js";
 import { contentOf, isOfferList, type OfferList, readControl } from "../../api/calls/control.js";
 import type { Asked } from "../../api/requests.js";
-import type { PeerId } from "../../core/identity.js";
-import type { TopicEntry } from "../../core/message.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { TopicEntry } from "../../core/model/message.js";
 import { exact, TopicSet } from "../../core/topics/topic-set.js";
 
 /** The pause before a question that has failed is asked again. */

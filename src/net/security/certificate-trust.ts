@@ -7,7 +7,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import type { Hello } from "../../core/message.js";
+import type { Hello } from "../../core/model/message.js";
 import type { Certificates } from "./certificate-files.js";
 import type { Identity } from "./keys.js";
 import type { Distrust, Proof, Trust } from "./security.js";

@@ -3,7 +3,7 @@
  * it stays on its own machine, unless `insecure` allows links without encryption.
  */
 import { HearsayError } from "../../api/errors.js";
-import { type Address, isLoopback, splitAddress } from "../../core/address.js";
+import { type Address, isLoopback, splitAddress } from "../../core/model/address.js";
 import { ExposedError } from "../errors.js";
 import { isEncrypted } from "./options.js";
 import type { SecurityOptions } from "./security-options.js";

@@ -7,7 +7,7 @@
  */
 import { createPublicKey, X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import type { PeerId } from "../../core/identity.js";
+import type { PeerId } from "../../core/model/identity.js";
 import { certifiedKeyOf, issueCertificate } from "./certificate.js";
 import { type Identity, idOfKey, idOfKeyBytes } from "./keys.js";
 import { type Authority, authorityName } from "./secret.js";

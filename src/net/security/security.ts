@@ -18,10 +18,10 @@ import {
   type Server,
   type TLSSocket,
 } from "node:tls";
-import type { PeerId } from "../../core/identity.js";
-import type { Hello } from "../../core/message.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { Hello } from "../../core/model/message.js";
+import { secretDigits, secretsMax } from "../../core/model/record.js";
 import type { CredentialsEvent } from "../../core/peer-events.js";
-import { secretDigits, secretsMax } from "../../core/record.js";
 import { preferredGroups } from "./key-exchange.js";
 
 /** What a handshake has proven about the other side. */

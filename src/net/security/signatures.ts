@@ -3,9 +3,9 @@
  * so others can check it without knowing the peer.
  */
 import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
-import type { PeerId } from "../../core/identity.js";
-import { proofBytes } from "../../core/record.js";
-import type { Signatures, Verdict } from "../../core/signatures.js";
+import type { PeerId } from "../../core/model/identity.js";
+import { proofBytes } from "../../core/model/record.js";
+import type { Signatures, Verdict } from "../../core/model/signatures.js";
 import { signedPartOf, withProof } from "../../wire/native/signed.js";
 import { type Identity, idOfKeyBytes } from "./keys.js";
 

@@ -1,7 +1,7 @@
 /** Answers TLS handshakes on a port that several dialects share. */
 import type { Socket } from "node:net";
 import type { Server, TLSSocket } from "node:tls";
-import { type Address, splitAddress } from "../../core/address.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
 import type { LocalLoad } from "../../core/timing/local-load.js";
 import { distrustNotice } from "../../wire/native.js";
 import { now } from "../clock.js";

@@ -2,7 +2,7 @@
 import { type MessageHeaders, noHeaders } from "../../api/message-note.js";
 import { type Bytes, WithPayload } from "../../api/payload.js";
 import { ReceivedMessage } from "../../api/received-message.js";
-import type { BatchHead } from "../../core/batch.js";
+import type { BatchHead } from "../../core/model/batch.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../records.js";
 import type { FailedJob, Job } from "../types.js";
 

@@ -1,9 +1,9 @@
 /** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
 import { closedError, detailOf, HearsayError } from "../../api/errors.js";
 import { redactPayload } from "../../api/redaction.js";
-import type { Address } from "../../core/address.js";
 import { Queue } from "../../core/collections/queue.js";
-import type { PeerId } from "../../core/identity.js";
+import type { Address } from "../../core/model/address.js";
+import type { PeerId } from "../../core/model/identity.js";
 import { type Reply, refusal, type WithRecords, type WorkerRequest } from "../messages.js";
 import { takePage } from "../pages.js";
 import {

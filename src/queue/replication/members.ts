@@ -1,7 +1,7 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
 
 import type { Present } from "../../api/shared-maps.js";
-import { type Address, splitAddress } from "../../core/address.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
 import { contentBytes, idOf, type JobRecord } from "../records.js";
 
 export { queuePrefix } from "../../api/queue-slips.js";

@@ -2,9 +2,9 @@
 // biome-ignore lint/style/noRestrictedImports: only a macrotask proves that all microtasks have run. It reads no time.
 import { setImmediate as microtasksDone } from "node:timers/promises";
 import { ownTags } from "../../api/peer-choice.js";
-import { type Address, joinAddress } from "../../core/address.js";
 import { peerConfig } from "../../core/config.js";
-import type { PeerId } from "../../core/identity.js";
+import { type Address, joinAddress } from "../../core/model/address.js";
+import type { PeerId } from "../../core/model/identity.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { localQueues } from "../../queue/local-queues.js";
 import { openQueue } from "../../queue/open-queue.js";

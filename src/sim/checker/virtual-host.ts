@@ -1,7 +1,7 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
 import { AnswerError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
-import type { Address } from "../../core/address.js";
+import type { Address } from "../../core/model/address.js";
 import type { VirtualNetwork } from "../network.js";
 import { type AnyMessage, VirtualPeer, type VirtualPeerOptions } from "../virtual-peer.js";
 import type { Application, Command, Host } from "./host.js";

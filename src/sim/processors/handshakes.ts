@@ -5,8 +5,9 @@
  * As in `net/tls-handshakes.ts`, a handshake goes on if the core gives its dial up. Further dials to that address wait
  * for it, and the first of them takes the connection over.
  */
-import type { Address } from "../../core/address.js";
+
 import type { DownReason, LinkId } from "../../core/effects.js";
+import type { Address } from "../../core/model/address.js";
 import { LocalLoad } from "../../core/timing/local-load.js";
 import { type Endpoint, type LinkEnd, SimEvent } from "../link-ends.js";
 import type { Tcp } from "../tcp.js";

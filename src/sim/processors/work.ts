@@ -1,5 +1,5 @@
 /** What others can know of the work of a virtual process, and how signatures become part of it. */
-import type { Signatures } from "../../core/signatures.js";
+import type { Signatures } from "../../core/model/signatures.js";
 
 /** The work of one process since its start. */
 export interface Work {

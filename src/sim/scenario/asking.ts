@@ -1,6 +1,6 @@
 /** The questions of a run. Each has a payload of its own, and its answer names the question and the asked peer. */
 
-import type { Direct } from "../../core/message.js";
+import type { Direct } from "../../core/model/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import type { DirectRequest } from "../../core/session/sessions.js";
 import type { TraceLine } from "../trace/trace-lines.js";

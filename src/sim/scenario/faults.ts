@@ -1,5 +1,5 @@
 /** Carries out the faults of a scenario, ends those with a duration, and knows since when the network has had none. */
-import type { Address } from "../../core/address.js";
+import type { Address } from "../../core/model/address.js";
 import type { VirtualNetwork } from "../network.js";
 import type { Machine } from "../processors/machine.js";
 import type { AnyMessage } from "../virtual-peer.js";

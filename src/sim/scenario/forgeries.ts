@@ -4,12 +4,12 @@
  * statement before it believes it.
  */
 
-import { NewBatch, unretainedSeqMin } from "../../core/batch.js";
-import type { Contact } from "../../core/identity.js";
-import type { Message } from "../../core/message.js";
+import { NewBatch, unretainedSeqMin } from "../../core/model/batch.js";
+import type { Contact } from "../../core/model/identity.js";
+import type { Message } from "../../core/model/message.js";
+import { emptyProfile } from "../../core/model/record.js";
+import type { Signatures } from "../../core/model/signatures.js";
 import type { Random } from "../../core/random.js";
-import { emptyProfile } from "../../core/record.js";
-import type { Signatures } from "../../core/signatures.js";
 import { trustingSignatures } from "../trusting-signatures.js";
 
 /** The topic of a forged message or page, and the name of a tag in a forged record. */

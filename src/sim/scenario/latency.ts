@@ -1,5 +1,5 @@
 /** Latency of packets, by the model of a scenario. */
-import { type Address, splitAddress } from "../../core/address.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
 import type { Random } from "../../core/random.js";
 import type { LatencyDraw } from "../paths.js";
 import type { LatencyModel } from "./scenario.js";

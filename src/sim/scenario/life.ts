@@ -3,12 +3,12 @@
  * peer is a new life.
  */
 
-import type { Address } from "../../core/address.js";
-import type { Batch, Envelope } from "../../core/batch.js";
 import type { PeerConfig } from "../../core/config.js";
 import type { Effects } from "../../core/effects.js";
-import type { PeerId } from "../../core/identity.js";
-import type { Channel, Message } from "../../core/message.js";
+import type { Address } from "../../core/model/address.js";
+import type { Batch, Envelope } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { Channel, Message } from "../../core/model/message.js";
 import { PeerCore } from "../../core/peer-core.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, sample } from "../../core/random.js";

@@ -1,7 +1,8 @@
 /** The peers of a run. Starts them, and draws the peers for a fault. */
-import { type Address, joinAddress } from "../../core/address.js";
+
 import type { PeerConfig } from "../../core/config.js";
-import { type PeerId, parsePeerId } from "../../core/identity.js";
+import { type Address, joinAddress } from "../../core/model/address.js";
+import { type PeerId, parsePeerId } from "../../core/model/identity.js";
 import { type Random, sample, seededRandom } from "../../core/random.js";
 import type { VirtualNetwork } from "../network.js";
 import type { AnyMessage } from "../virtual-peer.js";

@@ -5,9 +5,10 @@
  * Others are checked at the end, some time after the last fault: all peers have all messages or know which are lost,
  * all agree on the directory and the shared maps, the overlay is connected, and no limit is exceeded.
  */
-import type { Envelope } from "../../core/batch.js";
+
 import type { PeerConfig } from "../../core/config.js";
-import type { PeerId } from "../../core/identity.js";
+import type { Envelope } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { fieldsOf, type TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";

@@ -1,10 +1,10 @@
 /** Runs a scenario: the real cores on the virtual network. The scenario and its random seed determine the whole run. */
 import { userConfig } from "../../api/tunable-warnings.js";
 import { type OptionNames, warnOfUnknown } from "../../api/unknown-options.js";
-import { joinAddress } from "../../core/address.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { PeerConfig } from "../../core/config.js";
-import type { Message } from "../../core/message.js";
+import { joinAddress } from "../../core/model/address.js";
+import type { Message } from "../../core/model/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../../seed/seed-core.js";

@@ -6,9 +6,10 @@
  *
  * The dialer's core does not know these links. This class answers on them until it closes them.
  */
-import type { Address } from "../../core/address.js";
+
 import type { LinkId } from "../../core/effects.js";
-import { type Hello, type Message, straightCapability } from "../../core/message.js";
+import type { Address } from "../../core/model/address.js";
+import { type Hello, type Message, straightCapability } from "../../core/model/message.js";
 
 /** Effects of a second dial on the network. */
 export interface SecondDialEffects {

@@ -1,5 +1,5 @@
+import { isPresent } from "../../core/maps/entry.js";
 import { type Random, seededRandom } from "../../core/random.js";
-import { isPresent } from "../../core/state/entry.js";
 import type { TraceLine } from "../trace/trace-lines.js";
 import { Asking, type AskingWorld } from "./asking.js";
 import { entryOf } from "./entry-of.js";

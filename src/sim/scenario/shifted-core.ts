@@ -3,9 +3,9 @@
  * never goes back while the process runs, because drivers prevent that.
  */
 
-import type { Address } from "../../core/address.js";
 import type { Core, Dialect, DownReason, LinkId } from "../../core/effects.js";
-import type { Message } from "../../core/message.js";
+import type { Address } from "../../core/model/address.js";
+import type { Message } from "../../core/model/message.js";
 import type { PeerCore } from "../../core/peer-core.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import type { AnyMessage } from "../virtual-peer.js";

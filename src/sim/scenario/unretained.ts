@@ -4,7 +4,7 @@
  * A peer gets such a message once, and in order. If its subscription was ready and has lasted, it gets the message or is
  * told of the loss, as long as the publisher runs. In the end, all peers know all subscriptions.
  */
-import { type Batch, unretainedSeqMin } from "../../core/batch.js";
+import { type Batch, unretainedSeqMin } from "../../core/model/batch.js";
 import type { Gap, PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { entryOf } from "./entry-of.js";

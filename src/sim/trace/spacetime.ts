@@ -3,7 +3,7 @@
  */
 
 import { HearsayError } from "../../api/errors.js";
-import { type Batch, lastOfBatch } from "../../core/batch.js";
+import { type Batch, lastOfBatch } from "../../core/model/batch.js";
 import type { Travel } from "../network.js";
 import type { Scenario } from "../scenario/scenario.js";
 import type { AnyMessage } from "../virtual-peer.js";

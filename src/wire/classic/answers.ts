@@ -1,6 +1,7 @@
 /** Reads the one answer on a connection that this side has opened. Bytes after it are ignored. */
-import { type Address, splitAddress } from "../../core/address.js";
+
 import type { ClassicMessage } from "../../core/classic.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
 import { isPlain, isSeparator, isTimestamp, readListElement, skipSeparators, splitFields } from "./fields.js";
 import type { Moment, TextRefusal } from "./requests.js";
 

@@ -1,5 +1,5 @@
 /** Parts of classic texts: fields between colons, addresses, timestamps, and bytes between messages. */
-import { type Address, canonicalIp, joinAddress, parseWireAddress, splitAddress } from "../../core/address.js";
+import { type Address, canonicalIp, joinAddress, parseWireAddress, splitAddress } from "../../core/model/address.js";
 
 /** Beginning of a connect request. */
 export const connectHead = "New Connect Request From:";

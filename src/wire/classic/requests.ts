@@ -5,8 +5,9 @@
  * come. So its end may stay undecided until the connection is quiet or closed. Three kinds begin with a fixed head, and
  * end at the next head, the next gossip, or a separator. For the others, see `endOfGossip` and `splitRegistrations`.
  */
-import { type Address, canonicalIp } from "../../core/address.js";
+
 import type { ClassicMessage } from "../../core/classic.js";
+import { type Address, canonicalIp } from "../../core/model/address.js";
 import {
   connectHead,
   deathMark,

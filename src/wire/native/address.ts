@@ -1,5 +1,5 @@
 /** An address in few bytes: its kind, the IP or name, and the port. Each address has exactly one form. */
-import { type Address, isIPv4, joinAddress, splitAddress } from "../../core/address.js";
+import { type Address, isIPv4, joinAddress, splitAddress } from "../../core/model/address.js";
 import type { ByteReader } from "./byte-reader.js";
 import { ByteWriter } from "./byte-writer.js";
 import { RecentTexts } from "./texts.js";

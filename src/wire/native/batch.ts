@@ -4,7 +4,7 @@
  *
  * A note is a field of its message. For older releases there is a second form: see `legacy/wire/notes-in-topics.ts`.
  */
-import type { Address } from "../../core/address.js";
+import type { Address } from "../../core/model/address.js";
 import {
   type Batch,
   batchMax,
@@ -13,9 +13,9 @@ import {
   type Envelope,
   NewBatch,
   type Opener,
-} from "../../core/batch.js";
-import type { PeerId } from "../../core/identity.js";
-import { proofBytes } from "../../core/record.js";
+} from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import { proofBytes } from "../../core/model/record.js";
 import { lengthWithNotes, notesIn, withNotes } from "../../legacy/wire/notes-in-topics.js";
 import { address as addressField } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";

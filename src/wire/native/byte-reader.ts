@@ -1,5 +1,5 @@
 /** Reads numbers, texts and bytes from the body of a frame. Throws {@link Malformed} for bytes that it refuses. */
-import { type PeerId, peerIdBytes } from "../../core/identity.js";
+import { type PeerId, peerIdBytes } from "../../core/model/identity.js";
 import { Malformed, type NativeRefusal } from "../refusals.js";
 import { keptMemory } from "./memory.js";
 import { RecentTexts } from "./texts.js";

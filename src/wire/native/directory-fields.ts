@@ -1,5 +1,5 @@
 /** The fields of the directory's messages. */
-import type { DirectoryEntry, Ended, VersionOf } from "../../core/message.js";
+import type { DirectoryEntry, Ended, VersionOf } from "../../core/model/message.js";
 import {
   type Accusation,
   incarnationMax,
@@ -8,7 +8,7 @@ import {
   secretsMax,
   type Tags,
   tagsFault,
-} from "../../core/record.js";
+} from "../../core/model/record.js";
 import { address } from "./address.js";
 import { choice, type Field, growing, list, optional, peerId, proof, record, text, u8, u32, varint } from "./fields.js";
 

@@ -1,6 +1,6 @@
 /** The fields of messages. Each field can be written and read. {@link record} combines several. */
-import type { Address } from "../../core/address.js";
-import type { Contact, PeerId } from "../../core/identity.js";
+import type { Address } from "../../core/model/address.js";
+import type { Contact, PeerId } from "../../core/model/identity.js";
 import {
   type Announcement,
   type Beacon,
@@ -12,8 +12,8 @@ import {
   type SetName,
   setNames,
   valueMaxBytes,
-} from "../../core/message.js";
-import { proofBytes } from "../../core/record.js";
+} from "../../core/model/message.js";
+import { proofBytes } from "../../core/model/record.js";
 import { address } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";
 import type { ByteWriter } from "./byte-writer.js";

@@ -2,7 +2,7 @@
  * Memory for batches. Small batches share a segment, because a buffer for each costs too much.
  *
  * A large batch has a buffer of its own, which is used again when the history has dropped the batch and nothing else
- * holds it: see `hold` in `core/batch.ts`. V8 runs a full garbage collection for every 64 MB of new buffers, and that
+ * holds it: see `hold` in `core/model/batch.ts`. V8 runs a full garbage collection for every 64 MB of new buffers, and that
  * took a third of the processor time with large payloads. Applications never see this memory: they get copies.
  */
 

@@ -1,6 +1,6 @@
 /**
  * The table of messages: the code of each type, its limit, and its fields in the order in which they travel. A new type
- * needs an interface in `core/message.ts`, a case in `core/peer-core.ts`, a line here, and a row and a vector in the docs.
+ * needs an interface in `core/model/message.ts`, a case in `core/peer-core.ts`, a line here, and a row and a vector in the docs.
  */
 
 import {
@@ -13,7 +13,7 @@ import {
   prefixesMax,
   type Straight,
   type Watermark,
-} from "../../core/message.js";
+} from "../../core/model/message.js";
 import { address } from "./address.js";
 import { readBatch } from "./batch.js";
 import type { ByteReader } from "./byte-reader.js";

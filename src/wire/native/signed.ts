@@ -1,8 +1,8 @@
 /** Signatures on statements that others pass on. A peer signs the bytes as they travel, without the signature. */
-import type { Batch } from "../../core/batch.js";
-import type { PeerId } from "../../core/identity.js";
-import { proofBytes } from "../../core/record.js";
-import { noSignatures, type Signatures, type Statement } from "../../core/signatures.js";
+import type { Batch } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import { proofBytes } from "../../core/model/record.js";
+import { noSignatures, type Signatures, type Statement } from "../../core/model/signatures.js";
 import { encodeBatch, type Prover, ReceivedBatch, sealedBatch } from "./batch.js";
 import { ByteWriter } from "./byte-writer.js";
 import { unsignedAccusation, unsignedRecord } from "./directory-fields.js";

@@ -7,7 +7,7 @@ import {
   type TopicHead,
   type TopicPage,
   topicRoles,
-} from "../../core/message.js";
+} from "../../core/model/message.js";
 import { choice, type Field, list, optional, peerId, proof, record, text, varint } from "./fields.js";
 
 /** Limit for the entries of one page. A sender fills 32 KiB, and counts at least 13 bytes for each. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { FirstCopy, type JoinEvent } from "../../../src/core/directory/first-copy.js";
-import type { Neighbor } from "../../../src/core/identity.js";
+import { DirectoryBootstrap, type JoinEvent } from "../../../src/core/directory/bootstrap.js";
+import type { Neighbor } from "../../../src/core/model/identity.js";
 import { partIo } from "../part-io.js";
 
 const start = 100_000;
@@ -11,7 +11,7 @@ function joining(neighbors: readonly Neighbor[], dialedAt = Number.POSITIVE_INFI
   const events: JoinEvent[] = [];
   const { io, run } = partIo<JoinEvent>((_now, event) => events.push(event));
   const search = { dialedAt };
-  const copy = new FirstCopy(() => search.dialedAt, io);
+  const copy = new DirectoryBootstrap(() => search.dialedAt, io);
   for (const neighbor of neighbors) copy.neighborUp(start, neighbor);
   return { copy, events, search, run };
 }

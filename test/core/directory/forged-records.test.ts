@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Message } from "../../../src/core/message.js";
+import type { Message } from "../../../src/core/model/message.js";
 import { randomId } from "../../support/numbered.js";
 import type { Foe } from "../../support/peer-world.js";
 import { PeerWorld, type TestPeer } from "../../support/peer-world.js";

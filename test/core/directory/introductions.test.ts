@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
-import { Introductions } from "../../../src/core/directory/introductions.js";
-import type { Neighbor } from "../../../src/core/identity.js";
+import { JoinRateLimiter } from "../../../src/core/directory/join-rate-limiter.js";
+import type { Neighbor } from "../../../src/core/model/identity.js";
 
 const start = 1_700_000_000_000;
 const [one, other, third] = [1, 2, 3].map((link) => ({ link }) as Neighbor) as [Neighbor, Neighbor, Neighbor];
 
 /** How many of so many peers a neighbor may introduce at a moment, to one that knows these. */
-function introduced(to: Introductions, now: number, neighbor: Neighbor, count: number, known = 5): number {
+function introduced(to: JoinRateLimiter, now: number, neighbor: Neighbor, count: number, known = 5): number {
   let taken = 0;
   for (let i = 0; i < count; i++) if (to.take(now, neighbor, known + taken)) taken++;
   return taken;
 }
 
 test("a neighbor may introduce hundreds of peers at once, and some more each second, whoever comes in its place", () => {
-  const introductions = new Introductions();
+  const introductions = new JoinRateLimiter();
   const first = introduced(introductions, start, one, 20_000);
   expect(first).toBeGreaterThan(500);
   expect(first).toBeLessThan(900);
@@ -23,7 +23,7 @@ test("a neighbor may introduce hundreds of peers at once, and some more each sec
 });
 
 test("a peer that knew nobody is told of everybody by one neighbor, or by the next one if that is lost", () => {
-  const introductions = new Introductions();
+  const introductions = new JoinRateLimiter();
   expect(introduced(introductions, start, one, 20_000, 1)).toBe(20_000);
   expect(introduced(introductions, start + 100, other, 20_000)).toBeLessThan(1_000);
   introductions.neighborDown(one);

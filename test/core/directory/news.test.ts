@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { NewsSpreader } from "../../../src/core/directory/news.js";
+import { DirectoryGossip } from "../../../src/core/directory/gossip.js";
 import type { DirectoryTable } from "../../../src/core/directory/table.js";
-import type { Neighbor } from "../../../src/core/identity.js";
-import type { Accusation, PeerRecord } from "../../../src/core/record.js";
+import type { Neighbor } from "../../../src/core/model/identity.js";
+import type { Accusation, PeerRecord } from "../../../src/core/model/record.js";
 import { partIo } from "../part-io.js";
 
 const record = { id: "a", address: "10.0.0.1:5000", tags: {}, secrets: [] } as unknown as PeerRecord;
 const accusation = (evidence: string) => ({ subject: "a", accuser: "b", evidence }) as unknown as Accusation;
 
-test.each<[string, number, (news: NewsSpreader) => void]>([
+test.each<[string, number, (news: DirectoryGossip) => void]>([
   ["a record", 0, (news) => news.tellRecord(0, record)],
   ["an accusation of silence", 0, (news) => news.tellAccusation(0, accusation("silent"))],
   ["a refused connection", 3, (news) => news.tellAccusation(0, accusation("refused"))],
@@ -16,7 +16,7 @@ test.each<[string, number, (news: NewsSpreader) => void]>([
 ])("after a burst of news, %s is sent at once %i more times", (_name, count, tell) => {
   const { io, neighbors, sent, run } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
-  const news = new NewsSpreader(50, { present: 64 } as DirectoryTable, io);
+  const news = new DirectoryGossip(50, { present: 64 } as DirectoryTable, io);
   const repeat = (step: () => void) => {
     for (let left = 10; left > 0; left--) {
       step();
@@ -30,7 +30,7 @@ test.each<[string, number, (news: NewsSpreader) => void]>([
   expect(sent).toHaveLength(1);
 });
 
-test.each<[string, number, (news: NewsSpreader) => void]>([
+test.each<[string, number, (news: DirectoryGossip) => void]>([
   ["a join", 10_240, (news) => news.tellRecord(10_000, record, undefined, "join")],
   ["another record", 10_000, (news) => news.tellRecord(10_000, record)],
   ["an accusation", 10_000, (news) => news.tellAccusation(10_000, accusation("silent"))],
@@ -39,14 +39,14 @@ test.each<[string, number, (news: NewsSpreader) => void]>([
   neighbors.push({ link: 1 } as Neighbor);
   for (let now = 0; now <= 10_000; now += 1_000) io.load.penalize(now);
   io.timers.run(10_000);
-  tell(new NewsSpreader(50, { present: 64 } as DirectoryTable, io));
+  tell(new DirectoryGossip(50, { present: 64 } as DirectoryTable, io));
   expect(io.timers.next).toBe(at);
 });
 
 test("two refused connections are sent at once, and further ones share a frame", () => {
   const { io, neighbors, sent, run } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
-  const news = new NewsSpreader(50, { present: 64 } as DirectoryTable, io);
+  const news = new DirectoryGossip(50, { present: 64 } as DirectoryTable, io);
   const all = [];
   for (const accuser of "bcdefghi") {
     all.push({ ...accusation("refused"), accuser });

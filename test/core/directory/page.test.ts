@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Address } from "../../../src/core/address.js";
 import { PageBudget, pageAfter } from "../../../src/core/directory/page.js";
-import { type PeerId, parsePeerId } from "../../../src/core/identity.js";
-import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../../../src/core/message.js";
+import type { Address } from "../../../src/core/model/address.js";
+import { type PeerId, parsePeerId } from "../../../src/core/model/identity.js";
+import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../../../src/core/model/message.js";
 import { encodeNative } from "../../../src/wire/native.js";
 import { idOf } from "../../support/numbered.js";
 import { directoryEntry } from "../../wire/native-messages.js";

@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import { ExperimentWorld } from "../../../lab/experiments/world.js";
 import { type PartitionEvent, Partitions } from "../../../src/core/directory/partitions.js";
 import type { DirectoryTable } from "../../../src/core/directory/table.js";
-import type { Contact, PeerId } from "../../../src/core/identity.js";
-import { Stillness } from "../../../src/core/timing/stillness.js";
+import type { Contact, PeerId } from "../../../src/core/model/identity.js";
+import { IdleDetector } from "../../../src/core/timing/idle-detector.js";
 import { runScenario } from "../../../src/sim/scenario/run.js";
 import { scenario } from "../../../src/sim/scenario/scenario.js";
 import { seededRuns } from "../../seeded.js";
@@ -12,7 +12,7 @@ import { regression } from "../../support/regressions.js";
 import { partIo } from "../part-io.js";
 
 /** What one peer knows of partitions, and when it has told what. */
-function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), stillness = new Stillness()) {
+function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), stillness = new IdleDetector()) {
   const told: [type: PartitionEvent["type"], at: number][] = [];
   const part = partIo<PartitionEvent>((now, { type }) => void told.push([type, now]));
   const partitions = new Partitions(ownId, table as DirectoryTable, stillness, part.io);
@@ -25,7 +25,7 @@ describe("a pulse", () => {
       records: () => [5, 3, 4].map((number) => ({ id: idOf(number) })),
       isPresent: (one: PeerId) => one !== idOf(3),
     } as unknown as DirectoryTable;
-    const stillness = new Stillness();
+    const stillness = new IdleDetector();
     stillness.markActive(0);
     const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, idOf(number), stillness));
     fourth!.partitions.start(1_000);

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { parseAddress } from "../../../src/core/address.js";
+import { DigestIndex } from "../../../src/core/anti-entropy/digest-index.js";
 import { peerDefaults } from "../../../src/core/config.js";
 import { DirectoryTable, endedMinAgeMs, versionOf } from "../../../src/core/directory/table.js";
-import { parsePeerId } from "../../../src/core/identity.js";
-import type { PeerRecord } from "../../../src/core/record.js";
-import { Versions } from "../../../src/core/sync/versions.js";
+import { parseAddress } from "../../../src/core/model/address.js";
+import { parsePeerId } from "../../../src/core/model/identity.js";
+import type { PeerRecord } from "../../../src/core/model/record.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 
 function record(number: number, changes: Partial<PeerRecord> = {}): PeerRecord {
@@ -24,7 +24,7 @@ function scene(config: Partial<typeof peerDefaults.directory> = {}) {
 
 /** What the table tells, counted anew. */
 function expectSums(table: DirectoryTable): void {
-  const anew = new Versions();
+  const anew = new DigestIndex();
   for (const one of table.records()) {
     if (table.isTold(one.id)) anew.tally(one.id, versionOf(one, table.statusOf(one.id) === "dead"), 1);
   }

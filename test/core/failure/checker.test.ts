@@ -1,18 +1,22 @@
 import { describe, expect, test, vi } from "vitest";
-import { joinAddress } from "../../../src/core/address.js";
 import { peerDefaults } from "../../../src/core/config.js";
 import { DirectoryTable } from "../../../src/core/directory/table.js";
 import type { LinkId } from "../../../src/core/effects.js";
-import { Checker, type CheckerEvent, type CheckerSources } from "../../../src/core/failure/checker.js";
-import { Credibility } from "../../../src/core/failure/credibility.js";
+import { AccusationDamping } from "../../../src/core/failure/accusation-damping.js";
+import {
+  type HealthCheckEvent,
+  HealthChecker,
+  type HealthCheckSources,
+} from "../../../src/core/failure/health-checker.js";
 import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
-import type { Neighbor } from "../../../src/core/identity.js";
-import { parsePeerId } from "../../../src/core/identity.js";
-import type { Hello } from "../../../src/core/message.js";
-import type { Evidence, PeerRecord } from "../../../src/core/record.js";
-import { Stillness } from "../../../src/core/timing/stillness.js";
+import { joinAddress } from "../../../src/core/model/address.js";
+import type { Neighbor } from "../../../src/core/model/identity.js";
+import { parsePeerId } from "../../../src/core/model/identity.js";
+import type { Hello } from "../../../src/core/model/message.js";
+import type { Evidence, PeerRecord } from "../../../src/core/model/record.js";
+import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { IdleDetector } from "../../../src/core/timing/idle-detector.js";
 import { Timers } from "../../../src/core/timing/timers.js";
-import { relaysTag } from "../../../src/core/undialable.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 import { runUnder } from "../timing/loads.js";
@@ -44,14 +48,14 @@ function scene() {
   const sources = {
     members: table,
     suspicion: {
-      credibility: new Credibility(),
+      credibility: new AccusationDamping(),
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
       found: (_now: number, one: PeerRecord) => void found.push(one),
       isSaidGone: () => false,
       hasEnoughAccusers: () => false,
     },
     keepalive: { isUnresponsive: () => false },
-    stillness: new Stillness(),
+    stillness: new IdleDetector(),
     untested: new UntestedPeers(),
     isDirectoryKnown: () => true,
     links: {
@@ -61,11 +65,11 @@ function scene() {
       isConnecting: () => false,
       lastProgressWith: () => Number.NEGATIVE_INFINITY,
     },
-  } as unknown as CheckerSources;
-  const part = partIo<CheckerEvent>();
+  } as unknown as HealthCheckSources;
+  const part = partIo<HealthCheckEvent>();
   part.neighbors.push(...neighbors);
   const self = { contact: helloOf().self, epoch: 1, network: "test" };
-  const checker = new Checker(peerDefaults.directory, self, sources, part.io);
+  const checker = new HealthChecker(peerDefaults.directory, self, sources, part.io);
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { FlapDamping, scoreNeeded } from "../../../src/core/failure/flap-damping.js";
-import type { Neighbor } from "../../../src/core/identity.js";
-import { parsePeerId } from "../../../src/core/identity.js";
+import type { Neighbor } from "../../../src/core/model/identity.js";
+import { parsePeerId } from "../../../src/core/model/identity.js";
+import type { PeerRecord } from "../../../src/core/model/record.js";
 import { seededRandom } from "../../../src/core/random.js";
-import type { PeerRecord } from "../../../src/core/record.js";
 
 const { flapDampingMs } = peerDefaults.directory;
 const id = parsePeerId("ab".repeat(16))!;

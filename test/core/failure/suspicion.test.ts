@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
-import { Credibility } from "../../../src/core/failure/credibility.js";
+import { AccusationDamping } from "../../../src/core/failure/accusation-damping.js";
 import { accusersNeeded, Suspicion, type SuspicionEvent, suspicionMaxMs } from "../../../src/core/failure/suspicion.js";
 import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
-import type { PeerId } from "../../../src/core/identity.js";
-import type { Members } from "../../../src/core/members.js";
-import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
-import { noSignatures } from "../../../src/core/signatures.js";
-import { relaysTag } from "../../../src/core/undialable.js";
+import type { PeerId } from "../../../src/core/model/identity.js";
+import type { Members } from "../../../src/core/model/members.js";
+import type { Accusation, Evidence, PeerRecord } from "../../../src/core/model/record.js";
+import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { noSignatures } from "../../../src/core/model/signatures.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
@@ -454,13 +454,13 @@ describe("an accused peer", () => {
 
 describe("accusations", () => {
   test("are credible at first: the accused have no more time than usual", () => {
-    const credibility = new Credibility();
+    const credibility = new AccusationDamping();
     expect(credibility.factor(0, true, 20)).toBe(1);
     expect(credibility.factor(0, false, 20)).toBe(1);
   });
 
   test("are less credible for a minute after a peer that was said to be gone has refuted", () => {
-    const credibility = new Credibility();
+    const credibility = new AccusationDamping();
     credibility.refuted(1_000, idOf(1), true);
     expect(credibility.factor(61_000, true, 20)).toBeGreaterThan(1);
     expect(credibility.factor(61_001, true, 20)).toBe(1);
@@ -472,7 +472,7 @@ describe("accusations", () => {
     [100, 5],
     [10_000, 64],
   ])("of silence are less credible, among %i peers, after %i have refuted", (others, refuters) => {
-    const credibility = new Credibility();
+    const credibility = new AccusationDamping();
     for (let number = 1; number < refuters; number++) credibility.refuted(number, idOf(number), false);
     // One that hears badly refutes again and again.
     for (let again = 0; again < 10; again++) credibility.refuted(900, idOf(1), false);
@@ -496,7 +496,7 @@ test("an overload that shows after the accusations gives four times the grace, a
 });
 
 test("a peer whose accusations are refuted is muted for ever longer, and not after a long time without", () => {
-  const credibility = new Credibility();
+  const credibility = new AccusationDamping();
   let now = 0;
   const pauses: number[] = [];
   for (let mistake = 0; mistake < 9; mistake++) {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { OwnEpoch, Publisher } from "../../../src/core/broadcast/publisher.js";
 import { peerDefaults } from "../../../src/core/config.js";
 import { helloOf } from "../../../src/core/links/handshake.js";
-import { straightCapability } from "../../../src/core/message.js";
+import { straightCapability } from "../../../src/core/model/message.js";
 import { codeOf, peersOf } from "../../sim/calls/scene.js";
 import { processOf, sessionsWith } from "./scene.js";
 

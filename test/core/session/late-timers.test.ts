@@ -1,7 +1,7 @@
 /** A process whose timers are late blames itself, and not its links. */
 import { expect, test } from "vitest";
 import { helloOf } from "../../../src/core/links/handshake.js";
-import { sessionCapability, straightCapability } from "../../../src/core/message.js";
+import { sessionCapability, straightCapability } from "../../../src/core/model/message.js";
 import { processOf, sessionsWith } from "./scene.js";
 
 const other = processOf(2);

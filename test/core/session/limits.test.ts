@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { NewBatch } from "../../../src/core/batch.js";
+import { NewBatch } from "../../../src/core/model/batch.js";
 import { Lane, reliableLimits } from "../../../src/core/session/lane.js";
 import { sliceOf } from "../../../src/core/session/slicer.js";
 import { processOf, sessionsWith } from "./scene.js";

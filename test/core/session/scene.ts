@@ -2,8 +2,8 @@
 import { peerConfig } from "../../../src/core/config.js";
 import { DirectoryTable } from "../../../src/core/directory/table.js";
 import { StandingLinks } from "../../../src/core/links/standing-links.js";
+import { noSignatures } from "../../../src/core/model/signatures.js";
 import { Sessions } from "../../../src/core/session/sessions.js";
-import { noSignatures } from "../../../src/core/signatures.js";
 import { StraightWay } from "../../../src/core/straight/straight.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";

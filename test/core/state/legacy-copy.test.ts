@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { VersionsOf } from "../../../src/core/message.js";
+import type { VersionsOf } from "../../../src/core/model/message.js";
 import { entryOf, legacy, stateScene } from "./played-neighbors.js";
 
 const value = new Uint8Array(16_384);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { Entry } from "../../../src/core/message.js";
-import { keysMax } from "../../../src/core/state/store.js";
-import { tombstoneAgeMs } from "../../../src/core/state/tombstones.js";
+import { keysMax } from "../../../src/core/maps/store.js";
+import { tombstoneAgeMs } from "../../../src/core/maps/tombstones.js";
+import type { Entry } from "../../../src/core/model/message.js";
 import { current, entryOf, stateScene } from "./played-neighbors.js";
 
 const many = (count: number, fields: Partial<Entry>) =>

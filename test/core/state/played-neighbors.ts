@@ -1,8 +1,9 @@
 /** The shared state of one peer, with a neighbor of this release and one of 0.2 that the test plays. */
-import type { Neighbor, PeerId } from "../../../src/core/identity.js";
-import { copiesCapability, type Entry } from "../../../src/core/message.js";
-import { noSignatures, type Signatures } from "../../../src/core/signatures.js";
-import { SharedState, type StateEvent } from "../../../src/core/state/state.js";
+
+import { type MapsEvent, ReplicatedMaps } from "../../../src/core/maps/replicated-maps.js";
+import type { Neighbor, PeerId } from "../../../src/core/model/identity.js";
+import { copiesCapability, type Entry } from "../../../src/core/model/message.js";
+import { noSignatures, type Signatures } from "../../../src/core/model/signatures.js";
 import { partIo } from "../part-io.js";
 
 export const epoch = 1_000;
@@ -30,12 +31,12 @@ export function entryOf(key: string, fields: Partial<Entry> = {}): Entry {
 }
 
 export function stateScene(neighbors: readonly Neighbor[], { signatures = noSignatures, isNew = false } = {}) {
-  const events: StateEvent[] = [];
-  const { io, sent, run } = partIo<StateEvent>((_now, event) => events.push(event));
+  const events: MapsEvent[] = [];
+  const { io, sent, run } = partIo<MapsEvent>((_now, event) => events.push(event));
   const get = () => ({ epoch, status: "alive" }) as never;
   const sources = { members: { get }, peer: get, signatures, clockMs: (now: number) => now };
   const self = { contact: { id: idOf(1) }, epoch } as never;
-  const state = new SharedState(self, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
+  const state = new ReplicatedMaps(self, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
   const scene = {
     state,
     events,

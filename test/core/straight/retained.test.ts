@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { NewBatch } from "../../../src/core/batch.js";
+import { NewBatch } from "../../../src/core/model/batch.js";
 import { forgeryMark } from "../../../src/sim/scenario/forgeries.js";
 import { stateOf } from "../../support/api-world.js";
 import { settled, trees, upTo } from "./streams.js";

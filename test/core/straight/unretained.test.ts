@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { straightCapability } from "../../../src/core/message.js";
+import { straightCapability } from "../../../src/core/model/message.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { TopicSet } from "../../../src/core/topics/topic-set.js";
 import { applyPage, OwnInterest } from "../../../src/legacy/core/session/interest.js";

@@ -1,17 +1,17 @@
 /** Under load, gossip takes fewer frames and maintenance takes fewer wakeups. */
 
 import { expect, test } from "vitest";
+import { AntiEntropy } from "../../../src/core/anti-entropy/anti-entropy.js";
+import { noDigests } from "../../../src/core/anti-entropy/digest-index.js";
+import { InitialSync } from "../../../src/core/anti-entropy/initial-sync.js";
 import { Broadcast } from "../../../src/core/broadcast/broadcast.js";
 import { peerDefaults } from "../../../src/core/config.js";
-import { NewsSpreader } from "../../../src/core/directory/news.js";
+import { DirectoryGossip } from "../../../src/core/directory/gossip.js";
 import { Fetch, untreed } from "../../../src/core/history/fetch.js";
 import { Gaps } from "../../../src/core/history/gaps.js";
 import { History } from "../../../src/core/history/history.js";
 import { Inventory } from "../../../src/core/history/inventory.js";
-import { topicsCapability } from "../../../src/core/message.js";
-import { Comparison } from "../../../src/core/sync/comparison.js";
-import { InitialSync } from "../../../src/core/sync/initial-sync.js";
-import { noVersions } from "../../../src/core/sync/versions.js";
+import { topicsCapability } from "../../../src/core/model/message.js";
 import { TopicFeed } from "../../../src/core/topics/topic-feed.js";
 import { addressOf, batch, idOf, neighborOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
@@ -23,7 +23,7 @@ const other = neighborOf(1, 101);
 // Each of these starts a component. The function that it returns gives the component one more thing to do.
 
 function joins(io) {
-  const news = new NewsSpreader(50, { present: 16 }, io);
+  const news = new DirectoryGossip(50, { present: 16 }, io);
   return (now) => news.tellRecord(now, { id: idOf(now), address: addressOf(1), tags: {}, secrets: [] }, other, "join");
 }
 
@@ -58,8 +58,8 @@ function fetches(io) {
 }
 
 function antiEntropy(io) {
-  const set = { versionsFor: () => noVersions };
-  const comparison = new Comparison(2_000, { directory: set, messages: set, entries: set, topics: set }, io);
+  const set = { versionsFor: () => noDigests };
+  const comparison = new AntiEntropy(2_000, { directory: set, messages: set, entries: set, topics: set }, io);
   comparison.neighborUp(0, neighbor, false);
   return (now) => comparison.markActive(now);
 }
@@ -156,7 +156,11 @@ test.each([
 ])("a record that waits is sent to a neighbor only if it may lack it: after %s", (_name, incarnation, count) => {
   const { io } = partIo();
   const sent = [];
-  const news = new NewsSpreader(50, { present: 16 }, { ...io, neighbors: [neighbor], send: (link) => sent.push(link) });
+  const news = new DirectoryGossip(
+    50,
+    { present: 16 },
+    { ...io, neighbors: [neighbor], send: (link) => sent.push(link) },
+  );
   const record = { id: idOf(7), address: addressOf(7), epoch: 1, incarnation: 2, tags: {}, secrets: [] };
   news.tellRecord(0, record);
   news.heard(neighbor, { ...record, incarnation });

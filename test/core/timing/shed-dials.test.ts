@@ -2,11 +2,11 @@
 
 import { expect, test } from "vitest";
 import { Handshakes, helloOf } from "../../../src/core/links/handshake.js";
-import { ReverseDials } from "../../../src/core/links/reverse-dials.js";
-import { Dialability } from "../../../src/core/membership/dialability.js";
 import { Reconnect } from "../../../src/core/membership/reconnect.js";
-import { relayCapability, sessionCapability, straightCapability } from "../../../src/core/message.js";
-import { relaysTag } from "../../../src/core/undialable.js";
+import { relayCapability, sessionCapability, straightCapability } from "../../../src/core/model/message.js";
+import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { Dialability } from "../../../src/core/nat/dialability.js";
+import { ReverseDials } from "../../../src/core/nat/reverse-dials.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { PeerWorld } from "../../support/peer-world.js";
 import { partIo } from "../part-io.js";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Members } from "../../../src/core/members.js";
-import type { TopicEntry, TopicPage } from "../../../src/core/message.js";
+import type { Members } from "../../../src/core/model/members.js";
+import type { TopicEntry, TopicPage } from "../../../src/core/model/message.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { OwnTopics, toldMax } from "../../../src/core/topics/own-topics.js";
 import { exact, TopicSet } from "../../../src/core/topics/topic-set.js";

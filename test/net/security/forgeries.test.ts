@@ -2,11 +2,11 @@
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
-import { type Batch, type BatchHead, NewBatch } from "../../../src/core/batch.js";
-import type { PeerId } from "../../../src/core/identity.js";
-import type { Message, News } from "../../../src/core/message.js";
-import type { PeerRecord } from "../../../src/core/record.js";
-import type { Statement } from "../../../src/core/signatures.js";
+import { type Batch, type BatchHead, NewBatch } from "../../../src/core/model/batch.js";
+import type { PeerId } from "../../../src/core/model/identity.js";
+import type { Message, News } from "../../../src/core/model/message.js";
+import type { PeerRecord } from "../../../src/core/model/record.js";
+import type { Statement } from "../../../src/core/model/signatures.js";
 import type { Peer } from "../../../src/index.js";
 import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test, vi } from "vitest";
-import type { Address } from "../../../src/core/address.js";
+import type { Address } from "../../../src/core/model/address.js";
 import type { DialectOptions } from "../../../src/net/dialect-options.js";
 import { NativeConnection } from "../../../src/net/native-connection.js";
 import { createIdentity } from "../../../src/net/security/keys.js";

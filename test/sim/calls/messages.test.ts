@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { ReceivedMessage } from "../../../src/api/received-message.js";
 import { inBursts, type UnsentEvent } from "../../../src/api/sender.js";
-import { NewBatch } from "../../../src/core/batch.js";
+import { NewBatch } from "../../../src/core/model/batch.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { encodeBatch, readBatch, sealedBatch } from "../../../src/wire/native/batch.js";
 import { ByteReader } from "../../../src/wire/native/byte-reader.js";

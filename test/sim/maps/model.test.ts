@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import type { Change, Latest, Present, SharedValue } from "../../../src/api/shared-maps.js";
-import { Flushes } from "../../../src/core/state/flushes.js";
-import { Replica } from "../../../src/core/state/replica.js";
-import { SharedState } from "../../../src/core/state/state.js";
+import { Flushes } from "../../../src/core/maps/flushes.js";
+import { Replica } from "../../../src/core/maps/replica.js";
+import { ReplicatedMaps } from "../../../src/core/maps/replicated-maps.js";
 import { seededRuns } from "../../seeded.js";
 import { ApiWorld } from "../../support/api-world.js";
 import { dayMs, forKeys } from "./keys.js";
@@ -204,7 +204,7 @@ const { restore } = Replica.prototype;
 const planted = {
   "a flush that does not wait": () =>
     vi.spyOn(Flushes.prototype, "begin").mockImplementation((_now, end) => end("confirmed")),
-  "a map that is ready too early": () => vi.spyOn(SharedState.prototype, "isReady").mockReturnValue(true),
+  "a map that is ready too early": () => vi.spyOn(ReplicatedMaps.prototype, "isReady").mockReturnValue(true),
   "saved values that expire": () =>
     vi.spyOn(Replica.prototype, "restore").mockImplementation(function (this: Replica, now, saved) {
       if (now - saved.time < 7 * dayMs) restore.call(this, now, saved);

@@ -100,7 +100,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "nobody is ever buried",
-    file: "core/event-router.js",
+    file: "core/wiring/event-router.js",
     from: "parts.directory.table.bury(now, record, accusations);",
     to: "parts.directory.table.clear(now, record);",
     promise: "everyone agrees",
@@ -190,7 +190,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "nobody is told of deleted keys",
-    file: "core/state/feed.js",
+    file: "core/maps/replication-stream.js",
     from: "if (entry === undefined || (this.isLegacy",
     to: "if (entry?.value === undefined || (this.isLegacy",
     promise: "latest is the same",
@@ -198,7 +198,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "the presence of a running process is taken for that of an earlier one",
-    file: "core/state/owners.js",
+    file: "core/maps/owners.js",
     from: "record.epoch > epoch ||",
     to: "record.epoch >= epoch ||",
     promise: "presence is true",

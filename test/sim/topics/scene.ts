@@ -1,6 +1,6 @@
 /** Settled networks, and what their frames say about the table of topics. */
 import type { Peer } from "../../../src/api/peer.js";
-import type { TopicNews, TopicRole } from "../../../src/core/message.js";
+import type { TopicNews, TopicRole } from "../../../src/core/model/message.js";
 import { ApiWorld, type ApiWorldOptions } from "../../support/api-world.js";
 
 type Peers = [Peer, Peer, Peer, Peer, Peer, ...Peer[]];

@@ -276,7 +276,7 @@ export const steps: readonly StoryStep[] = [
           "and gave each other what was missing. Each peer keeps news for ten minutes: a longer cut can lose some.",
       },
     ],
-    code: "src/core/sync/comparison.ts",
+    code: "src/core/anti-entropy/anti-entropy.ts",
     papers: [{ name: "Range-based set reconciliation, 2022", address: "https://arxiv.org/abs/2212.13567" }],
   },
   {

@@ -1,6 +1,6 @@
 /** Finds live processes that share an identity, for `hearsay doctor`. */
-import { type Address, splitAddress } from "../../../core/address.js";
-import type { Contact, PeerId } from "../../../core/identity.js";
+import { type Address, splitAddress } from "../../../core/model/address.js";
+import type { Contact, PeerId } from "../../../core/model/identity.js";
 import type { Findings } from "./findings.js";
 import { isHere } from "./members.js";
 import { type Answer, reach } from "./reach.js";

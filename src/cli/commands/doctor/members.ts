@@ -1,9 +1,8 @@
 /** Checks the other peers for `hearsay doctor`: whether they are at their addresses, and whether they are one network. */
-import { type Address, isLoopback, splitAddress } from "../../../core/address.js";
-import { isObserver } from "../../../core/directory/observer.js";
-import type { PeerId } from "../../../core/identity.js";
-import { type DirectoryEntry, seedCapability } from "../../../core/message.js";
-import { isUndialable } from "../../../core/undialable.js";
+import { type Address, isLoopback, splitAddress } from "../../../core/model/address.js";
+import type { PeerId } from "../../../core/model/identity.js";
+import { type DirectoryEntry, seedCapability } from "../../../core/model/message.js";
+import { isObserver, isUndialable } from "../../../core/model/reserved-tags.js";
 import { queryDirectory } from "../../../net/directory-query.js";
 import { isLocalIp } from "../../../net/socket-address.js";
 import { counted } from "../../../observe/words.js";

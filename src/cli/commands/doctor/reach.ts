@@ -1,7 +1,7 @@
 /** Dials an address for `hearsay doctor`, and explains why no peer or seed of the service's network answers there. */
-import { type Address, isIPv4, joinAddress, splitAddress } from "../../../core/address.js";
-import type { Hello } from "../../../core/message.js";
-import { secretDigits } from "../../../core/record.js";
+import { type Address, isIPv4, joinAddress, splitAddress } from "../../../core/model/address.js";
+import type { Hello } from "../../../core/model/message.js";
+import { secretDigits } from "../../../core/model/record.js";
 import { type Probed, probeAddress, resolveName } from "../../../net/address-probe.js";
 import type { Fault } from "./findings.js";
 import type { Service } from "./service.js";

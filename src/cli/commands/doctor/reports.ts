@@ -1,9 +1,9 @@
 /** Compares the versions and clocks of other peers with those here, for `hearsay doctor`. */
 import ms from "ms";
 import type { Peer } from "../../../api/peer.js";
-import { parseAddress } from "../../../core/address.js";
-import type { Contact } from "../../../core/identity.js";
-import type { PeerState } from "../../../core/record.js";
+import { parseAddress } from "../../../core/model/address.js";
+import type { Contact } from "../../../core/model/identity.js";
+import type { PeerState } from "../../../core/model/record.js";
 import { type PeerReport, type ReportQuestion, reportTopic } from "../../../observe/peer-report.js";
 import { version } from "../../../observe/version.js";
 import { counted } from "../../../observe/words.js";

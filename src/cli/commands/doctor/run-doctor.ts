@@ -5,8 +5,8 @@
  * its own. It joins through a single peer, because a peer with links into two networks would merge them.
  */
 import { HearsayError } from "../../../api/errors.js";
-import { type Address, splitAddress } from "../../../core/address.js";
-import type { Contact } from "../../../core/identity.js";
+import { type Address, splitAddress } from "../../../core/model/address.js";
+import type { Contact } from "../../../core/model/identity.js";
 import { type StartedPeer, startPeer } from "../../../runtime/create-peer.js";
 import { given } from "../../../runtime/option-checks.js";
 import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.js";

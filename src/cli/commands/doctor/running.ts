@@ -1,5 +1,5 @@
 /** Looks at the service's own ports for `hearsay doctor`: whether it runs there, and whether it has joined. */
-import { joinAddress, splitAddress } from "../../../core/address.js";
+import { joinAddress, splitAddress } from "../../../core/model/address.js";
 import type { Fault, Findings } from "./findings.js";
 import { isAlone, isSeed, type View, viewOf } from "./members.js";
 import { type Answer, reach } from "./reach.js";

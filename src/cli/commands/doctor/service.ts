@@ -2,8 +2,8 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import ms from "ms";
-import { isWildcard, joinAddress } from "../../../core/address.js";
-import type { PeerId } from "../../../core/identity.js";
+import { isWildcard, joinAddress } from "../../../core/model/address.js";
+import type { PeerId } from "../../../core/model/identity.js";
 import { resolveName } from "../../../net/address-probe.js";
 import { ExposedError } from "../../../net/errors.js";
 import { checkExposure, isConfined } from "../../../net/security/exposure.js";

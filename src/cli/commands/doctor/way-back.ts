@@ -1,7 +1,7 @@
 /** Finds out for `hearsay doctor` whether other machines can dial the service, and why not. */
-import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../core/address.js";
-import type { DialOutcome } from "../../../core/message.js";
-import { isUndialable } from "../../../core/undialable.js";
+import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../core/model/address.js";
+import type { DialOutcome } from "../../../core/model/message.js";
+import { isUndialable } from "../../../core/model/reserved-tags.js";
 import { askToDial, resolveName } from "../../../net/address-probe.js";
 import { knownInterfaces } from "../../../net/interfaces.js";
 import { reachableAddress } from "../../../runtime/environment.js";

@@ -2,8 +2,8 @@
 
 import { deferred } from "../../../api/waiting.js";
 import { type ClassicPeerEvent, PeerError } from "../../../classic/classic-peer-core.js";
-import { type Address, canonicalIp } from "../../../core/address.js";
 import { classicPeerDefaults } from "../../../core/classic.js";
+import { type Address, canonicalIp } from "../../../core/model/address.js";
 import { ClassicPeer } from "../../../runtime/classic-peer.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";

@@ -1,6 +1,6 @@
 /** Counts which secrets the peers of a directory have. It shows the progress while a network changes its secret. */
-import type { Address } from "../../../core/address.js";
-import type { DirectoryEntry } from "../../../core/message.js";
+import type { Address } from "../../../core/model/address.js";
+import type { DirectoryEntry } from "../../../core/model/message.js";
 
 /** Peers that accept the same secrets, in the same order. */
 export interface SecretsHeld {

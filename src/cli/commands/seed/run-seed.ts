@@ -1,6 +1,6 @@
 /** `hearsay seed`: runs a seed until it is stopped. */
 
-import { type Address, splitAddress } from "../../../core/address.js";
+import { type Address, splitAddress } from "../../../core/model/address.js";
 import { isConfined } from "../../../net/security/exposure.js";
 import { Seed, sharedLogName } from "../../../runtime/create-seed.js";
 import { listenPlace } from "../../../runtime/environment.js";

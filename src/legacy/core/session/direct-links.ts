@@ -2,13 +2,14 @@
  * Releases 0.2 and 0.3 take the reliable lane only on a link of its own: a connection (0.2), or a channel (0.3). Such a
  * link stays open after its dial, until it is idle.
  */
+
+import type { ComponentContext } from "../../../core/component.js";
 import type { LinkId } from "../../../core/effects.js";
-import type { PeerId } from "../../../core/identity.js";
 import { type Conversation, Conversations, type HelloSelf } from "../../../core/links/handshake.js";
 import type { StandingLinks } from "../../../core/links/standing-links.js";
-import type { Direct, Message, Receipt } from "../../../core/message.js";
-import type { PartIo } from "../../../core/part.js";
-import type { PeerRecord } from "../../../core/record.js";
+import type { PeerId } from "../../../core/model/identity.js";
+import type { Direct, Message, Receipt } from "../../../core/model/message.js";
+import type { PeerRecord } from "../../../core/model/record.js";
 
 type Process = Pick<PeerRecord, "id" | "epoch">;
 
@@ -38,7 +39,7 @@ export class DirectLinks extends Conversations<DirectLink> {
   readonly #links: StandingLinks;
   readonly #owner: DirectLinkOwner;
 
-  constructor(self: HelloSelf, links: StandingLinks, io: PartIo<never>, owner: DirectLinkOwner) {
+  constructor(self: HelloSelf, links: StandingLinks, io: ComponentContext<never>, owner: DirectLinkOwner) {
     super("close-direct-links", idleMs, self, io);
     this.#links = links;
     this.#owner = owner;

@@ -4,7 +4,7 @@
  * Current peers use the exchange with each other only as a round trip: its answer shows that a link works again, and
  * comes behind the batches that were held back.
  */
-import type { InterestPage, StraightMessage, StraightReceipt } from "../../../core/message.js";
+import type { InterestPage, StraightMessage, StraightReceipt } from "../../../core/model/message.js";
 import { TopicSet } from "../../../core/topics/topic-set.js";
 import { applyPage, type OwnInterest } from "./interest.js";
 

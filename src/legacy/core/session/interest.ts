@@ -3,7 +3,7 @@
  *
  * That release tells it on the link to each publisher. While such a peer is in the network, all do: see `core/topics/`.
  */
-import { type InterestPage, interestPageMax, type TopicEntry } from "../../../core/message.js";
+import { type InterestPage, interestPageMax, type TopicEntry } from "../../../core/model/message.js";
 import { type OwnTopics, toldMax } from "../../../core/topics/own-topics.js";
 import { exact, type TopicSet } from "../../../core/topics/topic-set.js";
 

@@ -1,6 +1,7 @@
 /** Checks that each `gap` has a cause. */
-import { unretainedSeqMin } from "../../../core/batch.js";
+
 import { peerConfig } from "../../../core/config.js";
+import { unretainedSeqMin } from "../../../core/model/batch.js";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { isKind } from "../plan.js";
 import { areAtLeast, areCurrent, gossipMs, listedSince } from "./conditions.js";

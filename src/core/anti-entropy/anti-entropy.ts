@@ -1,0 +1,284 @@
+/**
+ * Neighbors compare what they have: directory, messages and entries (anti-entropy). News and broadcasts bring nearly
+ * everything. A comparison finds the rest, after a broken link, a partition or a late join.
+ *
+ * Every two seconds or so a peer sends one of its neighbors the sum over each set. If the neighbor's sum is the same,
+ * that is all. If one of them has far less, it gets everything. Otherwise they exchange sums for longer and longer
+ * prefixes of ids, where these differ. Where few ids are left, they exchange versions, and then send each other what
+ * differs. No step depends on an earlier one, so a broken link leaves nothing to clean up.
+ */
+
+import type { ComponentContext } from "../component.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import {
+  type Ask,
+  listMax,
+  prefixesMax,
+  type SetName,
+  type Summary,
+  type Sums,
+  setNames,
+  type VersionsOf,
+} from "../model/message.js";
+import { nearly } from "../random.js";
+import { IdleDetector } from "../timing/idle-detector.js";
+import type { Timer } from "../timing/timers.js";
+import type { Digest, DigestSource } from "./digest-index.js";
+
+/** A set that neighbors compare. */
+export interface ReplicatedSet {
+  /** Undefined while a comparison with this neighbor is of no use. */
+  versionsFor(neighbor: Neighbor): DigestSource | undefined;
+  /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
+  askForAll?(neighbor: Neighbor): boolean;
+  /** Whether an id that only the neighbor has is known here, and has ended: then there is no need to ask for it. */
+  isOver?(id: PeerId): boolean;
+  /**
+   * Sends a neighbor everything that is known of these ids.
+   *
+   * @param isAll - whether these are all ids
+   * @returns roughly how many bytes that takes
+   */
+  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number;
+}
+
+/** A set differs from that of a neighbor. */
+export interface AntiEntropyEvent {
+  readonly type: "differs";
+  readonly set: SetName;
+}
+
+/** The state of one neighbor. */
+interface Side {
+  /** Answers that the neighbor may still get in this interval: a question of a few bytes can ask for everything. */
+  answersLeft: number;
+  readonly toldAllAt: Map<SetName, number>;
+  /** The neighbor's last directory sum, and when it arrived. */
+  last: Digest | undefined;
+  lastAt: number;
+}
+
+/**
+ * Differences on a link younger than this are examined at once. On an older link they are most likely news that is
+ * under way, so every second one is ignored.
+ */
+const youngMs = 3_000;
+/** Answers to one neighbor in one interval. Each `answerBytes` of an answer count as another one. */
+const answersMax = 64;
+const answerBytes = 65_536;
+/** A neighbor that has less than this share of the ids gets everything. */
+const fewShare = 0.25;
+/** A neighbor does not get everything again for this long: it may never want most of it. */
+const toldAllMs = 10_000;
+/** Versions are sent for a prefix with at most this many ids. */
+const fewIds = 8;
+/** If this many prefixes differ, sending everything is quicker than finding each difference. */
+const manyPrefixes = 1_024;
+/** The longest prefix on the wire, in digits. */
+const prefixMax = 8;
+
+/** One peer's comparisons with its neighbors. */
+export class AntiEntropy {
+  readonly #intervalMs: number;
+  readonly #sets: Readonly<Record<SetName, ReplicatedSet>>;
+  readonly #io: ComponentContext<AntiEntropyEvent>;
+  readonly #timer: Timer;
+  readonly #stillness = new IdleDetector();
+  /** The neighbor that was compared with last is at the end. */
+  readonly #sides = new Map<Neighbor, Side>();
+  readonly #passedOver = new Set<SetName>();
+
+  /** @param intervalMs - time between comparisons, ±25 %; four times as long while nothing differs */
+  constructor(
+    intervalMs: number,
+    sets: Readonly<Record<SetName, ReplicatedSet>>,
+    io: ComponentContext<AntiEntropyEvent>,
+  ) {
+    this.#intervalMs = intervalMs;
+    this.#sets = sets;
+    this.#io = io;
+    this.#timer = io.timers.add("compare-with-neighbor", (now) => this.timeout(now));
+  }
+
+  /** Adds a neighbor. `goesFirst`: whether this side starts the comparison. */
+  neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
+    this.#sides.set(neighbor, { answersLeft: answersMax, toldAllAt: new Map(), last: undefined, lastAt: 0 });
+    this.markActive(now);
+    if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
+    if (goesFirst) this.compare(neighbor);
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    this.#sides.delete(neighbor);
+    if (this.#sides.size === 0) this.#timer.clear();
+  }
+
+  /** Something has changed here, or is different elsewhere. After a quiet time the next comparison comes sooner. */
+  markActive(now: number): void {
+    if (this.#stillness.markActive(now) && this.#sides.size > 0) this.#timer.setBy(this.#nextTurn(now));
+  }
+
+  /** Whether any neighbor has sent this directory sum since then. */
+  isOfNeighbor({ lower, upper }: Digest, since: number): boolean {
+    for (const { last, lastAt } of this.#sides.values()) {
+      if (last?.lower === lower && last.upper === upper && lastAt > since) return true;
+    }
+    return false;
+  }
+
+  compare(neighbor: Neighbor, sets: readonly SetName[] = setNames): void {
+    for (const set of sets) {
+      const versions = this.#sets[set].versionsFor(neighbor);
+      if (versions === undefined) continue;
+      const { lower, upper, count } = versions;
+      this.#io.send(neighbor.link, { type: "summary", set, lower, upper, count });
+    }
+  }
+
+  /** Compares with the next neighbor that is not congested. */
+  timeout(now: number): void {
+    this.#timer.setWithSlack(now, this.#nextTurn(now));
+    for (const side of this.#sides.values()) side.answersLeft = answersMax;
+    for (const [neighbor, side] of this.#sides) {
+      if (neighbor.isCongested) continue;
+      this.#sides.delete(neighbor);
+      this.#sides.set(neighbor, side);
+      this.compare(neighbor);
+      return;
+    }
+  }
+
+  /** Handles a message of a comparison. @returns false if it is invalid, and its sender misbehaves */
+  receive(now: number, neighbor: Neighbor, message: Summary | Sums | VersionsOf | Ask): boolean {
+    const side = this.#sides.get(neighbor);
+    if (side === undefined || side.answersLeft <= 0) return true;
+    if (this.#sets[message.set].versionsFor(neighbor) === undefined) return true;
+    side.answersLeft--;
+    switch (message.type) {
+      case "summary":
+        this.#summary(now, neighbor, side, message);
+        return true;
+      case "sums":
+        return this.#sums(now, neighbor, side, message);
+      case "versions":
+        return this.#versions(now, neighbor, side, message);
+      case "ask":
+        this.#tell(now, neighbor, side, message.set, message.ids);
+        return true;
+    }
+  }
+
+  #nextTurn(now: number): number {
+    const { load, random } = this.#io;
+    const intervalMs = Math.max(this.#intervalMs * this.#stillness.factor(now), load.scale(this.#intervalMs));
+    return load.coalesce(now + nearly(random, intervalMs));
+  }
+
+  #tell(now: number, neighbor: Neighbor, side: Side, set: SetName, ids: Iterable<PeerId>, isAll = false): void {
+    side.answersLeft -= Math.floor(this.#sets[set].tell(now, neighbor, ids, isAll) / answerBytes);
+  }
+
+  #summary(now: number, neighbor: Neighbor, side: Side, { set, lower, upper, count }: Summary): void {
+    const versions = this.#sets[set].versionsFor(neighbor)!;
+    if (set === "directory") {
+      side.last = { lower, upper };
+      side.lastAt = now;
+    }
+    // A neighbor that has nothing gets an answer even if there is nothing to send: it may wait to know that it has
+    // everything.
+    if (count === 0 || count < versions.count * fewShare) {
+      if (wasToldAll(now, side, set)) return;
+      if (versions.count > 0) side.toldAllAt.set(set, now);
+      this.#tell(now, neighbor, side, set, versions.ids(), true);
+      return;
+    }
+    if (lower === versions.lower && upper === versions.upper) return;
+    this.markActive(now);
+    this.#io.emit(now, { type: "differs", set });
+    if (now - neighbor.since >= youngMs && !this.#passedOver.has(set)) {
+      this.#passedOver.add(set);
+      return;
+    }
+    this.#passedOver.delete(set);
+    if (versions.count < count * fewShare) this.compare(neighbor, [set]);
+    else this.#io.send(neighbor.link, { type: "sums", set, parts: versions.sums([""]) });
+  }
+
+  #sums(now: number, neighbor: Neighbor, side: Side, { set, parts }: Sums): boolean {
+    const { link } = neighbor;
+    const prefixes = parts.map(({ prefix }) => prefix);
+    if (!areAlike(prefixes) || prefixes[0]!.length >= prefixMax) return false;
+    const versions = this.#sets[set].versionsFor(neighbor)!;
+    const own = versions.sums(prefixes);
+    const differing = parts.flatMap(({ prefix, sums }, part) =>
+      sums.flatMap((sum, digit) => (sum === own[part]!.sums[digit] ? [] : [prefix + digit.toString(16)])),
+    );
+    if (differing.length > manyPrefixes && !wasToldAll(now, side, set) && this.#sets[set].askForAll?.(neighbor)) {
+      side.toldAllAt.set(set, now);
+      this.#tell(now, neighbor, side, set, versions.ids(), true);
+      return true;
+    }
+    const longer: string[] = [];
+    const few: string[] = [];
+    let ids: PeerId[] = [];
+    const tellVersions = () => {
+      if (few.length === 0) return;
+      const told = ids.slice(0, listMax).map((id) => ({ id, version: versions.of(id)! }));
+      this.#io.send(link, { type: "versions", set, prefixes: few.splice(0), versions: told });
+      ids = [];
+    };
+    const found = versions.under(differing, prefixes[0]!.length + 1 < prefixMax ? fewIds : undefined);
+    for (const prefix of differing) {
+      const its = found.get(prefix);
+      if (its === undefined) {
+        longer.push(prefix);
+        continue;
+      }
+      if (few.length === prefixesMax || ids.length + its.length > listMax) tellVersions();
+      few.push(prefix);
+      ids.push(...its);
+    }
+    tellVersions();
+    for (let i = 0; i < longer.length; i += prefixesMax) {
+      this.#io.send(link, { type: "sums", set, parts: versions.sums(longer.slice(i, i + prefixesMax)) });
+    }
+    return true;
+  }
+
+  #versions(now: number, neighbor: Neighbor, side: Side, { set, prefixes, versions: told }: VersionsOf): boolean {
+    if (!areAlike(prefixes)) return false;
+    const theirs = new Map(told.map(({ id, version }) => [id, version]));
+    const versions = this.#sets[set].versionsFor(neighbor)!;
+    const given: PeerId[] = [];
+    const lacking: PeerId[] = [];
+    for (const ids of versions.under(prefixes).values()) {
+      for (const id of ids) {
+        const version = theirs.get(id);
+        theirs.delete(id);
+        if (version === versions.of(id)) continue;
+        given.push(id);
+        if (version !== undefined) lacking.push(id);
+      }
+    }
+    for (const id of theirs.keys()) if (!this.#sets[set].isOver?.(id)) lacking.push(id);
+    if (given.length > 0) this.#tell(now, neighbor, side, set, given);
+    for (let i = 0; i < lacking.length; i += listMax) {
+      this.#io.send(neighbor.link, { type: "ask", set, ids: lacking.slice(i, i + listMax) });
+    }
+    return true;
+  }
+}
+
+function wasToldAll(now: number, { toldAllAt }: Side, set: SetName): boolean {
+  return now - (toldAllAt.get(set) ?? Number.NEGATIVE_INFINITY) < toldAllMs;
+}
+
+/** Whether there are prefixes, all of the same length and without duplicates. */
+function areAlike(prefixes: readonly string[]): boolean {
+  const [first] = prefixes;
+  return (
+    first !== undefined &&
+    prefixes.every(({ length }) => length === first.length) &&
+    new Set(prefixes).size === prefixes.length
+  );
+}

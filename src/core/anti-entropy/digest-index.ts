@@ -1,0 +1,150 @@
+/**
+ * The versions that two peers compare: for each id 64 bits, which stand for everything known of it.
+ *
+ * This is set reconciliation by ranges (A. Meyer, *Range-Based Set Reconciliation*, 2022). The version of a set is the
+ * sum of its versions. So a change costs the same in any set, and two sets are compared by one number. If it differs,
+ * sixteen sums, one for each next digit of the ids, show where.
+ *
+ * Versions are added, not xored. For a given xor, 64 linear equations yield a matching set; for a given sum it takes a
+ * search. An attacker with enough time can still do that, and hide something from its own neighbors.
+ */
+import type { PeerId } from "../model/identity.js";
+import type { PrefixSums } from "../model/message.js";
+
+/** 64 bits, as two unsigned 32-bit numbers. */
+export interface Digest {
+  readonly lower: number;
+  readonly upper: number;
+}
+
+interface Entry extends Digest {
+  lower: number;
+  upper: number;
+  /** How many versions were added. */
+  parts: number;
+}
+
+/** What a comparison reads of a set. {@link DigestIndex} describes each member. */
+export type DigestSource = Pick<DigestIndex, "count" | "lower" | "upper" | "of" | "ids" | "under" | "sums">;
+
+/** The versions of one set. */
+export class DigestIndex {
+  /** The two halves of the sum over all versions. Read-only outside. */
+  lower = 0;
+  upper = 0;
+  readonly #entries = new Map<PeerId, Entry>();
+
+  /** How many ids have a version. */
+  get count(): number {
+    return this.#entries.size;
+  }
+
+  /** Adds to the version of an id (1), or subtracts what was added (-1). When all is subtracted, the id has none. */
+  tally(id: PeerId, { lower, upper }: Digest, sign: 1 | -1): void {
+    const entry = this.#entries.get(id) ?? { lower: 0, upper: 0, parts: 0 };
+    entry.parts += sign;
+    if (entry.parts === 0) this.#entries.delete(id);
+    else this.#entries.set(id, entry);
+    entry.lower = (entry.lower + sign * lower) >>> 0;
+    entry.upper = (entry.upper + sign * upper) >>> 0;
+    this.lower = (this.lower + sign * lower) >>> 0;
+    this.upper = (this.upper + sign * upper) >>> 0;
+  }
+
+  /** The lower half of an id's version; undefined if it has none. */
+  of(id: PeerId): number | undefined {
+    return this.#entries.get(id)?.lower;
+  }
+
+  /** In no particular order. */
+  ids(): Iterable<PeerId> {
+    return this.#entries.keys();
+  }
+
+  /** The ids that begin with each of these prefixes, all of one length. One with more than `most` is left out. */
+  under(prefixes: readonly string[], most = Number.POSITIVE_INFINITY): Map<string, PeerId[]> {
+    const found = new Map<string, PeerId[]>(prefixes.map((prefix) => [prefix, []]));
+    const digits = prefixes[0]?.length ?? 0;
+    for (const id of this.#entries.keys()) found.get(id.slice(0, digits))?.push(id);
+    for (const [prefix, ids] of found) if (ids.length > most) found.delete(prefix);
+    return found;
+  }
+
+  /** For each prefix: the lower halves of the sums under the sixteen prefixes that are one digit longer. */
+  sums(prefixes: readonly string[]): PrefixSums[] {
+    return [...this.under(prefixes)].map(([prefix, ids]) => {
+      const sums = new Array<number>(16).fill(0);
+      for (const id of ids) {
+        const digit = Number.parseInt(id[prefix.length]!, 16);
+        sums[digit] = (sums[digit]! + this.#entries.get(id)!.lower) >>> 0;
+      }
+      return { prefix, sums };
+    });
+  }
+}
+
+/** The versions of an empty set. */
+export const noDigests = new DigestIndex();
+
+/** A hash of a peer's id, its epoch and more numbers, each at most 2⁵³ − 1. */
+export function hashOf(id: PeerId, epoch: number, numbers: readonly number[]): Digest {
+  if (id !== lastHashed.id)
+    lastHashed = { id, lower: halfOfId(1, lowerFactor, id), upper: halfOfId(2, upperFactor, id) };
+  return {
+    lower: half(lastHashed.lower, lowerFactor, epoch, numbers),
+    upper: half(lastHashed.upper, upperFactor, epoch, numbers),
+  };
+}
+
+/** A version that depends on 32 more bits. */
+export function saltedDigest({ lower, upper }: Digest, salt: number): Digest {
+  return { lower: mix(lower, salt, lowerFactor) >>> 0, upper: mix(upper, salt, upperFactor) >>> 0 };
+}
+
+/** A 128-bit hash of a text, in the form of an id. */
+export function idOfText(text: string): PeerId {
+  let id = "";
+  for (let number = 1; number <= 4; number++) {
+    const word = wordOfText(text, number);
+    for (let shift = 24; shift >= 0; shift -= 8) id += hexOfByte[(word >>> shift) & 0xff];
+  }
+  return id as PeerId;
+}
+
+/** Word 1 to 4 of {@link idOfText}, as a signed number. */
+export function wordOfText(text: string, number: number): number {
+  const factor = number % 2 === 1 ? lowerFactor : upperFactor;
+  let word = number;
+  for (let i = 0; i < text.length; i++) word = mix(word, text.charCodeAt(i), factor);
+  return word;
+}
+
+const lowerFactor = 0x85ebca6b | 0;
+const upperFactor = 0xcc9e2d51 | 0;
+const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+/** Entries come in long rows of one writer, and its id is most of the work. */
+let lastHashed = { id: "", lower: 0, upper: 0 };
+
+/** Each half has a start value and a factor of its own, from MurmurHash3 (Appleby, 2011). */
+function halfOfId(start: number, factor: number, id: PeerId): number {
+  let hash = start;
+  for (let i = 0; i < 32; i += 8) hash = mix(hash, Number.parseInt(id.slice(i, i + 8), 16), factor);
+  return hash;
+}
+
+function half(ofId: number, factor: number, epoch: number, numbers: readonly number[]): number {
+  let hash = mixNumber(ofId, epoch, factor);
+  for (const number of numbers) hash = mixNumber(hash, number, factor);
+  return hash >>> 0;
+}
+
+function mixNumber(hash: number, number: number, factor: number): number {
+  return mix(mix(hash, number | 0, factor), Math.floor(number / 0x1_0000_0000), factor);
+}
+
+function mix(hash: number, word: number, factor: number): number {
+  let mixed = Math.imul(hash ^ word, factor);
+  mixed ^= mixed >>> 15;
+  mixed = Math.imul(mixed, 0xc2b2ae35);
+  return ((mixed ^ (mixed >>> 13)) + 0x9e3779b9) | 0;
+}

@@ -1,0 +1,123 @@
+/**
+ * Decides when everything has arrived at a new peer: the directory, the kept messages, or the shared maps.
+ *
+ * Usually a neighbor that has everything vouches for its answer. If all peers are new, none can, and termination
+ * detection takes over: each newcomer tells its neighbors its distance from the nearest peer that still waits for
+ * something. If there is no such peer, the distances grow with each exchange, up to a limit.
+ *
+ * The wait for a silent neighbor ends with its link, never with a timer.
+ */
+import type { Neighbor } from "../model/identity.js";
+import type { Timer, TimerName, Timers } from "../timing/timers.js";
+
+/** Time between two checks. A busy peer tells its distance only then: each step costs a frame on every link. */
+export const checkMs = 50;
+/** A limit for the search. Among many dead contacts, some dial is always open. */
+export const searchMaxMs = 10_000;
+
+/** What differs in numbers between the three syncs. */
+export interface SyncRules {
+  readonly timer: TimerName;
+  /** The distance at the start, and the one at which no peer waits any more. */
+  readonly distanceMin: number;
+  readonly distanceMax: number;
+  /** From the first link on, the distance waits at least and at most this long for the search for more neighbors. */
+  readonly searchMinMs: number;
+  readonly searchMaxMs: number;
+}
+
+/** The new distance, and whether data is missing that this peer has requested or was told of. */
+export type Progress = { readonly distance: number; readonly isWaiting: boolean };
+
+/** One peer's initial sync of one set of data. A subclass requests the data, and calls {@link decide} at each answer. */
+export abstract class InitialSync<Request = unknown> {
+  /** Whether everything has arrived, or there was no other peer. */
+  isDone = false;
+  protected distance: number;
+  protected hasSearched = false;
+  /** Whether a neighbor that has everything has answered in full. */
+  protected isVouchedFor = false;
+  /** The neighbors, first one first: the distance that each has told, and what a subclass notes of its requests. */
+  protected readonly sources = new Map<Neighbor, Partial<Request & { distance: number }>>();
+  readonly #rules: SyncRules;
+  readonly #timers: Timers;
+  readonly #isSearching: () => boolean;
+  readonly #timer: Timer;
+  #isTold = true;
+  #linkedAt = Number.POSITIVE_INFINITY;
+
+  /** @param isSearching - whether a seed or a dial may still bring a neighbor that knows more */
+  constructor(rules: SyncRules, timers: Timers, isSearching: () => boolean) {
+    this.distance = rules.distanceMin;
+    this.#rules = rules;
+    this.#timers = timers;
+    this.#isSearching = isSearching;
+    this.#timer = timers.add(rules.timer, (now) => this.check(now));
+  }
+
+  /** Tells a neighbor of this newcomer: when its link comes up, and when the distance changes. */
+  protected abstract tell(neighbor: Neighbor): void;
+  /** Runs before each decision, and may request more. `next`: the distance by the neighbors' word, after the search. */
+  protected abstract advance(next: number): Progress;
+  protected abstract ended(now: number, isAlone: boolean): void;
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    if (this.isDone) return;
+    this.#linkedAt = Math.min(this.#linkedAt, now);
+    this.sources.set(neighbor, {});
+    this.tell(neighbor);
+    this.#timer.setBy(Math.max(now + checkMs, this.#linkedAt + this.#rules.searchMinMs));
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    this.sources.delete(neighbor);
+  }
+
+  /** There is no other peer, so nothing more will come. */
+  alone(now: number): void {
+    if (!this.isDone) this.#end(now, true);
+  }
+
+  protected heard(now: number, neighbor: Neighbor, distance: number): void {
+    const source: { distance?: number } | undefined = this.sources.get(neighbor);
+    if (source === undefined) return;
+    source.distance = distance;
+    this.decide(now);
+  }
+
+  protected check(now: number): void {
+    if (this.sources.size > 0) this.#timer.set(this.#timers.load.coalesce(now + this.#timers.load.scale(checkMs)));
+    this.decide(now, true);
+  }
+
+  protected decide(now: number, mayTell = this.#timers.load.batchingMs(0, checkMs) === 0): void {
+    const { distanceMax, searchMinMs, searchMaxMs } = this.#rules;
+    const searchedMs = now - this.#linkedAt;
+    // Only the first search counts: a peer with few neighbors searches again and again.
+    this.hasSearched ||= searchedMs >= searchMinMs && (searchedMs >= searchMaxMs || !this.#isSearching());
+    const { distance, isWaiting } = this.advance(this.hasSearched ? this.#nextDistance() : this.distance);
+    this.#isTold &&= distance === this.distance;
+    this.distance = distance;
+    if ((distance === distanceMax || this.isVouchedFor) && !isWaiting) this.#end(now, false);
+    else if (mayTell && !this.#isTold) {
+      this.#isTold = true;
+      for (const neighbor of this.sources.keys()) this.tell(neighbor);
+    }
+  }
+
+  /** New neighbors only halt the count. If it began again, steady changes would keep all peers from its end. */
+  #nextDistance(): number {
+    const { distanceMax } = this.#rules;
+    const halted = Math.min(this.distance, distanceMax - 1);
+    let next = this.sources.size === 0 ? halted : distanceMax;
+    for (const { distance } of this.sources.values()) next = Math.min(next, (distance ?? halted - 1) + 1);
+    return next;
+  }
+
+  #end(now: number, isAlone: boolean): void {
+    this.isDone = true;
+    this.#timer.clear();
+    this.ended(now, isAlone);
+    this.sources.clear();
+  }
+}

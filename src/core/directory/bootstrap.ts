@@ -1,0 +1,50 @@
+/**
+ * A starting peer's first copy of the directory. Without it, the peer would take itself for the owner of too many keys.
+ *
+ * The peer shows each new neighbor an empty directory, and so gets the whole one. A probe follows that request. A link
+ * keeps its order, so the ack comes after the last record. Distances are not told: a join waits for one hop only.
+ */
+
+import { InitialSync, type Progress, type SyncRules } from "../anti-entropy/initial-sync.js";
+import type { ComponentContext } from "../component.js";
+import type { Neighbor } from "../model/identity.js";
+import { never } from "../timing/timers.js";
+
+const rules: SyncRules = { timer: "check-join", distanceMin: 0, distanceMax: 1, searchMinMs: 0, searchMaxMs: never };
+/** A neighbor whose process is younger than this may still be joining itself, and know only a part. */
+const youngMs = 5_000;
+
+/** The directory is known, or there is no other peer. */
+export type JoinEvent = { readonly type: "join-ended"; readonly isAlone: boolean };
+
+/** The initial sync of the directory. It must learn of a neighbor before that one gets its first probe. */
+export class DirectoryBootstrap extends InitialSync {
+  readonly #io: ComponentContext<JoinEvent>;
+  #firstAnswerAt = never;
+
+  /** @param searchingSince - when the oldest open dial for a neighbor began; `Infinity` if there is none */
+  constructor(searchingSince: () => number, io: ComponentContext<JoinEvent>) {
+    // Peers that start together often meet each other first. So dials from before the first answer must end too.
+    super(rules, io.timers, () => searchingSince() <= this.#firstAnswerAt);
+    this.#io = io;
+  }
+
+  acked(now: number, neighbor: Neighbor): void {
+    this.#firstAnswerAt = Math.min(this.#firstAnswerAt, now);
+    this.heard(now, neighbor, 0);
+  }
+
+  protected tell({ link }: Neighbor): void {
+    this.#io.send(link, { type: "summary", set: "directory", lower: 0, upper: 0, count: 0 });
+  }
+
+  protected advance(distance: number): Progress {
+    const [first] = this.sources;
+    this.isVouchedFor = first?.[1].distance !== undefined && first[0].since - first[0].epoch >= youngMs;
+    return { distance, isWaiting: false };
+  }
+
+  protected ended(now: number, isAlone: boolean): void {
+    this.#io.emit(now, { type: "join-ended", isAlone });
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * Spreads news of the directory from neighbor to neighbor. Each peer passes on what is new to it, on all its links, so
+ * that news arrives quickly, and also where broadcast trees are broken. News that follows other news within a short
+ * time is collected and sent together. Comparisons find what gets lost: see `sync/`.
+ */
+
+import type { ComponentContext } from "../component.js";
+import { isSurplus, saysGone } from "../failure/suspicion.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { type Ended, listMax, type News } from "../model/message.js";
+import { type Accusation, isNewer, type PeerRecord, proofBytes, recordBytes } from "../model/record.js";
+import { Throttle } from "../timing/rate-limits.js";
+import type { Timer } from "../timing/timers.js";
+import type { DirectoryTable } from "./table.js";
+
+/** Why a record is news. A verdict waits for a refutation, and none can be pending against an unknown peer. */
+export type RecordKind = "join" | "change" | "refutation";
+
+interface Rumor<Word> {
+  readonly word: Word;
+  to: readonly Neighbor[];
+}
+
+/** Size limit for a message of news. The wire allows 65,536 bytes. */
+const messageMaxBytes = 32_768;
+/** `newsHoldMs` is the pause in a network of this size. */
+const holdPeers = 32;
+/** A refutation must cross the network within its grace, even if each hop holds it back. */
+const holdFactorMax = 4;
+/** Sends that are not held after a quiet time. A death takes two accusations, and a join a record and its topics. */
+const burst = 3;
+/** More are kept for what a verdict waits for: in a rollout, ordinary news uses up its burst. */
+const urgentBurst = 2 * burst;
+const accusationBytes = 44 + proofBytes;
+
+/** Sends one peer's news, and the directory entries that comparisons ask for. */
+export class DirectoryGossip {
+  readonly #holdMs: number;
+  readonly #table: DirectoryTable;
+  readonly #io: ComponentContext<never>;
+  readonly #timer: Timer;
+  readonly #topicsTimer: Timer;
+  readonly #records = new Map<string, Rumor<PeerRecord>>();
+  readonly #accusations = new Map<string, Rumor<Accusation>>();
+  readonly #throttle = new Throttle(urgentBurst);
+
+  /** @param holdMs - the shortest time between two sends. News is collected meanwhile */
+  constructor(holdMs: number, table: DirectoryTable, io: ComponentContext<never>) {
+    this.#holdMs = holdMs;
+    this.#table = table;
+    this.#io = io;
+    this.#timer = io.timers.add("send-news", (now) => this.flush(now));
+    this.#topicsTimer = io.timers.get("send-topics");
+  }
+
+  /**
+   * The pause between two sends while news keeps coming. Every peer passes every piece of news on, so the pause grows
+   * with the network: all together then send about as many frames as a small one. A busy peer collects more, too.
+   */
+  get holdMs(): number {
+    const size = this.#table.present / holdPeers;
+    const calmMs = this.#holdMs * Math.min(holdFactorMax, size);
+    return this.#io.load.batchingMs(calmMs, this.#holdMs * holdFactorMax * Math.min(2, size));
+  }
+
+  /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */
+  tellRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
+    const at = this.#throttle.nextAt(now, kind === "refutation" ? urgentBurst : burst);
+    this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
+  }
+
+  /** A neighbor has sent a record that was known. It need not be told. */
+  heard(neighbor: Neighbor, record: PeerRecord): void {
+    const rumor = this.#records.get(record.id);
+    if (rumor !== undefined && !isNewer(rumor.word, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);
+  }
+
+  /** Passes an accusation on to all neighbors but `from`. `all` are the known accusations of its subject. */
+  tellAccusation(now: number, accusation: Accusation, from?: Neighbor, all: readonly Accusation[] = []): void {
+    const key = `${accusation.subject}${accusation.accuser}`;
+    // A killed process has many accusers. Flooding each accusation would delay the two that decide the case.
+    const at = isSurplus(accusation, all)
+      ? now + this.holdMs
+      : this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);
+    this.#spread(at, this.#accusations, key, accusation, from);
+  }
+
+  flush(now: number): void {
+    this.#timer.clear();
+    if (this.#records.size + this.#accusations.size === 0) return;
+    this.#throttle.passed(now, this.holdMs);
+    // Pages of topics that wait share these writes.
+    if (this.#topicsTimer.isOn) this.#topicsTimer.setBy(now);
+    const records = [...this.#records.values()];
+    const accusations = [...this.#accusations.values()];
+    this.#records.clear();
+    this.#accusations.clear();
+    for (const neighbor of this.#io.neighbors) {
+      const all = newsOf(wordsFor(neighbor, records), [], wordsFor(neighbor, accusations));
+      for (const news of all) this.#io.send(neighbor.link, news);
+    }
+  }
+
+  /** Sends what is known of these peers, except those that ended long ago. @returns the bytes, as full messages */
+  tellOf(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
+    const records: PeerRecord[] = [];
+    const ended: Ended[] = [];
+    const accusations: Accusation[] = [];
+    for (const id of ids) {
+      const record = this.#table.get(id);
+      if (record === undefined || !this.#table.isTold(id)) continue;
+      const agoMs = this.#table.endedAgo(now, id);
+      if (agoMs === undefined) records.push(record);
+      else ended.push({ record, agoMs });
+      accusations.push(...this.#table.accusationsOf(id));
+    }
+    const all = newsOf(records, ended, accusations);
+    for (const news of all) this.#io.send(neighbor.link, news);
+    return all.length * messageMaxBytes;
+  }
+
+  #spread<Word>(
+    at: number,
+    rumors: Map<string, Rumor<Word>>,
+    key: string,
+    word: Word,
+    from: Neighbor | undefined,
+  ): void {
+    const to = this.#io.neighbors.filter((neighbor) => neighbor !== from);
+    if (to.length === 0) return;
+    rumors.set(key, { word, to });
+    this.#timer.setBy(at);
+  }
+}
+
+function wordsFor<Word>(neighbor: Neighbor, rumors: readonly Rumor<Word>[]): Word[] {
+  return rumors.filter(({ to }) => to.includes(neighbor)).map(({ word }) => word);
+}
+
+/** Packs entries into few messages. Accusations travel with the record that they are about, or after all records. */
+function newsOf(records: readonly PeerRecord[], ended: readonly Ended[], accusations: readonly Accusation[]): News[] {
+  const bySubject = new Map<PeerId, Accusation[]>();
+  for (const accusation of accusations) {
+    const group = bySubject.get(accusation.subject);
+    if (group === undefined) bySubject.set(accusation.subject, [accusation]);
+    else group.push(accusation);
+  }
+  const all: News[] = [];
+  let part = { records: [] as PeerRecord[], ended: [] as Ended[], accusations: [] as Accusation[] };
+  let bytes = 0;
+  const send = () => {
+    if (bytes > 0) all.push({ type: "news", ...part });
+    part = { records: [], ended: [], accusations: [] };
+    bytes = 0;
+  };
+  const put = (subject: PeerId, record?: PeerRecord, agoMs?: number) => {
+    const its = bySubject.get(subject) ?? [];
+    bySubject.delete(subject);
+    const itsBytes = its.length * accusationBytes + (record === undefined ? 0 : recordBytes(record));
+    const count = part.records.length + part.ended.length + part.accusations.length;
+    if (bytes + itsBytes > messageMaxBytes || count >= listMax) send();
+    if (agoMs !== undefined) part.ended.push({ record: record!, agoMs });
+    else if (record !== undefined) part.records.push(record);
+    part.accusations.push(...its);
+    bytes += itsBytes;
+  };
+  for (const record of records) put(record.id, record);
+  for (const { record, agoMs } of ended) put(record.id, record, agoMs);
+  for (const subject of bySubject.keys()) put(subject);
+  send();
+  return all;
+}

@@ -1,0 +1,53 @@
+/**
+ * Limits how many unknown peers each neighbor may add to the directory.
+ *
+ * An invented peer looks like a real one until somebody dials it. It costs memory at all peers, and dials to an address
+ * that the attacker chose. Honest neighbors seldom report many new peers, with two exceptions:
+ * - Very many peers join at once. Each of five neighbors then reports some hundreds first. The burst has room for them.
+ * - This peer itself is new. Then one neighbor may report all peers of the network.
+ *
+ * A refused peer is not lost: the next comparison of directories brings it again.
+ */
+
+import type { Neighbor } from "../model/identity.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+
+/** New peers per neighbor and second, on average. */
+const perSecond = 20;
+/** New peers per neighbor at once. */
+const burst = 800;
+/** A peer counts as new for this long after it last knew no other peer. */
+const newMs = 10_000;
+
+/** The budgets that one peer's neighbors have for adding peers to its directory. */
+export class JoinRateLimiter {
+  readonly #budgets = new Map<Neighbor, TokenBucket>();
+  /** Budgets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
+  readonly #freeBudgets: TokenBucket[] = [];
+  #newUntil = Number.NEGATIVE_INFINITY;
+  /** The neighbor without a limit while this peer is new: the first one that reports a peer. */
+  #guide: Neighbor | undefined;
+
+  /**
+   * Whether a neighbor may add one more peer.
+   *
+   * @param known - number of peers in the directory, this one included
+   */
+  take(now: number, neighbor: Neighbor, known: number): boolean {
+    if (known === 1) this.#newUntil = now + newMs;
+    if (now < this.#newUntil) {
+      this.#guide ??= neighbor;
+      if (this.#guide === neighbor) return true;
+    }
+    const budget = this.#budgets.get(neighbor) ?? this.#freeBudgets.pop() ?? new TokenBucket(perSecond, burst);
+    this.#budgets.set(neighbor, budget);
+    return budget.take(now, 1);
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    if (this.#guide === neighbor) this.#guide = undefined;
+    const budget = this.#budgets.get(neighbor);
+    if (budget !== undefined) this.#freeBudgets.push(budget);
+    this.#budgets.delete(neighbor);
+  }
+}

@@ -1,0 +1,517 @@
+/**
+ * Checks whether a peer answers, on a standing link or on a new connection, and accuses it if not.
+ *
+ * A check opens a link, sends a hello, and waits for the answer. (The probes of `links/keepalive.ts` ask neighbors
+ * only.) A check starts when:
+ * - A neighbor's link breaks, or the neighbor stops answering. If the check fails, other neighbors check the peer too
+ *   (SWIM's indirect probes). They tell a dead peer from a bad path.
+ * - A neighbor asks for it, or too few peers accuse a suspect.
+ * - The sweep reaches the peer. Each peer regularly checks another one, because after many deaths at once some dead
+ *   peers have no living neighbor. It uses links that stand, and seldom dials, unless this peer has witnessed a death.
+ *
+ * Silence is also what overload looks like. So it starts no further checks by itself, and checks for others need a permit.
+ */
+
+import { lruSet } from "../collections/lru.js";
+import type { ComponentContext } from "../component.js";
+import type { DirectoryConfig } from "../config.js";
+import type { DownReason, LinkId } from "../effects.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import type { Keepalive } from "../links/keepalive.js";
+import { isChannel, type StandingLinks } from "../links/standing-links.js";
+import type { Address } from "../model/address.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
+import type { Message, Summary } from "../model/message.js";
+import type { Evidence, PeerRecord } from "../model/record.js";
+import { isUndialable, maxPauseMsOf } from "../model/reserved-tags.js";
+import { nearly, sample } from "../random.js";
+import { type IdleDetector, idleFactor } from "../timing/idle-detector.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { never, type Timer } from "../timing/timers.js";
+import type { Suspicion, SuspicionSources } from "./suspicion.js";
+
+/** A checked peer sent the summary of its directory. */
+export interface HealthCheckEvent {
+  readonly type: "compared";
+  readonly record: PeerRecord;
+  readonly theirs: Summary;
+}
+
+/** Result of the last successful check of a peer. */
+export interface Sighting {
+  readonly seenAt: number;
+  readonly rttMs: number;
+}
+
+/** Parts of the peer that the checker reads. */
+export interface HealthCheckSources extends SuspicionSources {
+  readonly suspicion: Suspicion;
+  readonly keepalive: Keepalive;
+  readonly stillness: IdleDetector;
+  readonly links: Pick<StandingLinks, "now" | "isConnecting" | "isStandingTo" | "lastProgressWith" | "wasHeardSince">;
+}
+
+interface Check extends Conversation {
+  readonly record: PeerRecord;
+  readonly begunAt: number;
+  /** If this check fails, neighbors are asked to check the peer too. */
+  isUrgent: boolean;
+  /** Whether the peer has failed as a neighbor of this one. */
+  isFirstHand: boolean;
+  /** The peer was active a moment ago. If it can't be dialed now, it is unresponsive rather than silent. */
+  hasSpoken: boolean;
+  /** Whether to compare directories with the peer after it answers. */
+  isComparing: boolean;
+  /** Whether only the sweep wants it. */
+  isRoutine: boolean;
+  /** Whether its machine has left all dials unanswered. */
+  isUnreachable: boolean;
+  /** Connections that the other side has closed without a word. */
+  hangUps: number;
+  redialAt: number;
+  greetedAt: number;
+}
+
+const checksMax = 16;
+/** Dials per check. The kernel resends a lost SYN only after a second. Another dial is faster. */
+const dialsMax = 3;
+/** Round trips that a check gets at least. A dial takes four, and a call through a relay three times as many. */
+const checkTrips = 6;
+const callFactor = 3;
+/** Limit for remembered sightings, and for remembered addresses. */
+const sightingsMax = 4_096;
+/** A peer gets this many times `checkTimeoutMs` to find out that its address can't be dialed, and to say so. */
+const untestedFactor = 3;
+/** The pause after a hang-up is this share of `checkTimeoutMs`. */
+const hangUpShare = 1 / 8;
+const indirectProbesMax = 3;
+/**
+ * Quick checks of the sweep for each death that this peer witnesses. One death costs the network a few dozen. If half of
+ * all peers die, each of the dead is checked some ten times.
+ */
+const hurriedPerDeath = 8;
+const hurriedMax = 40;
+/** Without that, the sweep dials at one turn in this many. */
+const turnsPerDial = 4;
+/** Factor for the sweep's interval while it runs faster. */
+const hurryShare = 1 / 8;
+/** A check that follows no probe lasts as long as a probe and a check together: 1.8 s by default. */
+const unprobedFactor = 1.5;
+/** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
+const routineFactor = 4;
+/** Directory entries that one step of the sweep may skip. */
+const stepsMax = 64;
+
+const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "reset", "closed"] as const);
+
+/** Runs one peer's checks of other peers. */
+export class HealthChecker extends Conversations<Check, HealthCheckEvent> {
+  /** Checks begun since the start. */
+  checkCount = 0;
+  readonly #config: DirectoryConfig;
+  readonly #sources: HealthCheckSources;
+  readonly #sweepTimer: Timer;
+  readonly #sightings = new Map<PeerId, Sighting>();
+  /**
+   * The peer last dialed at each address, and a budget for dialing another one there. Invented peers may all claim the
+   * address of a victim. It must not be dialed for each of them. An address that accepts no connection, or where a
+   * peer of this network answers, has no such victim: that is what a crash loop looks like, so its entry is dropped.
+   */
+  readonly #dials = new Map<Address, { readonly id: PeerId; readonly changes: TokenBucket }>();
+  #isSweepOffset = false;
+  /** Turns of the sweep that are left to make in a hurry. */
+  #hurried = 0;
+  #isRunning = false;
+
+  constructor(
+    config: DirectoryConfig,
+    self: HelloSelf,
+    sources: HealthCheckSources,
+    io: ComponentContext<HealthCheckEvent>,
+  ) {
+    super("expire-checks", config.checkTimeoutMs, self, io);
+    this.#config = config;
+    this.#sources = sources;
+    this.#sweepTimer = io.timers.add("check-next-peer", (now) => this.#sweep(now));
+  }
+
+  start(now: number): void {
+    this.#isRunning = true;
+    this.appeared(now, this.self.contact);
+    if (this.#config.directory === "full") this.#sweepTimer.set(now + this.#sweepPauseMs(now));
+  }
+
+  /** Ends all checks, and starts no new ones. */
+  leave(): void {
+    this.#isRunning = false;
+    this.closeAll();
+  }
+
+  sightingOf(id: PeerId): Sighting | undefined {
+    return this.#sightings.get(id);
+  }
+
+  /** A peer has joined or moved. If it dies right now, those that have links to it still notice. */
+  appeared(now: number, { id }: Contact): void {
+    const testMs = untestedFactor * this.#config.checkTimeoutMs;
+    const until = this.io.delays.deadline(undefined, now, testMs);
+    this.#sources.untested.add(id, until, now + testMs);
+    // A peer that finds its network late is new there, however long it has been running.
+    if (!this.#sources.isDirectoryKnown()) this.#sources.untested.add(this.self.contact.id, until);
+  }
+
+  // Reasons for a check
+
+  /** Checks a neighbor that is silent, or whose link has failed. `hasSpoken`: the peer was active a moment ago. */
+  check(now: number, id: PeerId, hasSpoken = false): void {
+    const { members } = this.#sources;
+    const record = members.get(id);
+    // An active peer is checked even if others declared it dead: they may not know that it is unresponsive.
+    const isOfUse = members.isPresent(id) || hasSpoken;
+    if (record === undefined || !isOfUse) return;
+    // It has had a connection of its own, so it is not one of many invented peers. Its address may be silent all the same.
+    this.#dials.delete(record.address);
+    const check = this.#begin(now, record);
+    if (check === undefined) return;
+    check.isUrgent = check.isFirstHand = true;
+    check.hasSpoken ||= hasSpoken;
+  }
+
+  /** A neighbor has missed a probe, and another peer's check. The running check may still find it, or better evidence. */
+  confirm(now: number, id: PeerId): void {
+    const check = this.all.find(({ record }) => record.id === id);
+    if (check !== undefined) this.#missed(now, { ...check, isUrgent: false }, "silent");
+  }
+
+  /** Another part of this peer could not dial a peer that should be present. */
+  dialFailed(now: number, { id, address }: Contact, reason: DownReason): void {
+    const { members } = this.#sources;
+    const record = members.get(id);
+    if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
+    if (reason !== "refused" && reason !== "timeout") return;
+    if (this.#defersUntested(now, record, reason === "refused" ? "refused" : "silent")) return;
+    if (reason === "refused") this.#accuse(now, record, "refused", true);
+    // If many dials time out together, the cause is most likely this peer's path, or a relay.
+    else if (this.all.length === 0) this.probe(now, id, { indirect: true });
+  }
+
+  /**
+   * Checks a peer that others find silent, or to which a dial has timed out, as soon as admission permits.
+   *
+   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: a later start
+   */
+  probe(
+    now: number,
+    id: PeerId,
+    { indirect, notBefore }: { readonly indirect: boolean; readonly notBefore?: number },
+  ): void {
+    const { members } = this.#sources;
+    const record = members.get(id);
+    if (record === undefined || !members.isPresent(id) || id === this.self.contact.id) return;
+    const start = (then: number): boolean => {
+      // A newer record has settled the doubt while this check waited.
+      const check = members.get(id) === record && members.isPresent(id) && this.#begin(then, record, unprobedFactor);
+      if (!check) return false;
+      check.isUrgent ||= indirect;
+      return true;
+    };
+    if (notBefore === undefined && this.all.some((check) => check.record.id === id)) start(now);
+    else this.io.admission.dials.request(now, id, "check", start, notBefore);
+  }
+
+  /**
+   * A seed has answered. If this peer has long been without any neighbor, it may be the last one alive. Then no news of
+   * deaths can come, and the sweep would take minutes, so it checks all peers that it does not suspect yet.
+   */
+  seedAnswered(now: number): void {
+    const { members, suspicion } = this.#sources;
+    if (this.io.neighbors.length > 0 || !suspicion.connectivity.arePeersSilent(now)) return;
+    for (const { id } of members.records()) {
+      if (members.statusOf(id) === "alive") this.probe(now, id, { indirect: false });
+    }
+  }
+
+  override remove(check: Check): void {
+    this.io.admission.dials.release(this.#sources.links.now, check.record.id);
+    super.remove(check);
+  }
+
+  /** This peer has witnessed a death, or a sign of a split. More peers may be affected. */
+  hurry(now: number, turns = hurriedPerDeath): void {
+    this.#hurried = Math.min(hurriedMax, this.#hurried + turns);
+    this.stirred(now);
+  }
+
+  /** Something has changed after a quiet time: the next sweep comes sooner. */
+  stirred(now: number): void {
+    if (this.#sweepTimer.isOn) this.#sweepTimer.setBy(now + this.#sweepPauseMs(now));
+  }
+
+  // Links
+
+  override linkUp(now: number, link: LinkId): void {
+    super.linkUp(now, link);
+    const check = this.on(link);
+    if (check === undefined) return;
+    check.redialAt = never;
+    // A channel comes up together with its hello.
+    if (!isChannel(link)) check.greetedAt = now;
+    // The end of a handshake is an answer, and a slow peer needs as long again for its hello.
+    if (check.hangUps === 0) this.wait(now, check, check.timeoutMs);
+    this.setTimer();
+  }
+
+  /**
+   * A proxy accepts connections for a dead peer, and closes them. So does a living peer that has too many. That one
+   * soon takes another, or else refutes: silence is weak evidence.
+   */
+  override linkDown(now: number, link: LinkId, reason: DownReason): void {
+    const check = this.on(link);
+    if (check === undefined || reason !== "closed" || check.state === "asked" || ++check.hangUps >= dialsMax) {
+      super.linkDown(now, link, reason);
+      return;
+    }
+    check.links = check.links.filter((other) => other !== link);
+    check.state = "dialing";
+    check.redialAt = now + Math.ceil(this.#config.checkTimeoutMs * hangUpShare);
+    // What has hung up may be a path to a living peer, so that peer is not unresponsive.
+    check.hasSpoken = false;
+    this.setTimer();
+  }
+
+  receive(now: number, link: LinkId, message: Message): void {
+    const check = this.on(link);
+    if (check === undefined) return;
+    const { record, state } = check;
+    if (message.type === "hello" && message.network === this.self.network) this.#dials.delete(record.address);
+    if (state === "asked" || message.type !== "hello") {
+      this.close(check);
+      if (state === "asked" && message.type === "summary") {
+        if (isChannel(link)) this.#relax(now, message);
+        this.io.emit(now, { type: "compared", record, theirs: message });
+      }
+    } else if (message.self.id !== record.id || message.network !== this.self.network) {
+      this.close(check);
+      this.#missed(now, check, "replaced");
+    } else {
+      if (check.isComparing) this.say(now, check, "asked", this.#sources.members.summary);
+      else this.close(check);
+      this.#answered(now, check, message.epoch);
+    }
+  }
+
+  /** Ends overdue checks, and dials again where no link is up yet. */
+  override timeout(now: number): void {
+    for (const check of this.all) {
+      const dials = check.deadline > now ? [] : check.links.filter((link) => !isChannel(link));
+      check.isUnreachable = dials.length > 0 && dials.every((link) => this.#sources.links.isConnecting(link));
+    }
+    super.timeout(now);
+    for (const check of this.all) {
+      if (check.redialAt > now) continue;
+      if (check.links.length > 0 && !this.io.admission.takeHedge(now)) {
+        check.redialAt = never;
+        continue;
+      }
+      check.links = [...check.links, this.io.dial(check.record.address, check.record.id, true)];
+      check.redialAt = check.links.length >= dialsMax ? never : now + Math.ceil((this.deadlineOf(check) - now) / 2);
+    }
+    this.setTimer();
+  }
+
+  protected override deadlineOf(check: Check): number {
+    const { record, timeoutMs, begunAt, isFirstHand } = check;
+    const { links } = this.#sources;
+    const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
+    const isLinked = links.isStandingTo(record.id);
+    const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
+    // The kernel answers a dial, so a slow process is no reason to wait for that.
+    const slowPeer = this.isConnected(check) ? record.id : undefined;
+    // Load must not hide a frozen peer from those whose links to it are silent. Others know only of a slow handshake.
+    return (isFirstHand || isLinked || !this.isConnected(check)) && !links.wasHeardSince(record.id, begunAt)
+      ? this.io.delays.deadline(slowPeer, progressAt, timeoutMs, trips)
+      : this.io.delays.handshakeDeadline(record.id, progressAt, timeoutMs, trips);
+  }
+
+  protected override get nextAt(): number {
+    return this.all.reduce((next, { redialAt }) => Math.min(next, redialAt), super.nextAt);
+  }
+
+  /** Checks the next present peer that is not a neighbor. */
+  #sweep(now: number): void {
+    const isHurried = this.#hurried > 0;
+    if (isHurried) this.#hurried--;
+    this.#sweepTimer.setWithSlack(now, now + this.#sweepPauseMs(now));
+    this.#sources.untested.expire(now);
+    const record = this.#nextInSweep();
+    if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
+    // `#begin` takes a second request for a sign of trouble, but another turn of the sweep is not one.
+    const isRoutine = this.all.find((one) => one.record.id === record.id)?.isRoutine ?? true;
+    const check = this.#begin(now, record, isHurried ? unprobedFactor : routineFactor);
+    if (check === undefined) return;
+    check.isRoutine = isRoutine;
+    check.isUrgent = check.isComparing = true;
+  }
+
+  #isAffordable(id: PeerId): boolean {
+    const { members, links } = this.#sources;
+    if (members.present <= smallNetworkMax) return true;
+    return (
+      this.io.admission.permits("optional") && (links.isStandingTo(id) || this.io.random.below(turnsPerDial) === 0)
+    );
+  }
+
+  /**
+   * A dial may fail only because its peer has yet to name its relays. If so, the peer is checked once it has had time for
+   * that: it may also have died together with its only neighbors. @returns whether the failure says nothing yet
+   */
+  #defersUntested(now: number, record: PeerRecord, evidence: Evidence): boolean {
+    if (isUndialable(record)) return false;
+    const { members, untested } = this.#sources;
+    const latestAt = Math.max(untested.until(record.id), this.io.delays.caughtUpAt(record.id));
+    if (now >= latestAt) return false;
+    // Load and a slow start delay the test. That is worth a longer wait only in a network that has a NAT. Otherwise
+    // the load of a crash loop would keep its killed processes listed. A silence always gets the longer wait.
+    const withoutNatAt = evidence === "silent" ? untested.until(record.id) : untested.unloadedUntil(record.id);
+    const notBefore = [...members.records()].some(isUndialable) ? latestAt : withoutNatAt;
+    if (now >= notBefore) return false;
+    if (!this.io.admission.dials.isWaiting(record.id)) this.probe(now, record.id, { indirect: true, notBefore });
+    return true;
+  }
+
+  // Steps of a check
+
+  /** @returns the running check of this peer; undefined if a limit forbids a new one */
+  #begin(now: number, record: PeerRecord, timeoutFactor = 1): Check | undefined {
+    const timeoutMs = this.#config.checkTimeoutMs * timeoutFactor;
+    const redialAt = now + Math.ceil(this.io.delays.timeoutMs(record.id, now, timeoutMs, checkTrips) / dialsMax);
+    const known = this.all.find((check) => check.record.id === record.id);
+    if (known !== undefined) {
+      known.isRoutine = false;
+      // Load scales both timeouts, but not the time that has passed.
+      const isSooner = this.deadlineOf({ ...known, progressAt: now, timeoutMs }) < this.deadlineOf(known);
+      if (timeoutMs < known.timeoutMs && isSooner) this.wait(now, known, timeoutMs);
+      if (known.redialAt !== never) known.redialAt = Math.min(known.redialAt, redialAt);
+      this.setTimer();
+      return known;
+    }
+    if (!this.#isRunning || this.all.length >= checksMax) return undefined;
+    const { id, address } = record;
+    const dialed = this.#dials.get(address) ?? { id, changes: new TokenBucket(0.1, 2) };
+    // Peers behind different NATs may have the same address.
+    if (!isUndialable(record)) {
+      if (dialed.id !== id && !dialed.changes.take(now, 1)) return undefined;
+      lruSet(this.#dials, address, { id, changes: dialed.changes }, sightingsMax);
+    }
+    this.checkCount++;
+    // A standing link answers without a handshake. That of a killed peer has ended, so its dial is refused at once.
+    return this.begin(now, this.io.dial(address, id), {
+      record,
+      begunAt: now,
+      isUrgent: false,
+      isFirstHand: false,
+      hasSpoken: false,
+      isComparing: false,
+      isRoutine: false,
+      isUnreachable: false,
+      hangUps: 0,
+      redialAt,
+      greetedAt: now,
+      timeoutMs,
+    });
+  }
+
+  #answered(now: number, { record, greetedAt }: Check, epoch: number): void {
+    const { suspicion } = this.#sources;
+    lruSet(this.#sightings, record.id, { seenAt: now, rttMs: now - greetedAt }, sightingsMax);
+    // A restarted peer announces itself with a new record.
+    if (epoch === record.epoch) suspicion.found(now, record);
+  }
+
+  /** A peer that distrusts this one, or sends garbage, is alive. */
+  protected failed(now: number, check: Check, reason: DownReason): void {
+    if (check.state === "asked") return;
+    if (reason === "refused") {
+      this.#dials.delete(check.record.address);
+      this.#missed(now, check, "refused");
+    } else if (silences.has(reason)) {
+      check.isUnreachable ||= reason === "unreachable";
+      if (check.isUnreachable) this.#dials.delete(check.record.address);
+      this.#missed(now, check, "silent");
+    }
+  }
+
+  #missed(now: number, check: Check, evidence: Evidence): void {
+    const { record, isUrgent, isRoutine, hasSpoken, isUnreachable, state, begunAt } = check;
+    const { members, suspicion, keepalive, links } = this.#sources;
+    const { id, address, epoch } = record;
+    const current = members.get(id);
+    if (current?.address !== address || current.epoch !== epoch) return;
+    if (isRoutine && this.#defersUntested(now, record, evidence)) return;
+    // Every peer verifies a refusal. If each one became a witness, all would gossip, sweep and report to the seeds.
+    if (!check.isFirstHand && suspicion.isSaidGone(id)) return;
+    // Without a neighbor no news comes, so only the sweep can find further deaths.
+    const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
+    if (isGone && this.io.neighbors.length === 0) this.hurry(now);
+    // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
+    const wasHeard = links.wasHeardSince(id, begunAt);
+    // A peer whose neighbors are all silent doubts itself first. But a declared pause explains a silence just as well,
+    // and only a suspect's messages are kept until it resumes.
+    // The machine of a paused peer still accepts connections, unless it is behind NAT and never does.
+    const mayBePaused = maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current));
+    if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
+    else if (suspicion.credibility.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
+      const neighbor = this.#neighbor(id);
+      // A frozen process is silent and not unresponsive: its machine still accepts connections.
+      const isUndialed = maxPauseMsOf(current) > 0 ? !mayBePaused : hasSpoken && state === "dialing";
+      const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
+      if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent);
+      else if (!wasHeard) this.#accuse(now, current, "silent", isUrgent);
+    }
+  }
+
+  #accuse(now: number, record: PeerRecord, evidence: Evidence, isUrgent: boolean): void {
+    const { suspicion } = this.#sources;
+    suspicion.accuse(now, record, evidence);
+    if (!isUrgent || suspicion.hasEnoughAccusers(now, record.id)) return;
+    const others = this.io.neighbors.filter(({ contact }) => contact.id !== record.id);
+    for (const { link } of sample(this.io.random, others, indirectProbesMax)) {
+      this.io.send(link, { type: "probe-request", subject: record.id });
+    }
+  }
+
+  #neighbor(id: PeerId): Neighbor | undefined {
+    return this.io.neighbors.find(({ contact }) => contact.id === id);
+  }
+
+  #nextInSweep(): PeerRecord | undefined {
+    const { members } = this.#sources;
+    // Each peer starts at another member. Otherwise all peers would check the oldest member first.
+    if (!this.#isSweepOffset && members.present > 1) {
+      this.#isSweepOffset = true;
+      for (let skips = this.io.random.below(members.present); skips > 0; skips--) members.next();
+    }
+    for (let step = 0; step < stepsMax; step++) {
+      const record = members.next();
+      if (record === undefined) return undefined;
+      const isWatched = record.id === this.self.contact.id || this.#neighbor(record.id) !== undefined;
+      if (members.isPresent(record.id) && !isWatched) return record;
+    }
+    return undefined;
+  }
+
+  /** Peers with standing links notice each other's ends. While all agree, few sweeps suffice. */
+  #relax(now: number, { lower, upper }: Summary): void {
+    const own = this.#sources.members.summary;
+    if (lower !== own.lower || upper !== own.upper || this.#hurried > 0) return;
+    this.#sweepTimer.setWithSlack(now, now + nearly(this.io.random, this.#config.sweepIntervalMs * idleFactor));
+  }
+
+  #sweepPauseMs(now: number): number {
+    const { members, stillness } = this.#sources;
+    const calmFactor = members.present > smallNetworkMax ? idleFactor : stillness.factor(now);
+    const factor = this.#hurried > 0 ? hurryShare : calmFactor;
+    return nearly(this.io.random, this.io.load.scale(this.#config.sweepIntervalMs * factor));
+  }
+}

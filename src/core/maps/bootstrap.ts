@@ -1,0 +1,133 @@
+/**
+ * A newcomer's first copy of the shared maps.
+ *
+ * Neighbors tell each other how many hops they are from a peer that has all entries. A newcomer copies all from a
+ * neighbor at distance 0. From the others it copies only their own writes, whose signatures it need not check.
+ * If no peer has all entries, it copies what all its neighbors have.
+ */
+
+import { InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
+import type { ComponentContext } from "../component.js";
+import { isCapable, type Neighbor } from "../model/identity.js";
+import { type CopyOffer, copiesCapability } from "../model/message.js";
+
+/**
+ * No two peers are 12 hops apart. Newcomers may find each other before they find the network, so each looks for further
+ * neighbors for two seconds.
+ */
+const rules: SyncRules = { timer: "check-copy", distanceMin: 1, distanceMax: 12, searchMinMs: 2_000, searchMaxMs };
+/** A neighbor that offers this many times the entries of the copied one is copied too: that one had started alone. */
+const largerFactor = 1.1;
+
+/** What the first copy needs of the rest of the peer. */
+export interface MapBootstrapSources {
+  /** Number of entries that this peer holds. */
+  count(): number;
+  /** Whether this peer waits for a seed or a dialed peer. */
+  isSearching(): boolean;
+  /** The copy has ended. */
+  ended(now: number): void;
+}
+
+interface Source {
+  /** The number of entries that it offers. */
+  count: number;
+  /** The largest copy that was requested, and whether it is still under way. */
+  asked: "own" | "all";
+  isCopying: boolean;
+  /** Whether the neighbor had all entries when it was asked for them. */
+  isWhole: boolean;
+}
+
+/** The initial sync of the shared maps. */
+export class MapBootstrap extends InitialSync<Source> {
+  readonly #parts: MapBootstrapSources;
+  readonly #send: ComponentContext<never>["send"];
+  /** The largest offer of a whole copy that has arrived; below all offers before the first. */
+  #copiedCount = -1;
+  /** The neighbor that this peer catches up with now, and the offer of the last such one. */
+  #ahead: Neighbor | undefined;
+  #aheadCount = 0;
+
+  constructor(parts: MapBootstrapSources, io: Pick<ComponentContext<never>, "send" | "timers">) {
+    super(rules, io.timers, parts.isSearching);
+    this.#parts = parts;
+    this.#send = io.send;
+  }
+
+  override neighborUp(now: number, neighbor: Neighbor): void {
+    super.neighborUp(now, neighbor);
+    if (this.isDone) this.tell(neighbor);
+    // Release 0.2 counts as near.
+    else if (!isCapable(neighbor, copiesCapability)) this.heard(now, neighbor, 0);
+  }
+
+  /** Another neighbor may have to be asked at once. */
+  lost(now: number, neighbor: Neighbor): void {
+    if (neighbor === this.#ahead) [this.#ahead, this.#aheadCount] = [undefined, 0];
+    if (this.sources.delete(neighbor)) this.decide(now);
+  }
+
+  offered(now: number, neighbor: Neighbor, { distance, count }: CopyOffer): void {
+    if (this.isDone) return;
+    this.sources.get(neighbor)!.count = count;
+    this.heard(now, neighbor, distance);
+  }
+
+  /** The last page of a copy has come. Release 0.2 makes no offers, and ends a copy only if it has all entries. */
+  copied(now: number, neighbor: Neighbor): void {
+    const source = this.sources.get(neighbor);
+    if (source === undefined) return;
+    source.isCopying = false;
+    if (neighbor === this.#ahead) this.#ahead = undefined;
+    if (source.isWhole || !isCapable(neighbor, copiesCapability)) {
+      this.isVouchedFor = true;
+      this.#copiedCount = Math.max(this.#copiedCount, source.count ?? this.#parts.count());
+    }
+    this.decide(now);
+  }
+
+  protected tell(neighbor: Neighbor): void {
+    if (!isCapable(neighbor, copiesCapability)) return;
+    const distance = this.isDone ? 0 : this.distance;
+    this.#send(neighbor.link, { type: "copy-offer", distance, count: this.#parts.count() });
+  }
+
+  protected advance(next: number): Progress {
+    const sources = [...this.sources.values()];
+    if (this.hasSearched && sources.every(({ distance = 0 }) => distance > 0)) this.#catchUp();
+    const distance = this.#ahead === undefined ? next : rules.distanceMin;
+    for (const [neighbor, source] of this.sources) {
+      const { count, asked, isCopying } = source;
+      if (count === undefined || isCopying) continue;
+      const isLarger = source.distance === 0 && count > this.#copiedCount * largerFactor;
+      const isWanted = isLarger && !sources.some((other) => other.isWhole && other.isCopying);
+      if (isWanted || (distance === rules.distanceMax && asked !== "all")) this.#ask(neighbor, source, "all");
+      else if (asked === undefined && count > 0) this.#ask(neighbor, source, "own");
+    }
+    return { distance, isWaiting: sources.some(({ isCopying }) => isCopying) };
+  }
+
+  protected ended(now: number): void {
+    for (const neighbor of this.sources.keys()) this.tell(neighbor);
+    this.#parts.ended(now);
+  }
+
+  /** Copies a neighbor that is new too, but has more, for example from its file. Others wait for that. */
+  #catchUp(): void {
+    const countMin = Math.max(this.#parts.count(), this.#aheadCount) * largerFactor;
+    for (const [neighbor, source] of this.sources) {
+      if (this.#ahead !== undefined || source.isCopying || source.count! <= countMin) continue;
+      this.#ahead = neighbor;
+      this.#aheadCount = source.count!;
+      this.#ask(neighbor, source, "all");
+    }
+  }
+
+  #ask(neighbor: Neighbor, source: Partial<Source & { distance: number }>, scope: "own" | "all"): void {
+    source.asked = scope;
+    source.isCopying = true;
+    source.isWhole = scope === "all" && source.distance === 0;
+    this.#send(neighbor.link, { type: "copy-request", scope });
+  }
+}

@@ -1,0 +1,74 @@
+/** One entry of a shared map, as a peer holds it. */
+import type { Entry } from "../model/message.js";
+import type { PeerState } from "../model/record.js";
+
+/** `unsigned`: this peer has written the entry, and must still sign it. `unchecked`: the signature was not verified. */
+export type ProofState = "unsigned" | "unchecked" | "valid";
+
+/** The place of one key. It stays the same object while its entry changes. */
+export class StoredEntry {
+  entry: Entry;
+  proof: ProofState = "valid";
+  /** The first 32 bits of the entry's id. */
+  readonly word: number;
+  /** The entry as the application sees it. Undefined for a deleted key, and while its owner is not present. */
+  shown: Entry | undefined = undefined;
+  /** The application's object for `shown`. The core only clears it. */
+  view: unknown = undefined;
+  /** One bit for each neighbor that the entry waits for, by slot. */
+  queuedSlots = 0;
+  isRestored = false;
+  isRemoved = false;
+
+  constructor(entry: Entry, word: number) {
+    this.entry = entry;
+    this.word = word;
+  }
+}
+
+/** The fields that say which key an entry belongs to. */
+export type EntryName = Pick<Entry, "kind" | "map" | "key" | "origin">;
+
+/** The map of rosters: see `roster.ts`. No map of an application has an empty name. */
+export const rosterMap = "";
+
+/** Size of an entry on the wire without its map, key and value. */
+const overheadBytes = 150;
+/** Size limit for a page of entries. The wire allows 65,536 bytes, which leaves room for one entry above it. */
+export const pageMaxBytes = 32_768;
+
+/** The unique name of an entry. No map name contains U+0000, so names can't collide. */
+export function nameOf({ kind, map, key, origin }: EntryName): string {
+  return `${kind === "latest" ? "" : origin}\0${map}\0${key}`;
+}
+
+/** Upper limit for the size of an entry on the wire. */
+export function bytesOf({ map, key, value }: Entry): number {
+  return overheadBytes + 3 * (map.length + key.length) + (value?.length ?? 0);
+}
+
+/** Whether two entries have the same bytes as their value, or both have none. */
+export function haveSameValue({ value: one }: Entry, { value: other }: Entry): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one.length === other.length && one.every((byte, index) => byte === other[index]);
+}
+
+/** Whether a `presence` entry counts: its peer is alive or suspect, and has not restarted. */
+export function isPresent({ epoch }: Pick<Entry, "epoch">, origin: PeerState | undefined): origin is PeerState {
+  return origin?.epoch === epoch && (origin.status === "alive" || origin.status === "suspect");
+}
+
+/** Cuts entries into pages, each of which fits one message. */
+export function* pagesOf(entries: Iterable<Entry>): Iterable<Entry[]> {
+  let page: Entry[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    page.push(entry);
+    bytes += bytesOf(entry);
+    if (bytes < pageMaxBytes) continue;
+    yield page;
+    page = [];
+    bytes = 0;
+  }
+  if (page.length > 0) yield page;
+}

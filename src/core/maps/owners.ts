@@ -1,0 +1,172 @@
+/** The processes that own presence entries. An entry is shown while its owner is present, and ends with its owner. */
+
+import type { EpochId } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import type { Entry } from "../model/message.js";
+import type { PeerState } from "../model/record.js";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
+import { isPresent, rosterMap, type StoredEntry } from "./entry.js";
+import { isStruckOff } from "./roster.js";
+
+/** One process, and its presence entries. */
+export interface Owner extends EpochId {
+  readonly helds: Set<StoredEntry>;
+  /** By prefix. */
+  readonly rosters: Map<string, Entry>;
+  tombstones: number;
+  isPresent: boolean;
+  /** Its state when it was last present. */
+  peer: PeerState | undefined;
+  /** Since when the directory has no record of this process; undefined if it has one. */
+  unknownSince: number | undefined;
+  /** Whether its entries must be looked at again. */
+  isStale: boolean;
+}
+
+/** What owners need of the rest of the peer. */
+export interface OwnerSources {
+  readonly members: Pick<Members, "get">;
+  peer(id: PeerId): PeerState | undefined;
+  /** Brings the application's view of an entry up to date. */
+  show(held: StoredEntry): void;
+  remove(held: StoredEntry): void;
+}
+
+/** Entries may arrive before the record of their owner. They wait this long for it. */
+export const unknownMaxMs = 15_000;
+/** The entries of an owner with at most this many change together with the directory, not in a later slice. */
+const atOnceMax = 256;
+
+/** All owners that one peer has entries of. */
+export class Owners {
+  readonly #byId = new Map<PeerId, Owner[]>();
+  readonly #reviewed = new Set<Owner>();
+  readonly #sources: OwnerSources;
+  readonly #slices: WorkScheduler;
+
+  constructor(sources: OwnerSources, slices: WorkScheduler) {
+    this.#sources = sources;
+    this.#slices = slices;
+  }
+
+  /** Whether all entries that will be shown are shown: no record is missing, and no review is under way. */
+  get isSettled(): boolean {
+    return this.#reviewed.size === 0 && this.#all().every(({ unknownSince }) => unknownSince === undefined);
+  }
+
+  of({ origin, epoch }: EpochId): Owner | undefined {
+    return this.#byId.get(origin)?.find((owner) => owner.epoch === epoch);
+  }
+
+  /** Whether the directory has the record of this process. */
+  isKnown({ origin, epoch }: EpochId): boolean {
+    return this.#sources.members.get(origin)?.epoch === epoch;
+  }
+
+  /** Whether an entry's owner has left or restarted, or has struck the entry off. */
+  isOver(entry: Entry): boolean {
+    const owner = this.of(entry);
+    return this.#hasEnded(entry) || (owner !== undefined && isStruckOff(entry, owner.rosters));
+  }
+
+  add(now: number, held: StoredEntry): void {
+    const { entry } = held;
+    const owner = this.of(entry) ?? this.#begin(now, entry);
+    owner.helds.add(held);
+    if (entry.value === undefined) owner.tombstones++;
+    if (entry.map !== rosterMap) return;
+    owner.rosters.set(entry.key, entry);
+    this.#reviewLater(now, owner);
+  }
+
+  /** Undoes {@link add}. `successor`: the entry that takes the place. */
+  remove(held: StoredEntry, successor?: Entry): void {
+    const { entry } = held;
+    const owner = this.of(entry)!;
+    if (entry.value === undefined) owner.tombstones--;
+    if (entry.map === rosterMap) owner.rosters.delete(entry.key);
+    // The key keeps its position, so that a review ends even while keys change all the time.
+    if (successor?.epoch === entry.epoch) return;
+    owner.helds.delete(held);
+    if (owner.helds.size > 0) return;
+    const others = this.#byId.get(owner.origin)!.filter((other) => other !== owner);
+    if (others.length === 0) this.#byId.delete(owner.origin);
+    else this.#byId.set(owner.origin, others);
+  }
+
+  /** The record or the status of a peer has changed. */
+  moved(now: number, id: PeerId): void {
+    for (const owner of this.#byId.get(id) ?? []) {
+      const wasPresent = owner.isPresent;
+      this.#lookUp(now, owner);
+      if (owner.isPresent === wasPresent && !this.#hasEnded(owner) && !isForgotten(now, owner)) continue;
+      if (owner.helds.size > atOnceMax) this.#reviewLater(now, owner);
+      else for (const held of owner.helds) this.#review(now, owner, held);
+    }
+  }
+
+  /** Drops the entries of owners that the directory has forgotten, which it does without an event. */
+  tidy(now: number): void {
+    for (const { origin, isPresent } of this.#all()) if (!isPresent) this.moved(now, origin);
+  }
+
+  #all(): Owner[] {
+    return [...this.#byId.values()].flat();
+  }
+
+  #begin(now: number, { origin, epoch }: EpochId): Owner {
+    const owner: Owner = {
+      origin,
+      epoch,
+      helds: new Set(),
+      rosters: new Map(),
+      tombstones: 0,
+      isPresent: false,
+      peer: undefined,
+      unknownSince: undefined,
+      isStale: false,
+    };
+    this.#byId.set(origin, [...(this.#byId.get(origin) ?? []), owner]);
+    this.#lookUp(now, owner);
+    return owner;
+  }
+
+  #lookUp(now: number, owner: Owner): void {
+    const peer = this.#sources.peer(owner.origin);
+    owner.isPresent = isPresent(owner, peer);
+    if (owner.isPresent) owner.peer = peer;
+    owner.unknownSince = this.isKnown(owner) ? undefined : (owner.unknownSince ?? now);
+  }
+
+  #hasEnded({ origin, epoch }: EpochId): boolean {
+    const record = this.#sources.members.get(origin);
+    return record !== undefined && (record.epoch > epoch || (record.epoch === epoch && record.hasLeft));
+  }
+
+  #reviewLater(now: number, owner: Owner): void {
+    owner.isStale = true;
+    this.#reviewed.add(owner);
+    this.#slices.start(now, owner, () => this.#reviewAll(owner));
+  }
+
+  *#reviewAll(owner: Owner): Job {
+    while (owner.isStale) {
+      owner.isStale = false;
+      for (const held of owner.helds) {
+        this.#review(this.#slices.now, owner, held);
+        yield costs.entry;
+      }
+    }
+    this.#reviewed.delete(owner);
+  }
+
+  #review(now: number, owner: Owner, held: StoredEntry): void {
+    if (isForgotten(now, owner) || this.isOver(held.entry)) this.#sources.remove(held);
+    else this.#sources.show(held);
+  }
+}
+
+function isForgotten(now: number, { unknownSince = now }: Owner): boolean {
+  return now - unknownSince >= unknownMaxMs;
+}

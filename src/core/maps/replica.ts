@@ -1,0 +1,283 @@
+/**
+ * One peer's replica of the shared maps: which entry of a key wins, and when an entry is dropped.
+ *
+ * - **Latest**: one value per key. The last write wins. A new value always gets a later time than the one that its
+ *   writer knew, whatever the machines' clocks say.
+ * - **Presence**: one value per key and peer. It ends with the process of that peer.
+ */
+import type { EpochId } from "../model/batch.js";
+import type { Entry } from "../model/message.js";
+import { canBeOutdone, type PeerState } from "../model/record.js";
+import type { Signatures } from "../model/signatures.js";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
+import { haveSameValue, type ProofState, rosterMap, type StoredEntry } from "./entry.js";
+import { type OwnerSources, Owners } from "./owners.js";
+import { RosterDraft } from "./roster.js";
+import { EntryStore, type StoreLimit } from "./store.js";
+import { Tombstones, tombstoneAgeMs } from "./tombstones.js";
+import type { Arrival } from "./verification-queue.js";
+
+/** A value to set for all peers, or `undefined` to delete the key. */
+export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "value"> {
+  /** Every other value of the key wins, at whatever time it was set. */
+  readonly isDefault?: boolean | undefined;
+}
+
+/** Where an entry comes from. `kept`: from a file, or it repeats what was said before. */
+export type Cause = "write" | "kept" | Arrival;
+
+/** What a replica needs of the rest of the peer. */
+export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | "peer"> {
+  readonly signatures: Signatures;
+  readonly slices: WorkScheduler;
+  /** The time of the machine's clock. Unlike `now`, it goes back when a wrong clock is corrected. */
+  clockMs(now: number): number;
+  stored(now: number, held: StoredEntry, cause: Cause): void;
+  removed(held: StoredEntry): void;
+  /** `held.shown` will change to `next`. `peer`: the owner of a presence entry. */
+  showing(held: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void;
+}
+
+/** Time of a default value, so that all others are newer. */
+const defaultTime = 1;
+/** Several peers may write the last allowed values at once. So others' values are taken up to twice the limits. */
+const othersFactor = 2;
+
+/** The entries of one peer, and the rules for them. */
+export class Replica {
+  readonly store = new EntryStore();
+  readonly owners: Owners;
+  /** By kind, so that users who come and go push out no deleted settings. */
+  readonly #tombstones = { latest: new Tombstones(), presence: new Tombstones() };
+  readonly #sources: ReplicaSources;
+  #unsigned: StoredEntry[] = [];
+  #defersSigning = false;
+  /** The latest time of this process's presence entries, and that of its last roster. */
+  #presenceTime = 0;
+  #rosterTime = 0;
+
+  constructor(sources: ReplicaSources) {
+    this.#sources = sources;
+    const { members, peer, slices } = sources;
+    this.owners = new Owners(
+      { members, peer, show: (held) => this.#show(held), remove: (held) => this.#remove(held) },
+      slices,
+    );
+  }
+
+  /** A write of the application. @returns the limit that refuses it, if one does */
+  set(now: number, request: EntryRequest): StoreLimit | undefined {
+    const { kind, map, key, value } = request;
+    const held = this.store.get({ kind, map, key, origin: this.#sources.origin });
+    const known = held?.entry;
+    const clockMs = this.#sources.clockMs(now);
+    if (kind === "presence" && value === undefined && known?.value === undefined) return undefined;
+    const isSet = known !== undefined && (known.value !== undefined || clockMs - known.time < tombstoneAgeMs);
+    if (request.isDefault && isSet) return undefined;
+    const time = Math.max(request.isDefault ? defaultTime : clockMs, (known?.time ?? 0) + 1);
+    const limit = this.store.exceeded(value, held);
+    if (limit === undefined) this.#say(now, request, time, held, "write");
+    return limit;
+  }
+
+  /** Adds an entry from this peer's file. No age and no limit keeps it out. */
+  restore(now: number, saved: Entry): void {
+    const held = this.store.get(saved);
+    if (held !== undefined) {
+      const known = held.entry;
+      if (known.time === saved.time && haveSameValue(known, saved)) held.isRestored = true;
+      else if (areRivalDefaults(known, saved)) this.#say(now, saved, defaultTime + 1, held, "kept");
+      if (held.entry.time >= saved.time) return;
+    }
+    const needsProof = this.#sources.signatures.isSigning === true && saved.proof === undefined;
+    const restored = needsProof
+      ? this.#say(now, saved, saved.time, held, "kept")
+      : this.#put(now, saved, held, "unchecked", "kept");
+    restored.isRestored = true;
+  }
+
+  /** Repeats a write of this process with a later time, if `older` would win because a clock was ahead. */
+  outdo(now: number, older: Entry): void {
+    const held = this.store.get(older);
+    if (held === undefined || held.isRestored || !this.#isOwn(held.entry)) return;
+    const { time } = held.entry;
+    if (time !== defaultTime && time <= older.time) this.#say(now, held.entry, older.time + 1, held, "write");
+  }
+
+  /** Whether a neighbor's entry would change anything. `held`: what the store has under its name. */
+  matters(now: number, entry: Entry, held: StoredEntry | undefined): boolean {
+    if (entry.map.includes("\0") || !canBeOutdone(now, entry.time)) return false;
+    if (entry.kind === "presence" && entry.origin === this.#sources.origin) return this.#isGhost(entry, held);
+    if (held !== undefined && !this.#isNewer(entry, held)) return false;
+    if (entry.kind === "presence" && this.owners.isOver(entry)) return false;
+    if (entry.value !== undefined) return this.store.exceeded(entry.value, held, othersFactor) === undefined;
+    return held !== undefined || !this.#tombstones[entry.kind].isOver(this.#sources.clockMs(now), entry.time);
+  }
+
+  /** Takes an entry that {@link matters}, and is believed. */
+  take(now: number, arrival: Arrival, held: StoredEntry | undefined, proof: ProofState): void {
+    const { entry } = arrival;
+    const { origin, signatures } = this.#sources;
+    if (entry.kind === "presence" && entry.origin === origin) {
+      this.#say(now, held?.entry ?? { ...entry, value: undefined }, entry.time + 1, held, "kept");
+    } else if (held?.isRestored && areRivalDefaults(held.entry, entry)) {
+      this.#say(now, held.entry, defaultTime + 1, held, "kept");
+    } else if (arrival.isEarly && entry.kind === "latest" && entry.proof === undefined && signatures.isSigning) {
+      // The network is getting its first secret. Soon no peer will take this value without a signature.
+      this.#say(now, entry, entry.time, held, "kept");
+    } else this.#put(now, entry, held, proof, arrival);
+  }
+
+  /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
+  prove(held: StoredEntry, mustBeValid: boolean): number {
+    const { signatures } = this.#sources;
+    const { entry, proof } = held;
+    if (proof === "valid" || (proof === "unchecked" && !mustBeValid)) return 0;
+    held.proof = "valid";
+    if (proof === "unchecked") {
+      if (signatures.judge(entry) !== "believed") this.#remove(held);
+      return costs.verify;
+    }
+    held.entry = signatures.sign(entry);
+    if (held.shown === entry) held.shown = held.entry;
+    return costs.sign;
+  }
+
+  /** While a file is read, signing in advance would only delay `ready`. */
+  deferSigning(now: number, defers: boolean): void {
+    this.#defersSigning = defers;
+    if (this.#unsigned.length > 0) this.#sources.slices.start(now, this.#sources.signatures, () => this.#signAll());
+  }
+
+  /** Drops what is over. */
+  tidy(now: number): void {
+    const { slices, clockMs } = this.#sources;
+    this.owners.tidy(now);
+    for (const tombstones of Object.values(this.#tombstones)) {
+      slices.start(now, tombstones, () => tombstones.collect(clockMs(now), (held) => this.#remove(held)));
+    }
+  }
+
+  /** Replaces this process's tombstones by rosters, if there are at least so many, and enough to pay for the list. */
+  compact(now: number, tombstonesMin: number): void {
+    const own = this.owners.of(this.#sources);
+    if (own === undefined || own.tombstones < Math.max(tombstonesMin, own.helds.size / 8)) return;
+    this.#sources.slices.start(now, rosterMap, () => this.#writeRosters(own.helds, own.helds.size - own.tombstones));
+  }
+
+  *#writeRosters(helds: Iterable<StoredEntry>, count: number): Job {
+    const { origin, epoch, slices } = this.#sources;
+    // All writes from now on get a later time, so they need not be listed.
+    const time = ++this.#presenceTime;
+    this.#rosterTime = time;
+    const draft = new RosterDraft(count);
+    for (const { entry, word } of helds) {
+      if (entry.value !== undefined && entry.map !== rosterMap) draft.add(entry, word);
+      yield costs.entry;
+    }
+    for (const [key, value] of draft.rosters()) {
+      const roster: Entry = { kind: "presence", map: rosterMap, key, origin, epoch, time, value };
+      this.#put(slices.now, roster, this.store.get(roster), "unsigned", "write");
+      yield costs.entry + value.length / 16;
+    }
+    // The job stays until the tombstones are gone, so that they start no further one.
+    for (const held of helds) {
+      if (held.entry.value === undefined && this.owners.isOver(held.entry)) this.#remove(held);
+      yield costs.entry;
+    }
+  }
+
+  /** Stores a value under this process's name. */
+  #say(
+    now: number,
+    { kind, map, key, value }: EntryRequest,
+    at: number,
+    held: StoredEntry | undefined,
+    cause: Cause,
+  ): StoredEntry {
+    const { origin, epoch } = this.#sources;
+    const time = kind === "latest" ? at : Math.max(at, this.#rosterTime + 1);
+    if (kind === "presence") this.#presenceTime = Math.max(this.#presenceTime, time);
+    return this.#put(now, { kind, map, key, origin, epoch, time, value }, held, "unsigned", cause);
+  }
+
+  #put(now: number, entry: Entry, known: StoredEntry | undefined, proof: ProofState, cause: Cause): StoredEntry {
+    const { signatures, slices } = this.#sources;
+    if (known !== undefined) this.#release(known, entry);
+    const held = this.store.put(entry, known);
+    if (signatures.isSigning) {
+      const isDue = proof === "unsigned" && held.proof !== "unsigned";
+      if (isDue && this.#unsigned.push(held) === 1) slices.start(now, signatures, () => this.#signAll());
+      held.proof = proof;
+    }
+    held.isRestored = false;
+    if (entry.value === undefined) this.#tombstones[entry.kind].all.add(held);
+    if (entry.kind === "presence") this.owners.add(now, held);
+    this.#show(held);
+    this.#sources.stored(now, held, cause);
+    return held;
+  }
+
+  /** Signs also while no neighbor asks, so that a newcomer need not wait for it. */
+  *#signAll(): Job {
+    while (this.#unsigned.length > 0 && !this.#defersSigning) {
+      const helds = this.#unsigned;
+      this.#unsigned = [];
+      for (const held of helds) yield costs.look + (held.isRemoved ? 0 : this.prove(held, false));
+    }
+  }
+
+  #remove(held: StoredEntry): void {
+    this.#release(held);
+    this.store.remove(held);
+    this.#sources.removed(held);
+  }
+
+  /** The current entry of a key is replaced by `successor`, or removed. */
+  #release(held: StoredEntry, successor?: Entry): void {
+    const { kind, epoch, value } = held.entry;
+    if (successor === undefined || (kind === "presence" && successor.epoch !== epoch)) this.#show(held, false);
+    if (value === undefined) this.#tombstones[kind].all.delete(held);
+    if (kind === "presence") this.owners.remove(held, successor);
+  }
+
+  #show(held: StoredEntry, stays = true): void {
+    const { entry, shown } = held;
+    const owner = entry.kind === "presence" ? this.owners.of(entry) : undefined;
+    const counts = stays && entry.value !== undefined && entry.map !== rosterMap && owner?.isPresent !== false;
+    const next = counts ? entry : undefined;
+    // The same value under another signature is no change.
+    const isSame = next === shown || (next?.time === shown?.time && haveSameValue(next!, shown!));
+    if (!isSame) this.#sources.showing(held, next, owner?.peer);
+    held.shown = next;
+  }
+
+  #isOwn({ origin, epoch }: Entry): boolean {
+    return origin === this.#sources.origin && epoch === this.#sources.epoch;
+  }
+
+  /**
+   * Whether a presence entry with this peer's id misleads a peer of release 0.2, which reads no rosters and compares
+   * only times. It was untracked, or an earlier process wrote it with a clock that was ahead.
+   */
+  #isGhost(entry: Entry, held: StoredEntry | undefined): boolean {
+    if (entry.map === rosterMap) return false;
+    if (held === undefined) return this.#isOwn(entry) && entry.value !== undefined;
+    return !this.#isOwn(entry) && entry.time >= held.entry.time;
+  }
+
+  #isNewer(entry: Entry, { entry: known, proof }: StoredEntry): boolean {
+    if (entry.kind === "presence" && entry.epoch !== known.epoch) {
+      return this.owners.isKnown(entry) || (!this.owners.isKnown(known) && entry.epoch > known.epoch);
+    }
+    if (entry.time !== known.time) return entry.time > known.time;
+    const isSigned = entry.proof !== undefined;
+    if (isSigned !== (known.proof !== undefined || proof === "unsigned")) return isSigned;
+    return entry.origin === known.origin ? entry.epoch > known.epoch : entry.origin > known.origin;
+  }
+}
+
+/** Two defaults have the same time. A saved one must still win, so it gets the next. */
+function areRivalDefaults(one: Entry, other: Entry): boolean {
+  return one.time === defaultTime && other.time === defaultTime && !haveSameValue(one, other);
+}

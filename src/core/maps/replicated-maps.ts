@@ -1,0 +1,395 @@
+/**
+ * Shared state: values by key that all peers hold. This file moves entries between the replica and the neighbors.
+ *
+ * Changes travel from neighbor to neighbor (`feed.ts`). A newcomer gets a copy (`first-copy.ts`). Comparisons find
+ * what gets lost. `replica.ts` decides which entry wins.
+ */
+
+import { LegacyCopy } from "../../legacy/core/maps/legacy-copy.js";
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
+import type { DigestSource } from "../anti-entropy/digest-index.js";
+import type { ComponentContext } from "../component.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../model/message.js";
+import type { PeerEventOf, PeerSelf } from "../peer-events.js";
+import type { Timer, TimerHandler, TimerName } from "../timing/timers.js";
+import { costs, type Job, WorkScheduler } from "../timing/work-scheduler.js";
+import { MapBootstrap } from "./bootstrap.js";
+import { rosterMap, type StoredEntry } from "./entry.js";
+import { Flushes } from "./flushes.js";
+import { unknownMaxMs } from "./owners.js";
+import { type Cause, type EntryRequest, Replica, type ReplicaSources } from "./replica.js";
+import { type CopySource, ReplicationStream } from "./replication-stream.js";
+import type { StoreLimit } from "./store.js";
+import { type Arrival, VerificationQueue } from "./verification-queue.js";
+
+/** Events of the shared state. */
+export type MapsEvent =
+  | PeerEventOf<"entry" | "state-known">
+  /** A neighbor that should have checked an entry has passed on a forged one. */
+  | { readonly type: "misbehaved"; readonly neighbor: Neighbor };
+
+/** What the shared state needs of the rest of the peer. */
+export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
+  /** Whether this peer waits for a seed or a dialed peer. */
+  isSearching(): boolean;
+  /** Whether the directory has another present peer that is no observer. */
+  hasOthers(): boolean;
+  /** Asks for a call of {@link ReplicatedMaps.work} in a later turn of the event loop. Default: a timer. */
+  readonly workLater?: (() => void) | undefined;
+}
+
+/** The application's side of the maps. It is called within inputs, so it must not give the core another one. */
+export interface MapsWatcher extends Pick<ReplicaSources, "showing"> {
+  /** {@link ReplicatedMaps.isReady} may have become true for some map. */
+  progressed(): void;
+}
+
+/** The shortest time between two sends of changes. Changes are collected meanwhile. */
+const holdMs = 20;
+/** How often outdated entries are removed. */
+const tidyMs = 60_000;
+/** This many tombstones of presence are replaced by rosters at once, without waiting for `tidy`. */
+const manyTombstones = 10_000;
+/** Release 0.2 needs tombstones. For this long after a link to such a peer, far more of them are kept. */
+const legacyMemoryMs = 3_600_000;
+const legacyTombstonesMax = 100_000;
+/** With more unchecked entries than this, a comparison would mostly find those. */
+const arrivalsBusyMin = 256;
+/** Limit for the work on each neighbor's last changes, when this peer leaves. */
+const lastCostMax = 8_000;
+
+/** One peer's copy of the shared state. */
+export class ReplicatedMaps implements ReplicatedSet {
+  readonly replica: Replica;
+  readonly flushes: Flushes;
+  watcher: MapsWatcher | undefined;
+  /** Whether this peer has received all entries that existed when it joined. Read-only outside. */
+  isKnown = false;
+  readonly #id: PeerId;
+  readonly #sources: MapsSources;
+  readonly #io: ComponentContext<MapsEvent>;
+  readonly #sendTimer: Timer;
+  readonly #tidyTimer: Timer;
+  readonly #slices: WorkScheduler;
+  readonly #feeds = new Map<Neighbor, ReplicationStream>();
+  readonly #arrivals = new VerificationQueue();
+  readonly #firstCopy: MapBootstrap;
+  readonly #legacyCopies = new Map<Neighbor, LegacyCopy>();
+  /** Copies that wait until the files are read. */
+  readonly #postponed = new Map<ReplicationStream, CopyRequest["scope"]>();
+  #filesUnread = 0;
+  #toldAt = Number.NEGATIVE_INFINITY;
+  #legacyAt = Number.NEGATIVE_INFINITY;
+
+  constructor({ contact, epoch }: PeerSelf, sources: MapsSources, io: ComponentContext<MapsEvent>) {
+    this.#id = contact.id;
+    this.#sources = sources;
+    this.#io = io;
+    const addTimer = (name: TimerName, handler: TimerHandler): Timer =>
+      io.timers.add(name, (now) => {
+        handler(now);
+        this.#progressed(now);
+      });
+    this.#sendTimer = addTimer("send-entries", (now) => this.#sendChanges(now));
+    this.#tidyTimer = addTimer("tidy-entries", (now) => this.#tidy(now));
+    const workTimer = addTimer("work-on-entries", (now) => this.#slices.work(now));
+    const flushTimer = addTimer("expire-flushes", (now) => this.flushes.timeout(now));
+    this.#slices = new WorkScheduler(sources.workLater ?? ((now) => workTimer.set(now + 1)));
+    this.replica = new Replica({
+      ...sources,
+      origin: contact.id,
+      epoch,
+      slices: this.#slices,
+      stored: (now, held, cause) => this.#stored(now, held, cause),
+      removed: (held) => this.flushes.unconfirmed.delete(held),
+      showing: (held, next, peer) => this.watcher?.showing(held, next, peer),
+    });
+    const count = (): number => this.size + this.#arrivals.size;
+    const ended = (now: number): void => this.#progressed(now);
+    this.#firstCopy = new MapBootstrap({ count, isSearching: sources.isSearching, ended }, io);
+    const feeds = (): Iterable<ReplicationStream> => this.#feeds.values();
+    const keeps = ({ neighbor }: ReplicationStream): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
+    const hasKeeper = (): boolean | undefined =>
+      [...feeds()].some(keeps) || sources.hasOthers() || (this.#firstCopy.isDone ? false : undefined);
+    this.flushes = new Flushes({ timer: flushTimer, load: io.load, feeds, keeps, hasKeeper });
+  }
+
+  /** Number of entries, deleted keys included. */
+  get size(): number {
+    return this.replica.store.size;
+  }
+
+  /** Like {@link isKnown}, for one map. If its entries still wait for their check, they go first from now on. */
+  isReady(kind: Entry["kind"], map: string): boolean {
+    if (this.isKnown) return true;
+    if (this.#arrivals.hurry(kind, map) || !this.#firstCopy.isDone) return false;
+    return kind === "latest" || this.replica.owners.isSettled;
+  }
+
+  /** All entries in no order, deleted keys included. */
+  *all(): Iterable<Entry> {
+    for (const { entry } of this.replica.store.all()) if (entry.map !== rosterMap) yield entry;
+  }
+
+  // Inputs of the application
+
+  /** Sets a value for all peers. @returns the limit that refuses it, if one does */
+  set(now: number, request: EntryRequest): StoreLimit | undefined {
+    const limit = this.replica.set(now, request);
+    if (request.kind === "presence" && request.value === undefined) this.#compact(now, manyTombstones);
+    return limit;
+  }
+
+  /** A file is being read (true), or has been read (false). A copy without its entries would not be whole. */
+  reading(now: number, isReading: boolean): void {
+    this.#filesUnread += isReading ? 1 : -1;
+    this.replica.deferSigning(now, this.#filesUnread > 0);
+    if (this.#filesUnread > 0) return;
+    for (const [feed, scope] of this.#postponed) this.#copy(now, feed, scope);
+    this.#postponed.clear();
+  }
+
+  /** Adds entries from this peer's file. `isOlder`: the file is older than all writes of this process. */
+  restore(now: number, entries: Iterable<Entry>, isOlder: boolean): void {
+    for (const entry of entries) {
+      if (isOlder) this.replica.outdo(now, entry);
+      this.replica.restore(now, entry);
+    }
+  }
+
+  /** Whether a neighbor is in the middle of reading many entries. */
+  isFeeding(now: number): boolean {
+    return [...this.#feeds.values()].some((feed) => feed.isRead(now));
+  }
+
+  /** Sends the last changes. In virtual time a closing peer can't wait, and no event loop needs care: it sends all. */
+  leave(): void {
+    const costMax = this.#sources.workLater === undefined ? Number.POSITIVE_INFINITY : lastCostMax;
+    for (const feed of this.#feeds.values()) feed.sendLast(costMax);
+  }
+
+  // Inputs of other parts
+
+  /** There is no other peer, so there is nothing to wait for. */
+  alone(now: number): void {
+    this.flushes.alone();
+    this.#firstCopy.alone(now);
+  }
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    const feed = new ReplicationStream(neighbor, {
+      slices: this.#slices,
+      send: this.#io.send,
+      prove: (held, mustBeValid) => this.replica.prove(held, mustBeValid),
+      unconfirmed: this.flushes.unconfirmed,
+    });
+    this.#feeds.set(neighbor, feed);
+    // It gets the unconfirmed writes, and may complete the open flushes.
+    this.flushes.extend(feed);
+    feed.send(now);
+    this.#firstCopy.neighborUp(now, neighbor);
+    if (!feed.isLegacy || this.#firstCopy.isDone) return;
+    this.#legacyCopies.set(neighbor, new LegacyCopy((message) => this.#io.send(neighbor.link, message)));
+    this.#requestLegacyCopies(now);
+  }
+
+  neighborDown(now: number, neighbor: Neighbor): void {
+    const feed = this.#feeds.get(neighbor);
+    if (feed === undefined) return;
+    if (feed.isLegacy) this.#legacyAt = now;
+    feed.end();
+    this.#feeds.delete(neighbor);
+    this.#postponed.delete(feed);
+    this.#legacyCopies.delete(neighbor);
+    this.#firstCopy.lost(now, neighbor);
+  }
+
+  /** The record or the status of a peer has changed. */
+  moved(now: number, id: PeerId): void {
+    this.replica.owners.moved(now, id);
+    this.#progressed(now);
+  }
+
+  /** A neighbor has answered the probe of its feed. */
+  acked(now: number, neighbor: Neighbor, nonce: number): void {
+    this.flushes.acked(now, this.#feeds.get(neighbor)!, nonce);
+  }
+
+  receive(now: number, neighbor: Neighbor, message: Entries | Copy | CopyOffer | CopyRequest): void {
+    const feed = this.#feeds.get(neighbor)!;
+    if (message.type === "copy-offer") this.#firstCopy.offered(now, neighbor, message);
+    else if (message.type === "copy-request") this.#copy(now, feed, message.scope);
+    else {
+      const isEarly = !this.#firstCopy.isDone;
+      const isNews = !isEarly || message.type === "entries";
+      for (const entry of message.entries) this.#arrived(now, feed, { entry, from: neighbor, isNews, isEarly });
+      this.#legacyCopies.get(neighbor)?.received(message.entries);
+      if (message.type === "copy" || feed.isLegacy) feed.receivedCount += message.entries.length;
+      if (message.isAll) this.#copied(now, feed);
+    }
+    this.#progressed(now);
+  }
+
+  /** Does one slice of the long work. */
+  work(now: number): void {
+    this.#slices.work(now);
+    this.#progressed(now);
+  }
+
+  // Comparisons
+
+  /** See {@link ReplicatedSet}. */
+  versionsFor(neighbor: Neighbor): DigestSource | undefined {
+    const feed = this.#feeds.get(neighbor)!;
+    if (!this.#firstCopy.isDone) return this.#legacyCopies.get(neighbor)?.versions;
+    if (feed.isBusy || this.#arrivals.early > 0 || this.#arrivals.size > arrivalsBusyMin) return undefined;
+    return this.replica.store.index[feed.isLegacy ? "unsalted" : "versions"];
+  }
+
+  /** See {@link ReplicatedSet}. The feed limits the bytes, so none count here. */
+  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
+    const feed = this.#feeds.get(neighbor)!;
+    if (isAll) {
+      if (this.#firstCopy.isDone && (feed.isLegacy || this.size > 0)) this.#copy(now, feed, "known");
+      return 0;
+    }
+    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) this.#firstCopy.copied(now, neighbor);
+    for (const id of ids) {
+      const held = this.replica.store.index.get(id);
+      if (held !== undefined && this.#isWithin("known", held.entry)) feed.add(held);
+    }
+    feed.send(now);
+    return 0;
+  }
+
+  /** See {@link ReplicatedSet}. */
+  askForAll(neighbor: Neighbor): boolean {
+    const { isLegacy } = this.#feeds.get(neighbor)!;
+    if (!isLegacy) this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
+    return !isLegacy;
+  }
+
+  #copy(now: number, feed: ReplicationStream, scope: CopyRequest["scope"]): void {
+    if (this.#filesUnread > 0) this.#postponed.set(feed, scope);
+    else feed.copy(now, this.#entriesWithin(scope));
+  }
+
+  /**
+   * A comparison only sends to the side that has far less. If that side drops most of it, the other side would never
+   * learn why, for example from a roster. So it gets a copy in return.
+   */
+  #copied(now: number, feed: ReplicationStream): void {
+    const isMostlyOver = feed.receivedCount > 2 * (this.size + this.#arrivals.size);
+    feed.receivedCount = 0;
+    if (!this.#firstCopy.isDone) this.#firstCopy.copied(now, feed.neighbor);
+    else if (isMostlyOver) this.#copy(now, feed, "known");
+  }
+
+  *#entriesWithin(scope: CopyRequest["scope"]): CopySource {
+    // These come first: an entry that leaves them meanwhile is in the store.
+    if (scope === "all") yield* this.#arrivals.all();
+    for (const held of this.replica.store.all()) yield this.#isWithin(scope, held.entry) ? held : undefined;
+  }
+
+  /** No scope has the presence of a forgotten peer: it would go round for ever. */
+  #isWithin(scope: CopyRequest["scope"], entry: Entry): boolean {
+    if (scope === "own") return entry.origin === this.#id;
+    if (entry.kind === "latest") return true;
+    const { owners } = this.replica;
+    if (!owners.isKnown(entry)) return scope === "all" && !this.isKnown;
+    return scope === "known" || owners.of(entry)!.isPresent;
+  }
+
+  #arrived(now: number, feed: ReplicationStream, arrival: Arrival): void {
+    const { entry } = arrival;
+    // A neighbor that reads rosters needs no new tombstone for what this process has untracked.
+    const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
+    if (isOwn && !feed.isLegacy && this.replica.owners.isOver(entry)) return;
+    const held = this.replica.store.get(entry);
+    if (!this.replica.matters(now, entry, held)) {
+      const hasIt = held?.entry.time === entry.time && held.entry.origin === entry.origin;
+      if (hasIt && !this.flushes.unconfirmed.has(held)) feed.skip(held);
+    } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#judge(now, arrival, held);
+    // The link proves who the neighbor is.
+    else if (entry.origin === feed.neighbor.contact.id) this.replica.take(now, arrival, held, "unchecked");
+    else {
+      this.#arrivals.add(arrival);
+      this.#slices.start(now, this.#arrivals, () => this.#checkArrivals());
+    }
+  }
+
+  *#checkArrivals(): Job {
+    while (this.#arrivals.size > 0) {
+      const { now } = this.#slices;
+      const arrival = this.#arrivals.take();
+      const held = this.replica.store.get(arrival.entry);
+      const matters = this.replica.matters(now, arrival.entry, held);
+      if (matters) this.#judge(now, arrival, held);
+      yield matters ? costs.verify : costs.entry;
+    }
+  }
+
+  #judge(now: number, arrival: Arrival, held: StoredEntry | undefined): void {
+    const verdict = this.#sources.signatures.judge(arrival.entry);
+    if (verdict === "believed") this.replica.take(now, arrival, held, "valid");
+    else if (verdict === "forged" && this.#feeds.get(arrival.from)?.isLegacy) {
+      this.#io.emit(now, { type: "misbehaved", neighbor: arrival.from });
+    }
+  }
+
+  #stored(now: number, held: StoredEntry, cause: Cause): void {
+    const { entry } = held;
+    const arrival = typeof cause === "object" ? cause : undefined;
+    if (cause === "write") this.flushes.unconfirmed.add(held);
+    else this.flushes.unconfirmed.delete(held);
+    for (const feed of this.#feeds.values()) {
+      const { neighbor } = feed;
+      const isWriter = neighbor.contact.id === entry.origin && neighbor.epoch === entry.epoch;
+      if (arrival?.isNews === false || neighbor === arrival?.from || isWriter) continue;
+      feed.add(held, cause === "write");
+      // A roster stands in for tombstones that a flush waits for.
+      if (cause === "write" && entry.map === rosterMap) this.flushes.extend(feed);
+    }
+    if (this.#feeds.size > 0) this.#sendTimer.setBy(Math.max(now, this.#toldAt + holdMs));
+    this.#tidyLater(now);
+    if (entry.map !== rosterMap) this.#io.emit(now, { type: "entry", entry });
+  }
+
+  #sendChanges(now: number): void {
+    this.#toldAt = now;
+    for (const feed of this.#feeds.values()) feed.send(now);
+    this.#requestLegacyCopies(now);
+  }
+
+  #requestLegacyCopies(now: number): void {
+    for (const copy of this.#legacyCopies.values()) {
+      if (copy.dueAt <= now) copy.request(now);
+      this.#sendTimer.setBy(copy.dueAt);
+    }
+  }
+
+  #tidy(now: number): void {
+    if (this.size > 0) this.#tidyLater(now);
+    this.replica.tidy(now);
+    this.#compact(now, 1);
+  }
+
+  /** A newcomer may be waiting for the record of an owner that all others have forgotten. */
+  #tidyLater(now: number): void {
+    this.#tidyTimer.setBy(now + (this.isKnown ? tidyMs : unknownMaxMs));
+  }
+
+  #compact(now: number, tombstonesMin: number): void {
+    for (const { isLegacy } of this.#feeds.values()) if (isLegacy) this.#legacyAt = now;
+    this.replica.compact(now, now - this.#legacyAt < legacyMemoryMs ? legacyTombstonesMax : tombstonesMin);
+  }
+
+  #progressed(now: number): void {
+    if (this.isKnown || !this.#firstCopy.isDone) return;
+    this.#legacyCopies.clear();
+    this.isKnown = this.#arrivals.early === 0 && this.replica.owners.isSettled;
+    this.watcher?.progressed();
+    if (this.isKnown) this.#io.emit(now, { type: "state-known" });
+  }
+}

@@ -1,0 +1,222 @@
+/**
+ * Sends entries to one neighbor, in pages, as fast as the neighbor reads them.
+ *
+ * A probe follows the pages. Links keep their order, so its ack confirms them, and opens the window for more. Peers of
+ * release 0.2 answer probes too.
+ */
+
+import { Queue } from "../collections/queue.js";
+import { isCapable, type Neighbor } from "../model/identity.js";
+import { copiesCapability, type Entry, type Message } from "../model/message.js";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
+import { bytesOf, pageMaxBytes, rosterMap, StoredEntry } from "./entry.js";
+
+/** Probes of feeds are numbered from here on. Keepalive uses the numbers below. */
+export const streamNonceMin = 2 ** 30;
+/** Limit for unconfirmed bytes. It is far below the size at which a link counts as congested. */
+const windowMaxBytes = 262_144;
+/** A small entry takes this much of the window: the reader's time depends on the count, too. */
+const entryMinBytes = 768;
+/** A neighbor that has confirmed a page within this time is reading. A copy may be the only one, so it gets longer. */
+const readingMs = 1_000;
+const copyReadingMs = 5_000;
+
+/** The entries of a copy. Undefined stands for one that was looked at and left out. */
+export type CopySource = Iterator<StoredEntry | Entry | undefined, void, void>;
+
+/** What a feed needs of the shared state. */
+export interface StreamSources {
+  readonly slices: WorkScheduler;
+  send(link: Neighbor["link"], message: Message): void;
+  /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
+  prove(held: StoredEntry, mustBeValid: boolean): number;
+  /** This peer's writes that no other peer has confirmed. */
+  readonly unconfirmed: ReadonlySet<StoredEntry>;
+}
+
+/** What the ack of a probe confirms. */
+interface Mark {
+  readonly nonce: number;
+  readonly position: number;
+  readonly bytes: number;
+  readonly writes: readonly (readonly [StoredEntry, Entry])[];
+}
+
+/** The entries on their way to one neighbor. Positions count the changes that were ever added. */
+export class ReplicationStream {
+  readonly neighbor: Neighbor;
+  /** Whether the neighbor runs release 0.2: it knows no copies and no rosters, and hangs up at a wrong signature. */
+  readonly isLegacy: boolean;
+  /** The position after this peer's last write. */
+  writtenPosition = 0;
+  confirmedPosition = 0;
+  /** When the neighbor last confirmed something. */
+  confirmedAt = Number.NEGATIVE_INFINITY;
+  /** Number of entries so far in the copy that the neighbor sends. */
+  receivedCount = 0;
+  readonly #sources: StreamSources;
+  readonly #slotBit: number;
+  readonly #waiting = new Queue<StoredEntry>();
+  #position = 0;
+  /** The position after the writes that waited when the link came up. */
+  readonly #backlogPosition: number;
+  #copy: CopySource | undefined;
+  #copyAt = Number.NEGATIVE_INFINITY;
+  readonly #marks: Mark[] = [];
+  #lastMark: Mark = { nonce: streamNonceMin, position: 0, bytes: 0, writes: [] };
+  #writes: [StoredEntry, Entry][] = [];
+  #sentBytes = 0;
+  #confirmedBytes = 0;
+  #windowBytes = windowMaxBytes;
+  #job: Job | undefined;
+  #isEnded = false;
+
+  constructor(neighbor: Neighbor, sources: StreamSources) {
+    this.neighbor = neighbor;
+    this.isLegacy = !isCapable(neighbor, copiesCapability);
+    this.#sources = sources;
+    this.#slotBit = 1 << neighbor.slot;
+    for (const held of sources.unconfirmed) this.add(held, true);
+    this.#backlogPosition = this.writtenPosition;
+  }
+
+  /** Whether more waits than one window takes. */
+  get isBusy(): boolean {
+    return this.#copy !== undefined || this.#waiting.size * entryMinBytes > windowMaxBytes || !this.#hasRoom;
+  }
+
+  /** Whether the neighbor is in the middle of reading many entries. */
+  isRead(now: number): boolean {
+    if (this.#copy === undefined) return this.isBusy && now - this.confirmedAt < readingMs;
+    return now - Math.max(this.confirmedAt, this.#copyAt) < copyReadingMs;
+  }
+
+  /** Every copy includes this peer's own writes, so the rest of them need not travel twice. */
+  get #copyTakesBacklog(): boolean {
+    return this.#copy !== undefined && this.#position < this.#backlogPosition;
+  }
+
+  get #hasRoom(): boolean {
+    return !this.#isEnded && this.#sentBytes - this.#confirmedBytes < this.#windowBytes;
+  }
+
+  /** Adds a change. A key that changes again while it waits is sent once. `isWrite`: it must be confirmed. */
+  add(held: StoredEntry, isWrite = false): void {
+    if ((held.queuedSlots & this.#slotBit) === 0) this.#waiting.push(held);
+    held.queuedSlots |= this.#slotBit;
+    if (isWrite) this.writtenPosition = this.#position + this.#waiting.size;
+  }
+
+  /** The neighbor needs this entry no longer. */
+  skip(held: StoredEntry): void {
+    held.queuedSlots &= ~this.#slotBit;
+  }
+
+  /** Sends these entries as a copy, in place of one that is under way. */
+  copy(now: number, source: CopySource): void {
+    this.#copy = source;
+    this.#copyAt = now;
+    this.send(now);
+  }
+
+  /** Starts to send what waits. */
+  send(now: number): void {
+    if (this.#job !== undefined || (this.#waiting.size === 0 && this.#copy === undefined)) return;
+    const job = this.#sendAll();
+    this.#job = job;
+    this.#sources.slices.start(now, job, () => job);
+  }
+
+  /** Sends waiting changes at once, because this peer leaves. It stops at this cost. */
+  sendLast(costMax: number): void {
+    this.#copy = undefined;
+    this.#windowBytes = Number.POSITIVE_INFINITY;
+    const job = this.#job ?? this.#sendAll();
+    for (let spent = 0, step = job.next(); !step.done; step = job.next()) {
+      spent += step.value;
+      if (spent > costMax) this.#windowBytes = 0;
+    }
+  }
+
+  /** The ack of a probe has come. @returns this peer's writes that it confirms, each with the entry that was sent */
+  acked(now: number, nonce: number): Mark["writes"] {
+    if (this.#marks[0]?.nonce !== nonce) return [];
+    const { position, bytes, writes } = this.#marks.shift()!;
+    const wasFull = !this.#hasRoom;
+    this.confirmedPosition = position;
+    this.#confirmedBytes = bytes;
+    this.confirmedAt = now;
+    if (wasFull) this.send(now);
+    return writes;
+  }
+
+  /** The link is gone. Another neighbor may get its slot. */
+  end(): void {
+    this.#isEnded = true;
+    for (const held of this.#waiting.takeAll()) this.skip(held);
+  }
+
+  /** Changes and the copy take turns, so that neither waits for all of the other. */
+  *#sendAll(): Job {
+    while (this.#hasRoom && (this.#waiting.size > 0 || this.#copy !== undefined)) {
+      const { entries } = yield* this.#page(this.#changes());
+      if (entries.length > 0) this.#say({ type: "entries", isAll: false, entries });
+      const copy = this.#copy;
+      if (copy !== undefined) {
+        const page = yield* this.#page(copy);
+        const isAll = page.isLast && copy === this.#copy;
+        if (isAll) this.#copy = undefined;
+        this.#say({ type: this.isLegacy ? "entries" : "copy", isAll, entries: page.entries });
+      }
+      this.#probeIfDue();
+    }
+    this.#job = undefined;
+  }
+
+  *#changes(): CopySource {
+    while (this.#waiting.size > 0 && !this.#copyTakesBacklog) {
+      const held = this.#waiting.shift()!;
+      const isWanted = (held.queuedSlots & this.#slotBit) !== 0;
+      this.#position++;
+      this.skip(held);
+      yield isWanted ? held : undefined;
+    }
+  }
+
+  *#page(source: CopySource): Generator<number, { entries: Entry[]; isLast: boolean }, void> {
+    const entries: Entry[] = [];
+    for (let bytes = 0; bytes < pageMaxBytes; ) {
+      const { done, value } = source.next();
+      if (done) return { entries, isLast: true };
+      const held = value instanceof StoredEntry && !value.isRemoved ? value : undefined;
+      const cost = held === undefined ? 0 : this.#sources.prove(held, this.isLegacy);
+      const entry = value instanceof StoredEntry ? (value.isRemoved ? undefined : value.entry) : value;
+      if (held !== undefined && this.#sources.unconfirmed.has(held)) this.#writes.push([held, held.entry]);
+      if (held !== undefined && this.#copyTakesBacklog) this.skip(held);
+      if (entry === undefined || (this.isLegacy && entry.map === rosterMap)) {
+        yield cost + costs.look;
+        continue;
+      }
+      const itsBytes = bytesOf(entry);
+      entries.push(entry);
+      bytes += itsBytes;
+      this.#sentBytes += Math.max(entryMinBytes, itsBytes);
+      yield cost + costs.entry * Math.ceil(itsBytes / entryMinBytes);
+    }
+    return { entries, isLast: false };
+  }
+
+  /** A few changes of other peers need no confirmation. */
+  #probeIfDue(): void {
+    const { nonce, position, bytes } = this.#lastMark;
+    if (position >= this.writtenPosition && this.#sentBytes - bytes < windowMaxBytes / 4) return;
+    this.#lastMark = { nonce: nonce + 1, position: this.#position, bytes: this.#sentBytes, writes: [] };
+    this.#marks.push({ ...this.#lastMark, writes: this.#writes });
+    this.#writes = [];
+    this.#say({ type: "probe", nonce: nonce + 1 });
+  }
+
+  #say(message: Message): void {
+    if (!this.#isEnded) this.#sources.send(this.neighbor.link, message);
+  }
+}

@@ -1,0 +1,102 @@
+/** The entries of all shared maps, by map and key. `state.ts` decides what is stored. */
+
+import { wordOfText } from "../anti-entropy/digest-index.js";
+import type { Entry } from "../model/message.js";
+import { type EntryName, nameOf, StoredEntry } from "./entry.js";
+import { EntryIndex } from "./entry-index.js";
+
+/** Limit for the keys with a value, in all maps together. */
+export const keysMax = 1_000_000;
+/** Limit for the values of all maps together. */
+export const valuesMaxBytes = 536_870_912;
+
+/** The limit that a value would exceed. */
+export type StoreLimit = "keys" | "bytes";
+
+/** One peer's entries. */
+export class EntryStore {
+  readonly index = new EntryIndex();
+  readonly #maps = {
+    latest: new Map<string, Map<string, StoredEntry>>(),
+    presence: new Map<string, Map<string, StoredEntry>>(),
+  };
+  #keys = 0;
+  #valueBytes = 0;
+
+  /** Number of entries, deleted keys included. */
+  get size(): number {
+    return this.index.versions.count;
+  }
+
+  get(name: EntryName): StoredEntry | undefined {
+    return this.#maps[name.kind].get(name.map)?.get(placeOf(name));
+  }
+
+  /** The entry of a `latest` key. */
+  latest(map: string, key: string): StoredEntry | undefined {
+    return this.#maps.latest.get(map)?.get(key);
+  }
+
+  /** The names of the maps that have entries. */
+  names(kind: Entry["kind"]): Iterable<string> {
+    return this.#maps[kind].keys();
+  }
+
+  /** The entries of one map. The store may change during the iteration. */
+  of(kind: Entry["kind"], map: string): Iterable<StoredEntry> {
+    return this.#maps[kind].get(map)?.values() ?? [];
+  }
+
+  /** The entries of all maps. The store may change during the iteration. */
+  *all(): Iterable<StoredEntry> {
+    for (const maps of Object.values(this.#maps)) for (const map of maps.values()) yield* map.values();
+  }
+
+  /** The limit, multiplied by `factor`, that this value would exceed. A change that frees room is always allowed. */
+  exceeded(value: Entry["value"], held: StoredEntry | undefined, factor = 1): StoreLimit | undefined {
+    if (value === undefined) return undefined;
+    const before = held?.entry.value;
+    if (before === undefined && this.#keys >= factor * keysMax) return "keys";
+    const moreBytes = value.length - (before?.length ?? 0);
+    return moreBytes > 0 && this.#valueBytes + moreBytes > factor * valuesMaxBytes ? "bytes" : undefined;
+  }
+
+  /** Stores an entry. `known`: what {@link get} returns for it. */
+  put(entry: Entry, known: StoredEntry | undefined): StoredEntry {
+    if (known !== undefined) this.#tally(known, -1);
+    const held = known ?? this.#add(entry);
+    held.entry = entry;
+    this.#tally(held, 1);
+    return held;
+  }
+
+  remove(held: StoredEntry): void {
+    const maps = this.#maps[held.entry.kind];
+    const map = maps.get(held.entry.map)!;
+    map.delete(placeOf(held.entry));
+    if (map.size === 0) maps.delete(held.entry.map);
+    this.#tally(held, -1);
+    this.index.remove(held);
+    held.isRemoved = true;
+  }
+
+  #add(entry: Entry): StoredEntry {
+    const held = new StoredEntry(entry, wordOfText(nameOf(entry), 1));
+    const maps = this.#maps[entry.kind];
+    if (!maps.has(entry.map)) maps.set(entry.map, new Map());
+    maps.get(entry.map)!.set(placeOf(entry), held);
+    this.index.add(held);
+    return held;
+  }
+
+  #tally(held: StoredEntry, sign: 1 | -1): void {
+    this.index.tally(held, sign);
+    if (held.entry.value === undefined) return;
+    this.#keys += sign;
+    this.#valueBytes += sign * held.entry.value.length;
+  }
+}
+
+function placeOf({ kind, key, origin }: EntryName): string {
+  return kind === "latest" ? key : origin + key;
+}

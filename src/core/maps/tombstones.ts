@@ -1,0 +1,57 @@
+/**
+ * Deleted keys that no roster covers: those of `latest` maps, and those that peers of release 0.2 have untracked.
+ *
+ * The invariant: the newest 10,000 tombstones stay, whatever any clock says. Further ones stay for a week, up to a
+ * million. Peers with the same tombstones drop the same ones, and do not take them again.
+ */
+import { costs, type Job } from "../timing/work-scheduler.js";
+import type { StoredEntry } from "./entry.js";
+
+/** How long a tombstone stays that is not among the newest. */
+export const tombstoneAgeMs = 604_800_000;
+const keptMin = 10_000;
+const keptMax = 1_000_000;
+/** Ages count in whole hours, so that all peers drop tombstones at about the same time. */
+const hourMs = 3_600_000;
+
+/** One peer's tombstones of one kind of maps. */
+export class Tombstones {
+  readonly all = new Set<StoredEntry>();
+  /** The times of the tombstones with the ranks {@link keptMin} and {@link keptMax}, from the newest. */
+  #newestFrom = 0;
+  #roomFrom = 0;
+  #collectedUpTo = 0;
+
+  /** Whether a tombstone of this time is no longer kept. `clockMs`: the time of the machine's clock. */
+  isOver(clockMs: number, time: number): boolean {
+    return time < this.#roomFrom || time < Math.min(this.#newestFrom, weekAgo(clockMs));
+  }
+
+  /** Removes the tombstones that are over. */
+  *collect(clockMs: number, remove: (held: StoredEntry) => void): Job {
+    // Deleted keys were set again. Neighbors that still have older tombstones would offer them for ever.
+    if (this.all.size < keptMax) this.#roomFrom = 0;
+    if (this.all.size < keptMin) this.#newestFrom = 0;
+    if (this.all.size <= (this.#collectedUpTo === weekAgo(clockMs) ? keptMax : keptMin)) return;
+    this.#collectedUpTo = weekAgo(clockMs);
+    const times = new Float64Array(this.all.size);
+    let count = 0;
+    for (const { entry } of this.all) {
+      if (count === times.length) break;
+      times[count++] = entry.time;
+      yield costs.look;
+    }
+    times.sort();
+    this.#newestFrom = times.at(-keptMin)!;
+    // Tombstones from a clock that is far ahead must not keep out today's.
+    this.#roomFrom = Math.min(times.at(-keptMax) ?? 0, clockMs);
+    for (const held of this.all) {
+      if (this.isOver(clockMs, held.entry.time)) remove(held);
+      yield costs.entry;
+    }
+  }
+}
+
+function weekAgo(clockMs: number): number {
+  return Math.floor(clockMs / hourMs) * hourMs - tombstoneAgeMs;
+}

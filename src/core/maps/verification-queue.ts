@@ -1,0 +1,88 @@
+/**
+ * Entries that wait for the check of their signature. Checking takes far longer than receiving. So maps take turns, and
+ * those that the application waits for go first: a small map does not wait for a large one.
+ */
+
+import { Queue } from "../collections/queue.js";
+import type { Neighbor } from "../model/identity.js";
+import type { Entry } from "../model/message.js";
+import { bytesOf } from "./entry.js";
+
+/** An entry from a neighbor. */
+export interface Arrival {
+  readonly entry: Entry;
+  readonly from: Neighbor;
+  /** Whether other neighbors may lack it. */
+  readonly isNews: boolean;
+  /** Whether it came before the end of the first copy. */
+  readonly isEarly: boolean;
+}
+
+interface MapQueue {
+  readonly name: string;
+  readonly arrivals: Queue<Arrival>;
+  early: number;
+}
+
+/** Limit for waiting news. Further news is dropped, and a comparison finds it later. */
+const newsMaxBytes = 67_108_864;
+/** Limit for all that waits. The copy of maps within their limits is smaller. */
+const allMaxBytes = 2 ** 32;
+
+/** One peer's unchecked entries. */
+export class VerificationQueue {
+  size = 0;
+  /** Number of those that are {@link Arrival.isEarly}. */
+  early = 0;
+  readonly #queues = new Map<string, MapQueue>();
+  readonly #wanted = new Set<MapQueue>();
+  #turns = this.#queues.values();
+  #bytes = 0;
+
+  add(arrival: Arrival): void {
+    if (this.#bytes > (arrival.isEarly ? allMaxBytes : newsMaxBytes)) return;
+    const name = `${arrival.entry.kind} ${arrival.entry.map}`;
+    const queue = this.#queues.get(name) ?? { name, arrivals: new Queue(), early: 0 };
+    this.#queues.set(name, queue);
+    queue.arrivals.push(arrival);
+    this.#tally(queue, arrival, 1);
+  }
+
+  /** Whether early entries of a map wait. If so, that map goes first from now on. */
+  hurry(kind: Entry["kind"], map: string): boolean {
+    const queue = this.#queues.get(`${kind} ${map}`);
+    if (queue === undefined || queue.early === 0) return false;
+    this.#wanted.add(queue);
+    return true;
+  }
+
+  /** Takes the next entry. There must be one. */
+  take(): Arrival {
+    const queue = this.#nextQueue();
+    const arrival = queue.arrivals.shift()!;
+    this.#tally(queue, arrival, -1);
+    if (this.#wanted.delete(queue) && queue.early > 0) this.#wanted.add(queue);
+    if (queue.arrivals.size === 0) this.#queues.delete(queue.name);
+    return arrival;
+  }
+
+  /** The entries that wait now. It may leave out those that are taken during the iteration. */
+  *all(): Iterable<Entry> {
+    for (const { arrivals } of [...this.#queues.values()]) for (const { entry } of arrivals.toArray()) yield entry;
+  }
+
+  #nextQueue(): MapQueue {
+    const queue = this.#wanted.values().next().value ?? this.#turns.next().value;
+    if (queue !== undefined) return queue;
+    this.#turns = this.#queues.values();
+    return this.#turns.next().value!;
+  }
+
+  #tally(queue: MapQueue, { entry, isEarly }: Arrival, sign: 1 | -1): void {
+    this.size += sign;
+    this.#bytes += sign * bytesOf(entry);
+    if (!isEarly) return;
+    queue.early += sign;
+    this.early += sign;
+  }
+}

@@ -1,0 +1,65 @@
+/** Peer ids, contacts (an id and its address), and neighbors (contacts with a link to this peer). */
+
+import type { LinkId } from "../effects.js";
+import type { Address } from "./address.js";
+
+declare const peerIdBrand: unique symbol;
+
+/**
+ * A peer's identity: the first 16 bytes of the SHA-256 of its Ed25519 public key, as 32 lower-case hex digits. The
+ * simulator uses any 32 hex digits. Only {@link parsePeerId} makes a `PeerId`.
+ */
+export type PeerId = string & { readonly [peerIdBrand]: true };
+
+/** Bytes of a {@link PeerId} on the wire. */
+export const peerIdBytes = 16;
+
+/** Reads 32 lower-case hex digits. Undefined for any other text. */
+export function parsePeerId(text: string): PeerId | undefined {
+  return /^[0-9a-f]{32}$/.test(text) ? (text as PeerId) : undefined;
+}
+
+/** A peer, and its current address. */
+export interface Contact {
+  readonly id: PeerId;
+  readonly address: Address;
+}
+
+/** The other side of a link. */
+export interface LinkedContact extends Contact {
+  /** The names in its certificate, if there are any. They are not sent to others. */
+  readonly names?: readonly string[];
+}
+
+/** Upper limit for the neighbors of a peer. */
+export const slotsMax = 8;
+
+/** A peer with a link to this one. */
+export interface Neighbor {
+  readonly contact: LinkedContact;
+  readonly link: LinkId;
+  /** 0 to 7: the lowest free number when the link came up. No other neighbor has it at the same time. */
+  readonly slot: number;
+  /** When the neighbor's process started, in milliseconds since 1970. */
+  readonly epoch: number;
+  /** The capability bits of its hello. Default: none. */
+  readonly capabilities?: number;
+  /** When it became a neighbor. */
+  readonly since: number;
+  /** The IP at the other end of the link, or the name that was dialed. The peer itself may claim another address. */
+  readonly ip: string;
+  /** The fastest recent round trip, in milliseconds. `keepalive.ts` measures it. */
+  rttMs: number;
+  /** Whether it reads more slowly than this peer sends. Only `peer-core.ts` sets it. Default: false. */
+  isCongested?: boolean;
+}
+
+/** Whether a neighbor has named this capability bit in its hello. */
+export function isCapable({ capabilities = 0 }: Neighbor, capability: number): boolean {
+  return (capabilities & capability) !== 0;
+}
+
+/** Sorts by slot. Messages are sent in this order. */
+export function bySlot(a: { readonly neighbor: Neighbor }, b: { readonly neighbor: Neighbor }): number {
+  return a.neighbor.slot - b.neighbor.slot;
+}

@@ -1,0 +1,80 @@
+/**
+ * Tags that Hearsay itself puts into a peer's record. Older releases cannot verify a record with a new field, but they
+ * verify and forward any tag. So properties that were added later travel as tags, which are hidden from applications.
+ */
+import { type Address, parseWireAddress, splitAddress } from "./address.js";
+import { type PeerProfile, type Tags, tagsFault } from "./record.js";
+
+/** Lists the relays of a peer that can't be dialed. Applications see `PeerState.isDialable` instead. */
+export const relaysTag = "hearsay.relays";
+
+/** Maximum number of relays per peer. With three, it stays reachable while two have failed. */
+export const relaysMax = 3;
+
+type Tagged = Pick<PeerProfile, "tags">;
+
+/** Whether a record says that its address can't be dialed. False without a record. */
+export function isUndialable(record: Tagged | undefined): boolean {
+  return record?.tags[relaysTag] !== undefined;
+}
+
+/** The addresses of a peer's relays. Empty if it can be dialed. */
+export function relaysOf(record: Tagged | undefined): Address[] {
+  const texts = record?.tags[relaysTag]?.split(" ", relaysMax) ?? [];
+  return texts.flatMap((text) => parseWireAddress(text) ?? []);
+}
+
+/**
+ * The tags with as many of these relays as the limits for tags allow.
+ *
+ * @param relays - undefined for a peer that can be dialed
+ */
+export function withRelays(tags: Tags, relays: readonly Address[] | undefined): Tags {
+  const { [relaysTag]: _before, ...others } = tags;
+  for (let count = relays?.length ?? -1; count >= 0; count--) {
+    const marked = { ...others, [relaysTag]: relays!.slice(0, count).join(" ") };
+    if (tagsFault(marked) === undefined) return marked;
+  }
+  return relaysTag in tags ? others : tags;
+}
+
+/** A guess at the local network of an address: the first 24 bits of IPv4, or 64 of IPv6. A name is a site of its own. */
+export function siteOf(address: Address): string {
+  const { ip } = splitAddress(address);
+  return ip.includes(":") ? ip.split("::")[0]!.split(":", 4).join(":") : ip.replace(/\.\d+$/, "");
+}
+
+/** Declares how long a process may stall, as in a long computation. Its value is a number of milliseconds. */
+export const maxPauseTag = "hearsay.maxPauseMs";
+
+/**
+ * The longest pause that a process may declare. Other peers dial a suspect a few times a second, and in two minutes
+ * those connections fill half of its listen backlog.
+ */
+export const maxPauseLimitMs = 120_000;
+
+/** How long the process of a record may stall. 0 if it has declared no pause. */
+export function maxPauseMsOf(record: Tagged | undefined): number {
+  const pauseMs = Number(record?.tags[maxPauseTag]);
+  return pauseMs > 0 ? Math.min(Math.ceil(pauseMs), maxPauseLimitMs) : 0;
+}
+
+/** Marks an observer: a peer that never owns a key, such as a tool. Applications see `PeerState.isObserver` instead. */
+export const observerTag = "hearsay.observer";
+
+/** Whether a record belongs to an observer. */
+export function isObserver(record: Tagged): boolean {
+  return record.tags[observerTag] === "true";
+}
+
+/** Adds the observer tag to an application's tags. */
+export function withObserverTag(tags: Tags): Tags {
+  return { ...tags, [observerTag]: "true" };
+}
+
+/** A record's tags without the reserved ones. */
+export function applicationTags(record: Tagged): Tags {
+  if (!isObserver(record) && !isUndialable(record) && !(maxPauseTag in record.tags)) return record.tags;
+  const { [observerTag]: _observer, [relaysTag]: _relays, [maxPauseTag]: _pause, ...others } = record.tags;
+  return others;
+}

@@ -1,0 +1,209 @@
+/**
+ * Finds out whether this peer can be dialed, by asking other peers to try.
+ *
+ * The answer depends on who tries: a peer behind the same NAT gets through. So neighbors at several *sites* are asked,
+ * and any peer that accuses this one. One failure is enough to use relays, which does no harm if it was bad luck. The
+ * application is told after the second. The peer that failed, the *witness*, is asked again from time to time.
+ * If it is gone, another peer takes its place, so a peer is not undialable for the sake of a former member.
+ */
+
+import type { ComponentContext } from "../component.js";
+import type { DownReason, LinkId } from "../effects.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import type { StandingLink } from "../links/standing-links.js";
+import { type Address, isLoopback, splitAddress } from "../model/address.js";
+import { type Contact, isCapable, type Neighbor } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import { type DialOutcome, type DialReport, type Message, relayCapability } from "../model/message.js";
+import { isUndialable, siteOf } from "../model/reserved-tags.js";
+import { backoffMs } from "../timing/backoff.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { never } from "../timing/timers.js";
+import type { RequestedDialsSources } from "./requested-dials.js";
+
+/** Events of the tests. */
+export type DialabilityEvent =
+  | { readonly type: "dial-test-failed"; readonly witness: Contact }
+  | { readonly type: "dial-test-passed" }
+  /** For the application. */
+  | { readonly type: "undialable"; readonly address: Address; readonly message: string };
+
+/** What the tests need of the other parts. */
+export interface DialabilitySources extends Pick<RequestedDialsSources, "links"> {
+  readonly members: Pick<Members, "get" | "isPresent">;
+  /** A relay of this peer, to replace a witness that is gone. */
+  anyRelay(): Contact | undefined;
+}
+
+interface Test extends Conversation {
+  readonly tester: Contact;
+}
+
+/** The limit for a dial to the tester, and then for its report. */
+const timeoutMs = 3_000;
+/** Sites whose neighbors are asked. Each test costs both sides a handshake. */
+const sitesMax = 3;
+const retestMinMs = 5_000;
+const retestMaxMs = 300_000;
+
+/** One peer's tests of its own address. */
+export class Dialability extends Conversations<Test, DialabilityEvent> {
+  readonly #sources: DialabilitySources;
+  readonly #sites = new Set<string>();
+  readonly #extraTests = new TokenBucket(0.1, 2);
+  /** Undefined while this peer counts as dialable. */
+  #witness: Contact | undefined;
+  /** Tests since the first failure, and the failures among them that were not this peer's own fault. */
+  #retests = 0;
+  #failures = 0;
+  #isOn: boolean;
+  #hasTold = false;
+  #wasDialed = false;
+
+  constructor(self: HelloSelf, isOn: boolean, sources: DialabilitySources, io: ComponentContext<DialabilityEvent>) {
+    super("test-own-address", timeoutMs, self, io);
+    this.#isOn = isOn;
+    this.#sources = sources;
+  }
+
+  /** Whether nobody is known to have dialed this address. */
+  get isUntested(): boolean {
+    return this.#isOn && !this.#wasDialed;
+  }
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    const { contact, link } = neighbor;
+    if (!this.#needsTest(contact) || !isCapable(neighbor, relayCapability)) return;
+    const site = siteOf(contact.address);
+    if (this.#sites.has(site) || this.#sites.size >= sitesMax) return;
+    this.#sites.add(site);
+    // A neighbor that has dialed this peer has made the test.
+    if (this.#sources.links.standingOf(link)?.isDialed) this.#ask(now, contact);
+    else this.#wasDialed = true;
+  }
+
+  /** A peer says that this one does not answer. If this one is slow and was dialed before, that is the cause. */
+  accusedBy(now: number, accuser: Contact): void {
+    const isExplained = this.#wasDialed && !this.io.admission.permits("optional");
+    // The first tests may have timed out, and an accuser that can't be dialed itself makes none.
+    const others = this.#wasDialed ? [] : this.#capableNeighbors();
+    const tester = [accuser, ...others].find((one) => this.#needsTest(one));
+    if (tester === undefined || isExplained || !this.#extraTests.take(now, 1)) return;
+    this.#ask(now, { id: tester.id, address: tester.address });
+  }
+
+  /** This peer has a new address. */
+  moved(now: number): void {
+    this.#sites.clear();
+    this.#wasDialed = false;
+    this.closeAll();
+    this.#retests = this.#failures = 0;
+    if (this.#witness !== undefined) this.setDue(now);
+  }
+
+  /** The hello of a tester. The link stays until its report, so that the connection does. */
+  receive(now: number, link: LinkId, message: Message): void {
+    const test = this.on(link)!;
+    const standing = this.#sources.links.standingOf(link);
+    if (message.type !== "hello" || standing === undefined || (message.capabilities & relayCapability) === 0) {
+      this.close(test);
+      return;
+    }
+    this.#sources.links.sendStraight(standing, { type: "dial-request", address: this.self.contact.address });
+    this.say(now, test, "asked");
+  }
+
+  reported(now: number, standing: StandingLink, { address, outcome }: DialReport): void {
+    const test = this.all.find(({ tester, state }) => state === "asked" && tester.id === standing.hello.self.id);
+    if (test === undefined || address !== this.self.contact.address) return;
+    this.close(test);
+    this.#wasDialed ||= outcome === "answered";
+    if (outcome !== "answered") this.#missed(now, test.tester, outcome);
+    else if (test.tester.id === this.#witness?.id) {
+      this.#witness = undefined;
+      this.setDue(never);
+      this.#retests = this.#failures = 0;
+      // The first witness may come back.
+      this.#sites.clear();
+      this.io.emit(now, { type: "dial-test-passed" });
+    }
+  }
+
+  override timeout(now: number): void {
+    super.timeout(now);
+    if (this.dueAt > now) return;
+    this.#witness = this.#nextWitness(this.#witness!);
+    this.setDue(now + backoffMs(this.#retests++, retestMinMs, retestMaxMs));
+    this.#ask(now, this.#witness);
+  }
+
+  leave(): void {
+    this.#isOn = false;
+    this.setDue(never);
+    this.closeAll();
+  }
+
+  /** Without a report nothing is known. Another neighbor at that site is asked, a present one or the next. */
+  protected failed(now: number, { tester }: Test, _reason: DownReason): void {
+    this.#sites.delete(siteOf(tester.address));
+    if (!this.#extraTests.take(now, 1)) return;
+    for (const neighbor of this.io.neighbors) if (neighbor.contact.id !== tester.id) this.neighborUp(now, neighbor);
+  }
+
+  /**
+   * A witness that can't be dialed itself gives way to a relay: it may be behind the same NAT, and many NATs do not
+   * forward a port for those inside.
+   */
+  #nextWitness(witness: Contact): Contact {
+    const { members, anyRelay } = this.#sources;
+    const record = members.isPresent(witness.id) ? members.get(witness.id) : undefined;
+    const present = record === undefined ? undefined : { id: record.id, address: record.address };
+    if (present !== undefined && !isUndialable(record)) return present;
+    const capable = this.#capableNeighbors();
+    const ownSite = siteOf(this.self.contact.address);
+    return anyRelay() ?? present ?? capable.find(({ address }) => siteOf(address) !== ownSite) ?? capable[0] ?? witness;
+  }
+
+  #capableNeighbors(): Contact[] {
+    return this.io.neighbors.flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
+  }
+
+  /** A peer on this machine can tell nothing. */
+  #needsTest({ id, address }: Contact): boolean {
+    if (!this.#isOn || this.#witness !== undefined || isUndialable(this.#sources.members.get(id))) return false;
+    const { ip } = splitAddress(address);
+    return !isLoopback(ip) && ip !== splitAddress(this.self.contact.address).ip;
+  }
+
+  #ask(now: number, tester: Contact): void {
+    if (this.all.some((test) => test.tester.id === tester.id)) return;
+    this.begin(now, this.io.dial(tester.address, tester.id), { tester });
+  }
+
+  #missed(now: number, tester: Contact, outcome: Exclude<DialOutcome, "answered">): void {
+    if (this.#witness === undefined) {
+      this.#witness = tester;
+      this.setDue(now);
+      this.io.emit(now, { type: "dial-test-failed", witness: tester });
+    }
+    // A process that was blocked could not answer in time.
+    if (outcome === "silent" && this.io.load.stalledMs(now - timeoutMs) > 0) return;
+    // A relay will be asked in its place.
+    if (isUndialable(this.#sources.members.get(tester.id)) && this.#sources.anyRelay() !== undefined) return;
+    if (++this.#failures < 2 || this.#hasTold) return;
+    this.#hasTold = true;
+    const { address } = this.self.contact;
+    const message =
+      `${tester.address} cannot dial this peer at ${address}: ${causes[outcome]}. This peer stays a full member, on ` +
+      "links that it opens itself. If others should dial it, open or publish that port, or set advertise";
+    this.io.emit(now, { type: "undialable", address, message });
+  }
+}
+
+const causes: Readonly<Record<Exclude<DialOutcome, "answered">, string>> = {
+  refused: "the connection is refused",
+  unreachable: "there is no route, or the name does not resolve",
+  silent: "no answer comes",
+  "hung-up": "the connection ends without an answer",
+  replaced: "another program answers there",
+};

@@ -1,0 +1,172 @@
+/**
+ * The relays of a peer that can't be dialed: a few peers that can, with which it keeps a link open. Others call it
+ * through them (`links/reverse-dials.ts`). Unlike neighbors, relays stay as long as they answer, and a peer may be the relay of
+ * any number of others.
+ *
+ * Only this side can repair such a link. So it greets each relay regularly, and dials at once when a link ends.
+ */
+
+import { lruSet } from "../collections/lru.js";
+import type { ComponentContext } from "../component.js";
+import type { DownReason, LinkId } from "../effects.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import type { Address } from "../model/address.js";
+import { type Contact, isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import { type Message, relayCapability } from "../model/message.js";
+import type { PeerRecord } from "../model/record.js";
+import { isUndialable, relaysMax, siteOf } from "../model/reserved-tags.js";
+import { sample } from "../random.js";
+import { never } from "../timing/timers.js";
+
+/** The record must name other relays. Undefined: this peer can be dialed. */
+export interface RelaysEvent {
+  readonly type: "relays-changed";
+  readonly relays: readonly Address[] | undefined;
+}
+
+/** What the relays need of the other parts. */
+export interface RelaysSources {
+  readonly members: Pick<Members, "get" | "statusOf" | "next">;
+  readonly probeIntervalMs: number;
+  isObserver(record: PeerRecord): boolean;
+}
+
+interface Greeting extends Conversation {
+  readonly relay: Contact;
+}
+
+const timeoutMs = 3_000;
+/** Directory entries that one look for candidates reads. */
+const stepsMax = 32;
+/** A candidate that has failed is left alone for this long. */
+const shunnedMs = 30_000;
+const shunnedMax = 1_024;
+
+/** One peer's relays. */
+export class Relays extends Conversations<Greeting, RelaysEvent> {
+  readonly #sources: RelaysSources;
+  readonly #relays = new Map<PeerId, Contact>();
+  readonly #shunnedUntil = new Map<PeerId, number>();
+  /** The relays in the record. Undefined while this peer needs none. */
+  #told: string | undefined;
+
+  constructor(self: HelloSelf, sources: RelaysSources, io: ComponentContext<RelaysEvent>) {
+    super("greet-relays", timeoutMs, self, io);
+    this.#sources = sources;
+  }
+
+  has(id: PeerId): boolean {
+    return this.#relays.has(id);
+  }
+
+  get first(): Contact | undefined {
+    return this.#relays.values().next().value;
+  }
+
+  /** This peer can't be dialed. The witness and the neighbors have links, so the first record names them at once. */
+  start(now: number, witness: Contact): void {
+    for (const contact of [witness, ...this.#capableNeighbors()]) {
+      if (this.#relays.size < relaysMax && this.#suits(contact)) this.#relays.set(contact.id, contact);
+    }
+    this.#tell(now);
+    this.setDue(now);
+  }
+
+  /** This peer can be dialed, or leaves. */
+  stop(): void {
+    this.#relays.clear();
+    this.#told = undefined;
+    this.closeAll();
+    this.setDue(never);
+  }
+
+  /** A link to a peer has ended, or the peer has changed. */
+  doubt(now: number, id: PeerId): void {
+    if (this.#relays.has(id)) this.setDue(Math.min(this.dueAt, now));
+  }
+
+  /** A new neighbor answers, whatever it did before. */
+  neighborUp(now: number, { contact }: Neighbor): void {
+    if (this.#told === undefined || this.#relays.size >= relaysMax) return;
+    this.#shunnedUntil.delete(contact.id);
+    this.setDue(now);
+  }
+
+  /** The hello of a relay or candidate. */
+  receive(now: number, link: LinkId, message: Message): void {
+    const greeting = this.on(link)!;
+    const { id } = greeting.relay;
+    const isRelay =
+      message.type === "hello" && message.self.id === id && (message.capabilities & relayCapability) !== 0;
+    // Before the link closes: only then does its connection stay.
+    if (isRelay && (this.#relays.has(id) || this.#relays.size < relaysMax)) this.#relays.set(id, greeting.relay);
+    this.close(greeting);
+    if (isRelay) this.#tell(now);
+    else this.failed(now, greeting, "garbage");
+  }
+
+  override timeout(now: number): void {
+    super.timeout(now);
+    if (this.dueAt > now) return;
+    this.setDue(now + this.#sources.probeIntervalMs);
+    for (const relay of [...this.#relays.values()]) {
+      if (this.#suits(relay)) this.#greet(now, relay);
+      else this.#relays.delete(relay.id);
+    }
+    const missing = relaysMax - new Set([...this.#relays.keys(), ...this.all.map(({ relay }) => relay.id)]).size;
+    if (missing > 0) for (const candidate of this.#candidates(now).slice(0, missing)) this.#greet(now, candidate);
+    this.#tell(now);
+  }
+
+  protected failed(now: number, { relay }: Greeting, reason: DownReason): void {
+    if (reason === "local") return;
+    lruSet(this.#shunnedUntil, relay.id, now + shunnedMs, shunnedMax);
+    if (this.#relays.delete(relay.id)) this.setDue(now);
+  }
+
+  #greet(now: number, relay: Contact): void {
+    if (this.all.some((one) => one.relay.id === relay.id)) return;
+    this.begin(now, this.io.dial(relay.address, relay.id), { relay });
+  }
+
+  /** An observer may leave at any moment. */
+  #suits({ id, address }: Contact): boolean {
+    const record = this.#sources.members.get(id);
+    if (record === undefined) return true;
+    return record.address === address && !record.hasLeft && !isUndialable(record) && !this.#sources.isObserver(record);
+  }
+
+  #capableNeighbors(): Contact[] {
+    const capable = this.io.neighbors.filter((one) => isCapable(one, relayCapability));
+    return this.#othersFirst(capable.map(({ contact: { id, address } }) => ({ id, address })));
+  }
+
+  /** Neighbors, and then other living peers. */
+  #candidates(now: number): Contact[] {
+    const { members } = this.#sources;
+    const others: Contact[] = [];
+    for (let step = 0; step < stepsMax; step++) {
+      const record = members.next();
+      if (record === undefined || record.id === this.self.contact.id) continue;
+      if (members.statusOf(record.id) === "alive") others.push({ id: record.id, address: record.address });
+    }
+    const all = [...this.#capableNeighbors(), ...this.#othersFirst(sample(this.io.random, others, others.length))];
+    const isNew = (one: Contact) => !this.#relays.has(one.id) && (this.#shunnedUntil.get(one.id) ?? 0) <= now;
+    return [...new Map(all.filter((one) => isNew(one) && this.#suits(one)).map((one) => [one.id, one])).values()];
+  }
+
+  /** A peer at this site is probably behind the same NAT, and may not know it yet. */
+  #othersFirst(contacts: Contact[]): Contact[] {
+    const own = siteOf(this.self.contact.address);
+    return contacts.sort((a, b) => Number(siteOf(a.address) === own) - Number(siteOf(b.address) === own));
+  }
+
+  /** Without any relay, the last ones stay in the record: most likely this peer is cut off, and they will be back. */
+  #tell(now: number): void {
+    const relays = [...this.#relays.values()].map(({ address }) => address);
+    if (this.#told !== undefined && (relays.length === 0 || relays.join() === this.#told)) return;
+    this.#told = relays.join();
+    this.io.emit(now, { type: "relays-changed", relays });
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * What a peer does at the request of others: it tests their addresses, passes calls on as a relay, and calls back.
+ * `reverse-dials.ts` and `membership/dialability.ts` make these requests.
+ *
+ * A peer may only ask for dials to its own address, and not to one that leads into the machine that dials.
+ */
+
+import type { ComponentContext } from "../component.js";
+import type { DownReason, LinkId, MeetingEffects } from "../effects.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import type { StandingLink, StandingLinks } from "../links/standing-links.js";
+import { type Address, isLinkLocal, isLoopback, isWildcard, splitAddress } from "../model/address.js";
+import type { PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import type { Call, DialOutcome, DialRequest, Message } from "../model/message.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+
+/** What the requested dials need of the other parts. */
+export interface RequestedDialsSources {
+  readonly links: StandingLinks;
+  readonly members: Pick<Members, "get">;
+  readonly meetings: MeetingEffects | undefined;
+  readonly checkTimeoutMs: number;
+}
+
+interface RequestedDial extends Conversation {
+  readonly asker: PeerId;
+  readonly address: Address;
+  readonly since: number;
+  /** Undefined for a test. */
+  readonly isMeeting?: boolean;
+  /** The link that gets the report of a test. Undefined for a call back. */
+  readonly reportTo: StandingLink | undefined;
+}
+
+const callTimeoutMs = 3_000;
+/** The asker waits three seconds for the report. */
+const testMaxMs = 2_500;
+/** A caller asks several relays. Its calls within this time are one, unless it changes to a meeting. */
+const sameCallMs = 1_000;
+/** The caller opens its channels right behind its hello. Without one, the connection would end before they come. */
+const lingerMs = 250;
+const dialsMax = 128;
+
+/** The dials that other peers have asked this one for. */
+export class RequestedDials extends Conversations<RequestedDial> {
+  readonly #sources: RequestedDialsSources;
+  /** A member names the addresses, and may have invented them. */
+  readonly #tests = new TokenBucket(10, 100);
+  readonly #calls = new TokenBucket(100, 1_000);
+  #hasLeft = false;
+
+  constructor(self: HelloSelf, sources: RequestedDialsSources, io: ComponentContext<never>) {
+    super("expire-requested-dials", callTimeoutMs, self, io);
+    this.#sources = sources;
+  }
+
+  /** A peer wants to know whether it can be dialed. */
+  test(now: number, standing: StandingLink, { address }: DialRequest): void {
+    if (!this.#isAddressOf(standing, address)) return;
+    if (!mayName(standing, address)) {
+      // It may advertise that address by mistake, and then needs relays.
+      this.#report({ reportTo: standing, address }, "unreachable");
+      return;
+    }
+    const asker = standing.hello.self.id;
+    const isUnderWay = this.all.some((one) => one.asker === asker && one.reportTo !== undefined);
+    if (isUnderWay || !this.#hasRoom || !this.#tests.take(now, 1)) return;
+    const timeoutMs = Math.min(testMaxMs, this.#sources.checkTimeoutMs);
+    this.begin(now, this.io.dial(address), { asker, address, since: now, reportTo: standing, timeoutMs });
+  }
+
+  /** A call for this peer, or for one whose relay it is. */
+  called(now: number, standing: StandingLink, call: Call): void {
+    const { links, meetings } = this.#sources;
+    const { to, from, meeting } = call;
+    const isFromCaller = from.id === standing.hello.self.id;
+    if (isFromCaller && !this.#isAddressOf(standing, from.address)) return;
+    if (to === this.self.contact.id) this.#callBack(now, standing, call);
+    else if (!isFromCaller) return;
+    else if (!links.sendTo(to, call)) links.sendStraight(standing, { type: "call-failed", to });
+    else if (meeting !== undefined) meetings?.host(meeting);
+  }
+
+  /** The hello on a dialed link. */
+  receive(now: number, link: LinkId, message: Message): void {
+    const dial = this.on(link)!;
+    const isAsker = message.type === "hello" && message.self.id === dial.asker;
+    if (isAsker && dial.reportTo === undefined) {
+      dial.state = "parting";
+      this.wait(now, dial, lingerMs);
+      this.setTimer();
+    } else {
+      this.close(dial);
+      this.#report(dial, isAsker ? "answered" : "replaced");
+    }
+  }
+
+  leave(): void {
+    this.#hasLeft = true;
+    this.closeAll();
+  }
+
+  protected failed(_now: number, dial: RequestedDial, reason: DownReason): void {
+    if (reason !== "local") this.#report(dial, outcomes[reason]);
+  }
+
+  get #hasRoom(): boolean {
+    return !this.#hasLeft && this.all.length < dialsMax;
+  }
+
+  /** The hello is out of date if the peer has moved. */
+  #isAddressOf({ hello: { self } }: StandingLink, address: Address): boolean {
+    return address === self.address || address === this.#sources.members.get(self.id)?.address;
+  }
+
+  #callBack(now: number, relay: StandingLink, { from, meeting }: Call): void {
+    const address = meeting === undefined ? from.address : relay.hello.self.address;
+    if (!mayName(relay, address)) return;
+    const isMeeting = meeting !== undefined;
+    const isSame = (one: RequestedDial) =>
+      one.asker === from.id &&
+      one.isMeeting === isMeeting &&
+      one.state !== "parting" &&
+      (now - one.since < sameCallMs || one.address === address);
+    if (this.all.some(isSame) || !this.#hasRoom || !this.#calls.take(now, 1)) return;
+    const link = meeting === undefined ? this.io.dial(address) : this.#sources.links.meet(address, meeting);
+    if (link === undefined) return;
+    this.begin(now, link, { asker: from.id, address, since: now, isMeeting, reportTo: undefined });
+  }
+
+  #report({ reportTo, address }: Pick<RequestedDial, "reportTo" | "address">, outcome: DialOutcome): void {
+    if (reportTo !== undefined) this.#sources.links.sendStraight(reportTo, { type: "dial-report", address, outcome });
+  }
+}
+
+/** Loopback and link-local addresses mean something else on each machine. Only a peer that is there may name them. */
+function mayName({ remote }: StandingLink, address: Address): boolean {
+  const [from, to] = [splitAddress(remote).ip, splitAddress(address).ip];
+  if (isLoopback(to) || isWildcard(address)) return isLoopback(from);
+  return !isLinkLocal(to) || to === from;
+}
+
+const outcomes: Readonly<Record<Exclude<DownReason, "local">, DialOutcome>> = {
+  refused: "refused",
+  unreachable: "unreachable",
+  timeout: "silent",
+  reset: "hung-up",
+  closed: "hung-up",
+  garbage: "replaced",
+  untrusted: "replaced",
+};

@@ -1,0 +1,273 @@
+/**
+ * Gets a connection to a peer that can't be dialed: one of its relays asks it to call back.
+ *
+ * If this peer can't be dialed either, both dial that relay for a *meeting*, and the relay joins the two connections.
+ * It passes only bytes on, so encryption and identities hold from end to end.
+ *
+ * The peer's own address is tried too, because what one member can't dial, others often can. It goes first if it looks
+ * near, or would spare a meeting, or if all relays have failed. Otherwise it follows the first relay.
+ *
+ * The parts that wait for the link know nothing of this. If no relay has a link to the peer, their dials are `refused`:
+ * a living peer would have opened a new one at once.
+ */
+
+import { lruSet } from "../collections/lru.js";
+import type { ComponentContext } from "../component.js";
+import type { DownReason, LinkId } from "../effects.js";
+import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import type { StandingLink } from "../links/standing-links.js";
+import type { Address } from "../model/address.js";
+import type { PeerId } from "../model/identity.js";
+import { type Call, type CallFailed, type Message, relayCapability } from "../model/message.js";
+import { relaysMax, relaysOf, siteOf } from "../model/reserved-tags.js";
+import { backoffMs } from "../timing/backoff.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import type { RequestedDialsSources } from "./requested-dials.js";
+
+/** What the calls need of the other parts. */
+export interface ReverseDialsSources extends RequestedDialsSources {
+  /** Whether nothing has shown yet that this peer can be dialed. */
+  isUntested(): boolean;
+}
+
+/** The search for a connection to one peer. A *round* asks each of its relays once. */
+interface Search {
+  readonly id: PeerId;
+  untried: Address[];
+  nextAt: number;
+  /** Relays that were asked, in all rounds. */
+  asks: number;
+  /** Rounds in which no relay has passed the call on. */
+  failedRounds: number;
+  /** The dial to the peer's own address. `last`: no relay can be reached, so its failure ends the search. */
+  ownAddress: "untried" | "dialing" | "last" | "failed";
+  /** What has happened in this round. */
+  isSentByMe: boolean;
+  hasLinklessRelay: boolean;
+}
+
+/** A call on its way through one relay, or a dial to the peer's own address. */
+interface Ask extends Conversation {
+  readonly search: Search;
+  readonly address: Address;
+  readonly isRelay: boolean;
+}
+
+const askTimeoutMs = 3_000;
+/** The time for a dial with TLS and its hello, in round trips. */
+const dialTrips = 4;
+/** The second round gives a peer whose links broke the time to open new ones. */
+const roundsMax = 2;
+/** The time for a hello from a near peer's own address, or from a relay, before the next way is tried too. */
+const headStartMs = 100;
+const addressesMax = 1_024;
+
+/** One peer's calls to peers that can't be dialed. */
+export class ReverseDials extends Conversations<Ask> {
+  readonly #sources: ReverseDialsSources;
+  readonly #searches = new Map<PeerId, Search>();
+  /** Failures that each address has left. Invented peers may all name the address of a victim. */
+  readonly #failures = new Map<Address, TokenBucket>();
+  /** The addresses of peers that are suspect or gone. Records may still name them as relays. */
+  readonly #ailing = new Map<Address, true>();
+
+  constructor(self: HelloSelf, sources: ReverseDialsSources, io: ComponentContext<never>) {
+    super("call-through-relays", askTimeoutMs, self, io);
+    this.#sources = sources;
+  }
+
+  /** A link waits for this peer. The work begins at the timer, because the part that dials is still running. */
+  want(now: number, id: PeerId): void {
+    if (this.#searches.has(id)) return;
+    const fresh = { untried: [], asks: 0, failedRounds: 0, isSentByMe: false, hasLinklessRelay: false };
+    this.#searches.set(id, { id, nextAt: now, ownAddress: "untried", ...fresh });
+    this.timer.setBy(now);
+  }
+
+  /** A peer has called back, or has a new record: earlier answers of its relays no longer count. */
+  outdate(now: number, id: PeerId): void {
+    const search = this.#searches.get(id);
+    if (search === undefined) return;
+    this.#end(search);
+    if (this.#sources.links.isCalled(id)) this.want(now, id);
+  }
+
+  /** The status of the peer at this address has changed. Relays that are not alive are asked last. */
+  statusChanged(address: Address, isAlive: boolean): void {
+    if (isAlive) this.#ailing.delete(address);
+    else lruSet(this.#ailing, address, true, addressesMax);
+  }
+
+  /** The hello of a relay, or of whoever is at the peer's own address. */
+  receive(now: number, link: LinkId, message: Message): void {
+    const ask = this.on(link)!;
+    const { links, meetings } = this.#sources;
+    const standing = links.standingOf(link);
+    // Its connection takes the waiting links over, and that ends the search.
+    if (standing?.hello.self.id === ask.search.id) return;
+    const isAble = ask.isRelay && message.type === "hello" && (message.capabilities & relayCapability) !== 0;
+    if (standing === undefined || !isAble) {
+      this.fail(now, ask, "garbage");
+      return;
+    }
+    // If plain calls bring nothing, the cause may be that this peer can't be dialed, and does not know it yet.
+    const plainMax = this.#sources.isUntested() ? 1 : relaysMax;
+    const meeting = links.isUndialable || ask.search.asks > plainMax ? this.#newMeeting() : undefined;
+    links.sendStraight(standing, this.#callTo(ask.search.id, meeting));
+    if (meeting !== undefined) meetings?.accept(ask.address, meeting);
+    ask.search.nextAt = now + this.#stepMs(now, ask.search);
+    this.say(now, ask, "asked");
+  }
+
+  /** A relay has no link to the peer. */
+  refused(now: number, standing: StandingLink, { to }: CallFailed): void {
+    const { links } = this.#sources;
+    const ask = this.all.find(
+      (one) => one.search.id === to && one.isRelay && links.standingOf(one.links[0]!) === standing,
+    );
+    if (ask === undefined) return;
+    ask.search.hasLinklessRelay = true;
+    this.close(ask);
+    this.#goOn(now, ask.search);
+  }
+
+  override timeout(now: number): void {
+    super.timeout(now);
+    for (const search of [...this.#searches.values()]) if (search.nextAt <= now) this.#askNext(now, search);
+    this.setTimer();
+  }
+
+  leave(): void {
+    for (const search of this.#searches.values()) this.#end(search);
+  }
+
+  protected override get nextAt(): number {
+    let next = super.nextAt;
+    for (const { nextAt } of this.#searches.values()) next = Math.min(next, nextAt);
+    return next;
+  }
+
+  protected failed(now: number, { search, address, isRelay, state }: Ask, _reason: DownReason): void {
+    if (state !== "asked") {
+      const failures = this.#failures.get(address) ?? new TokenBucket(0.2, 8);
+      failures.take(now, 1);
+      lruSet(this.#failures, address, failures, addressesMax);
+    }
+    if (isRelay) this.#goOn(now, search);
+    else if (search.ownAddress === "last") this.#fail(now, search, "unreachable");
+    else {
+      search.ownAddress = "failed";
+      if (search.asks === 0 && search.failedRounds === 0) search.nextAt = now;
+      this.setTimer();
+    }
+  }
+
+  /** @returns false if the address has failed too often */
+  #dial(now: number, search: Search, address: Address, isRelay: boolean): boolean {
+    const id = isRelay ? this.#sources.links.peerAt(address) : undefined;
+    if (id === undefined && this.#failures.get(address)?.take(now, 0) === false) return false;
+    this.begin(now, this.io.dial(address, id), { search, address, isRelay });
+    return true;
+  }
+
+  /** Dials the peer's own address, once. @returns whether that dial is under way */
+  #tryOwnAddress(now: number, search: Search): boolean {
+    if (search.ownAddress !== "untried") return search.ownAddress !== "failed";
+    const address = this.#sources.members.get(search.id)?.address ?? this.self.contact.address;
+    const isDialing = address !== this.self.contact.address && this.#dial(now, search, address, false);
+    search.ownAddress = isDialing ? "dialing" : "failed";
+    return isDialing;
+  }
+
+  #askNext(now: number, search: Search): void {
+    const { links, members } = this.#sources;
+    const { id } = search;
+    if (search.untried.length === 0) {
+      const rank = (relay: Address) => Number(this.#ailing.has(relay));
+      search.untried = relaysOf(members.get(id))
+        .sort((a, b) => rank(a) - rank(b))
+        .reverse();
+      search.isSentByMe = search.hasLinklessRelay = false;
+    }
+    if (search.untried.length === 0 || !links.isCalled(id)) {
+      this.#end(search);
+      links.dialCalled(id);
+      return;
+    }
+    if (this.#mustWait(now, search)) {
+      search.nextAt = now + this.#stepMs(now, search);
+      return;
+    }
+    const isNear = siteOf(members.get(id)?.address ?? this.self.contact.address) === siteOf(this.self.contact.address);
+    const goesFirst = isNear || links.isUndialable || search.untried.every((relay) => this.#ailing.has(relay));
+    if (search.asks > 0) this.#tryOwnAddress(now, search);
+    else if (goesFirst && search.ownAddress === "untried" && this.#tryOwnAddress(now, search)) {
+      search.nextAt = now + this.io.load.scale(headStartMs);
+      return;
+    }
+    const relay = search.untried.pop()!;
+    search.asks++;
+    search.nextAt = now + this.#stepMs(now, search);
+    if (relay === this.self.contact.address) {
+      search.isSentByMe = links.sendTo(id, this.#callTo(id, undefined));
+      search.hasLinklessRelay ||= !search.isSentByMe;
+      if (!search.isSentByMe) this.#goOn(now, search);
+      return;
+    }
+    const earlier = this.all.find((one) => one.search === search && one.isRelay && one.address === relay);
+    if (earlier?.state === "asked") this.close(earlier);
+    else if (earlier !== undefined) return;
+    if (!this.#dial(now, search, relay, true)) this.#goOn(now, search);
+    // A check has no time to wait for a relay that is frozen or has moved. Such a relay may be why it runs.
+    else if (search.untried.length > 0) search.nextAt = now + this.io.delays.timeoutMs(undefined, now, headStartMs, 2);
+  }
+
+  /** If many calls are late, the cause is load. Each further one would cost a relay two connections. */
+  #mustWait(now: number, search: Search): boolean {
+    const isOpen = (ask: Ask): boolean => ask.search === search && ask.isRelay && !this.#ailing.has(ask.address);
+    return this.all.some(isOpen) && !this.io.admission.takeHedge(now);
+  }
+
+  /** How long a call gets before the next one follows. */
+  #stepMs(now: number, { asks }: Search): number {
+    const { checkTimeoutMs } = this.#sources;
+    const firstMs = this.io.delays.timeoutMs(undefined, now, checkTimeoutMs / 3, 2 * dialTrips);
+    return Math.ceil(backoffMs(Math.max(0, asks - relaysMax), firstMs, 8 * firstMs));
+  }
+
+  /** A relay is of no use. */
+  #goOn(now: number, search: Search): void {
+    const { checkTimeoutMs } = this.#sources;
+    const isDialing = this.#tryOwnAddress(now, search);
+    if (search.untried.length > 0) search.nextAt = now;
+    else if (search.isSentByMe || this.all.some((one) => one.search === search && one.isRelay)) return;
+    else if (++search.failedRounds < roundsMax) {
+      search.nextAt = now + this.io.delays.timeoutMs(undefined, now, checkTimeoutMs / 5, dialTrips);
+      search.asks = 0;
+    } else if (search.hasLinklessRelay) this.#fail(now, search, "refused");
+    else if (isDialing) search.ownAddress = "last";
+    else this.#fail(now, search, "unreachable");
+    this.setTimer();
+  }
+
+  #fail(now: number, search: Search, reason: DownReason): void {
+    this.#end(search);
+    this.#sources.links.failCalled(now, search.id, reason);
+  }
+
+  #end(search: Search): void {
+    this.#searches.delete(search.id);
+    for (const ask of this.all.filter((one) => one.search === search)) this.close(ask);
+    this.setTimer();
+  }
+
+  #callTo(to: PeerId, meeting: string | undefined): Call {
+    return { type: "call", to, from: { ...this.self.contact }, meeting };
+  }
+
+  /** With a part of the id: peers may have been given the same random seed. */
+  #newMeeting(): string {
+    const word = () => this.io.random.below(0x1_0000_0000).toString(16).padStart(8, "0");
+    return this.self.contact.id.slice(0, 8) + word() + word() + word();
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Limits how many flows start at once.
+ *
+ * TCP puts an initial window of each connection on the wire before it knows the speed of the link. On a slow uplink,
+ * the last of many receivers then hears nothing for seconds, and takes the sender for dead. So only two such windows
+ * are written at once. Other flows start with one slice, whose ack shows how long the queue is.
+ */
+
+/** About the initial window of TCP (RFC 6928). */
+export const firstWindowBytes = 16_384;
+/** Smaller slices would be mostly headers. */
+export const sliceMinBytes = 512;
+/** Frames of one packet interleave on the wire, so all their receivers hear something. */
+export const packetBytes = 1_400;
+/** The speed of a link is known only for this long. Linux restarts the window of an idle connection as soon. */
+const recentMs = 200;
+/** An ack within this time shows that the windows ahead of its slice have left. Most long paths are as quick. */
+const promptMs = 200;
+/** Of so few receivers, only two wait behind two windows, and a death by silence takes three accusers. */
+const unlimitedMax = 4;
+
+/** The state of one flow. Only {@link FlowStartLimiter} changes it. */
+export class InFlight {
+  trackedBytes = 0;
+  untrackedBytes = 0;
+  /** What its acks admit, and until when. */
+  admittedBytes = 0;
+  admittedUntil = Number.NEGATIVE_INFINITY;
+}
+
+/** The initial windows of all flows of one peer. */
+export class FlowStartLimiter {
+  /** The number of connected peers. The standing links set it. */
+  receiverCount = 0;
+  #bytes = 0;
+  readonly #untracked: InFlight[] = [];
+  #untrackedSince = 0;
+  /** Whether a flow was held back since the last ack. Only an ack then shows that untracked frames have left. */
+  #awaitsAck = false;
+
+  /** How many unacknowledged bytes a flow may have. At least a slice, and infinite once it has started. */
+  limitBytes(now: number, flow: InFlight): number {
+    this.#expire(now);
+    if (this.receiverCount <= unlimitedMax) return Number.POSITIVE_INFINITY;
+    const bytes = admitted(now, flow);
+    const hasStarted = bytes >= firstWindowBytes || this.#bytes - onWire(flow) <= firstWindowBytes;
+    this.#awaitsAck ||= !hasStarted;
+    return hasStarted ? Number.POSITIVE_INFINITY : bytes;
+  }
+
+  /** Counts bytes that await an ack. A negative number releases them. */
+  track(flow: InFlight, bytes: number): void {
+    this.#add(flow, bytes, 0);
+  }
+
+  /** Counts a frame that may never get an ack, for a short time. @returns false if the flow has not started */
+  admitUntracked(now: number, flow: InFlight, bytes: number): boolean {
+    if (bytes <= packetBytes) return true;
+    if (Number.isFinite(this.limitBytes(now, flow))) return false;
+    if (this.#untracked.length === 0) this.#untrackedSince = now;
+    if (flow.untrackedBytes === 0) this.#untracked.push(flow);
+    this.#add(flow, 0, bytes);
+    return true;
+  }
+
+  /** Records an ack. Late ones still double the limit per round trip, because the receiver's own path may be slow. */
+  acked(now: number, flow: InFlight, bytes: number, delayMs: number, ackDelayMs: number): void {
+    flow.admittedBytes = admitted(now, flow) + (delayMs - ackDelayMs <= promptMs ? firstWindowBytes : bytes);
+    this.#awaitsAck = false;
+    flow.admittedUntil = now + recentMs + delayMs;
+  }
+
+  #expire(now: number): void {
+    if (this.#untracked.length === 0 || this.#awaitsAck || now - this.#untrackedSince < recentMs) return;
+    for (const flow of this.#untracked.splice(0)) this.#add(flow, 0, -flow.untrackedBytes);
+  }
+
+  #add(flow: InFlight, trackedBytes: number, untrackedBytes: number): void {
+    this.#bytes -= onWire(flow);
+    flow.trackedBytes += trackedBytes;
+    flow.untrackedBytes += untrackedBytes;
+    this.#bytes += onWire(flow);
+  }
+}
+
+function admitted(now: number, { admittedBytes, admittedUntil }: InFlight): number {
+  return now < admittedUntil ? admittedBytes : sliceMinBytes;
+}
+
+/** The rest waits in the connection's own buffer, and delays no other. */
+function onWire({ trackedBytes, untrackedBytes }: InFlight): number {
+  return Math.min(firstWindowBytes, trackedBytes + untrackedBytes);
+}

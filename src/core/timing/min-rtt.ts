@@ -1,0 +1,26 @@
+/** The round trip to a peer that is not probed, from the acks of its calls. */
+import { backoffMs } from "./backoff.js";
+
+/** One sample may show a stall instead of the path, so it expires soon. Each further one doubles that time. */
+const validMinMs = 2_000;
+const validMaxMs = 600_000;
+/** How far the estimate moves towards each longer sample: the path may have become longer for good. */
+const riseGain = 1 / 32;
+
+/** The shortest recent round trip. */
+export class MinRttEstimator {
+  #rttMs = Number.POSITIVE_INFINITY;
+  #samples = 0;
+  #measuredAt = Number.NEGATIVE_INFINITY;
+
+  measured(now: number, rttMs: number): void {
+    this.#rttMs = rttMs < this.#rttMs ? rttMs : this.#rttMs + riseGain * (rttMs - this.#rttMs);
+    this.#samples++;
+    this.#measuredAt = now;
+  }
+
+  /** Undefined if it should be measured again. */
+  rttMs(now: number): number | undefined {
+    return now - this.#measuredAt < backoffMs(this.#samples - 1, validMinMs, validMaxMs) ? this.#rttMs : undefined;
+  }
+}

@@ -1,0 +1,316 @@
+/** Makes the parts of a peer. Inputs come in at `peer-core.ts`, and `event-router.ts` passes events between parts. */
+
+import { AntiEntropy, type AntiEntropyEvent } from "../anti-entropy/anti-entropy.js";
+import { Broadcast, type BroadcastEvent } from "../broadcast/broadcast.js";
+import { OwnEpoch, Publisher, type PublisherEvent } from "../broadcast/publisher.js";
+import type { ClassicMessage, ClassicSide, ClassicSideEvent, MakeClassicSide } from "../classic.js";
+import type { ComponentContext, ComponentSelf } from "../component.js";
+import type { PeerConfig } from "../config.js";
+import { DirectoryBootstrap, type JoinEvent } from "../directory/bootstrap.js";
+import { Directory, type DirectoryEvent } from "../directory/directory.js";
+import { PeerStates } from "../directory/peer-states.js";
+import type { Effects } from "../effects.js";
+import { FlapDamping, type FlapDampingEvent } from "../failure/flap-damping.js";
+import { type HealthCheckEvent, HealthChecker } from "../failure/health-checker.js";
+import { Suspicion, type SuspicionEvent } from "../failure/suspicion.js";
+import { UntestedPeers } from "../failure/untested-peers.js";
+import { CatchUp, type CatchUpEvent } from "../history/catch-up.js";
+import { Fetch, type IsComing } from "../history/fetch.js";
+import { FinalSync } from "../history/final-sync.js";
+import { Gaps, type GapsEvent, type IsRunning } from "../history/gaps.js";
+import { History } from "../history/history.js";
+import { Inventory } from "../history/inventory.js";
+import { Sequencer } from "../history/sequencer.js";
+import { Serve, type ServeEvent } from "../history/serve.js";
+import { Watermarks, type WatermarksEvent } from "../history/watermarks.js";
+import { Keepalive, type KeepaliveEvent } from "../links/keepalive.js";
+import { StandingLinks } from "../links/standing-links.js";
+import { type MapsEvent, ReplicatedMaps } from "../maps/replicated-maps.js";
+import { Overlay, type OverlayEvent } from "../membership/overlay.js";
+import { Registration, type RegistrationEvent } from "../membership/registration.js";
+import type { Address } from "../model/address.js";
+import type { Batch } from "../model/batch.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
+import { type Message, peerCapabilities, topicsCapability } from "../model/message.js";
+import { isObserver, isUndialable } from "../model/reserved-tags.js";
+import { noSignatures } from "../model/signatures.js";
+import { Dialability, type DialabilityEvent } from "../nat/dialability.js";
+import { Relays, type RelaysEvent } from "../nat/relays.js";
+import { RequestedDials } from "../nat/requested-dials.js";
+import { ReverseDials } from "../nat/reverse-dials.js";
+import type { PeerEvent, PeerSelf } from "../peer-events.js";
+import type { Random } from "../random.js";
+import { type SessionEvent, Sessions } from "../session/sessions.js";
+import { type StraightEvent, StraightWay } from "../straight/straight.js";
+import { Alarms } from "../timing/alarms.js";
+import { IdleDetector } from "../timing/idle-detector.js";
+import { Timers } from "../timing/timers.js";
+import { createTiming, type Timing } from "../timing/timing.js";
+import { Topics, type TopicsEvent } from "../topics/topics.js";
+
+/** The outside world of a peer. */
+export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent> {
+  /**
+   * Called for each new batch, in order of arrival. Own batches are included.
+   *
+   * @param round - hops from its origin to this peer
+   * @param arrivedAt - when it entered the network, by this peer's clock. Never earlier than it did
+   */
+  arrived(batch: Batch, round: number, arrivedAt: number): void;
+  /** Called for the same batch when all earlier messages of its origin were delivered or given up. */
+  ordered(batch: Batch, arrivedAt: number): void;
+  /** Called for each batch that no peer keeps, in the order of its origin. Own batches are included. */
+  unretained?(batch: Batch, arrivedAt: number): void;
+  /** Reads the machine's clock, which may be set back. Default: the time of the input. */
+  readonly clockMs?: () => number;
+  /** Asks for the input `work` in a later turn of the event loop. Default: the core sets a timer for it. */
+  readonly workLater?: () => void;
+  /** Reports a bug that the core has recovered from. Default: the input throws, so that no simulation overlooks it. */
+  readonly brokenInvariant?: (invariant: string) => void;
+}
+
+/** All events of the parts. */
+export type ComponentEvent =
+  | KeepaliveEvent
+  | RegistrationEvent
+  | OverlayEvent
+  | DialabilityEvent
+  | RelaysEvent
+  | BroadcastEvent
+  | PublisherEvent
+  | ClassicSideEvent
+  | HealthCheckEvent
+  | SuspicionEvent
+  | FlapDampingEvent
+  | DirectoryEvent
+  | AntiEntropyEvent
+  | SessionEvent
+  | MapsEvent
+  | TopicsEvent
+  | GapsEvent
+  | CatchUpEvent
+  | JoinEvent
+  | StraightEvent
+  | ServeEvent
+  | WatermarksEvent
+  /** The batches that publishers held have come. `end` needs them in the history, so it waits behind their events. */
+  | { readonly type: "held-collected"; readonly end: (now: number) => void };
+
+/** The parts of one peer. */
+export class Components {
+  readonly overlay: Overlay;
+  readonly links: StandingLinks;
+  readonly reverseDials: ReverseDials;
+  readonly requestedDials: RequestedDials;
+  readonly dialability: Dialability;
+  readonly relays: Relays;
+  readonly straight: StraightWay;
+  readonly keepalive: Keepalive;
+  readonly timers = new Timers();
+  readonly timing: Timing = createTiming(this.timers, () => this.directory.table.present);
+  readonly alarms = new Alarms(this.timers);
+  /** Events that parts have emitted, oldest first, until the router takes them. */
+  readonly outbox: ComponentEvent[] = [];
+  /** See {@link ComponentContext.neighbors}. The router keeps it up to date. */
+  readonly neighbors: Neighbor[] = [];
+  readonly broadcast: Broadcast;
+  readonly comparison: AntiEntropy;
+  readonly inventory: Inventory;
+  readonly catchUp: CatchUp;
+  readonly finalSync: FinalSync;
+  readonly watermarks: Watermarks;
+  readonly serve: Serve;
+  readonly gaps: Gaps;
+  readonly directory: Directory;
+  /** Undefined if the directory holds only neighbors. */
+  readonly firstCopy: DirectoryBootstrap | undefined;
+  readonly topics: Topics;
+  readonly sessions: Sessions;
+  readonly state: ReplicatedMaps;
+  readonly suspicion: Suspicion;
+  readonly checker: HealthChecker;
+  readonly flapDamping: FlapDamping;
+  readonly own: OwnEpoch;
+  readonly effects: PeerEffects;
+  readonly history: History;
+  readonly sequencer: Sequencer;
+  readonly classic: ClassicSide;
+  readonly registration: Registration;
+  readonly publisher: Publisher;
+  /** All parts share its contact, and so follow a change of the address. */
+  readonly self: ComponentSelf & { readonly contact: { address: Address } };
+  readonly config: PeerConfig;
+  readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
+  readonly states = new PeerStates(this);
+  readonly stillness = new IdleDetector();
+  /** See `Inspection.hasFoundNetwork`. The router sets it. */
+  hasFoundNetwork = false;
+  /** When this peer began to join. */
+  startedAt = 0;
+
+  constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
+    const { timers, neighbors, stillness } = this;
+    const signatures = given.signatures ?? noSignatures;
+    const self = { ...given, contact: { ...given.contact }, signatures };
+    this.self = self;
+    this.config = config;
+    this.effects = effects;
+    // Logs count only behind their records, so a peer without the whole directory can pass none on.
+    const capabilities = peerCapabilities & ~(this.holdsAll ? 0 : topicsCapability);
+    const links = new StandingLinks({ ...self, capabilities }, effects, this.timing);
+    this.links = links;
+    this.history = new History(
+      config.history,
+      timers,
+      (now, gap) => this.gaps.tell(now, gap),
+      (now, retained, isLast) => this.watermarks.dropped(now, retained, isLast),
+    );
+    this.own = new OwnEpoch(self, this.history);
+    this.sequencer = new Sequencer(
+      config.history,
+      this.history,
+      {
+        ordered: (batch, arrivedAt) => effects.ordered(batch, arrivedAt),
+        giveUp: (now, publisher, hole) => this.gaps.giveUp(now, publisher, hole),
+      },
+      timers,
+    );
+    const emit = (_now: number, event: ComponentEvent): void => void this.outbox.push(event);
+    const io: ComponentContext<ComponentEvent> = {
+      ...this.timing,
+      random,
+      neighbors,
+      dial: (address, id, isFresh) => links.dial(address, id, isFresh),
+      send: (link, message) => links.send(link, message),
+      close: (link) => links.close(link),
+      isConnecting: (link) => links.isConnecting(link),
+      emit,
+    };
+    const isLarge = () => this.holdsAll && this.directory.table.present > smallNetworkMax;
+    this.keepalive = new Keepalive(config.links, io, isLarge);
+    const { history, sequencer, keepalive, own } = this;
+    const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
+    const fetch = new Fetch(history, io, isComing, (id) => links.lastDownloadFrom(id));
+    this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, io);
+    this.serve = new Serve(history, io, signatures, links);
+    const isRunning: IsRunning = ({ origin, epoch }) =>
+      this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;
+    this.gaps = new Gaps(config, history, fetch, isRunning, io);
+    const isSearching = () => Number.isFinite(this.overlay.searchingSince) || !this.registration.isSettled;
+    const past = { history, fetch, gaps: this.gaps, sequencer, isSearching, isCaughtUp: () => this.catchUp.isDone };
+    this.inventory = new Inventory(past, io);
+    const collectHeld = (now: number, end: (now: number) => void) =>
+      this.straight.rounds.collectHeld(now, (then) => emit(then, { type: "held-collected", end }));
+    this.catchUp = new CatchUp(config.reconcile, { ...past, inventory: this.inventory, collectHeld }, io);
+    this.watermarks = new Watermarks(self, config, past, io);
+    const { contact, epoch } = self;
+    this.directory = new Directory(self, config, stillness, io);
+    if (this.holdsAll) this.firstCopy = new DirectoryBootstrap(() => this.overlay.searchingSince, io);
+    const members = this.directory.table;
+    this.state = new ReplicatedMaps(
+      self,
+      {
+        members,
+        signatures,
+        peer: (id) => this.states.of(id),
+        clockMs: effects.clockMs ?? ((now) => now),
+        workLater: effects.workLater,
+        isSearching,
+        hasOthers: () =>
+          [...members.records()].some((one) => one.id !== contact.id && members.isPresent(one.id) && !isObserver(one)),
+      },
+      io,
+    );
+    const isDirectoryKnown = () => this.isDirectoryKnown;
+    // Each of the following parts names in its sources which of these it reads.
+    const shared = { links, members, keepalive, stillness, isDirectoryKnown };
+    const draining = {
+      flushTo: (now: number, id: PeerId) => this.sessions.flushTo(now, id),
+      fetchMessages: fetch.expedite.bind(fetch),
+      offerMessages: this.inventory.offer.bind(this.inventory),
+    };
+    const isVerdictDelayed = (now: number, id: PeerId) => this.suspicion.isVerdictDelayed(now, id);
+    const polling = { ...shared, ...draining, isVerdictDelayed, directory: this.directory };
+    this.topics = new Topics(self, config.directory, polling, io);
+    this.finalSync = new FinalSync(
+      {
+        ...past,
+        catchUp: this.catchUp,
+        origins: () => this.directory.table.ids(),
+        isSubscribed: () => this.straight.subscriptionTimes.isSubscribed,
+        hasDistantPeers: () => this.topics.knowsPeers && members.present > io.neighbors.length + 1,
+        poll: (now, end) => this.topics.poll(now, "drain", end),
+      },
+      io,
+    );
+    const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
+    this.comparison = new AntiEntropy(config.reconcile.reconcileIntervalMs, sets, io);
+    const detection = { ...shared, untested: new UntestedPeers() };
+    this.suspicion = new Suspicion(self, config.directory, detection, io);
+    this.checker = new HealthChecker(config.directory, self, { ...detection, suspicion: this.suspicion }, io);
+    const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
+    this.reverseDials = new ReverseDials(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
+    this.requestedDials = new RequestedDials(self, dialing, io);
+    this.relays = new Relays(self, { members, isObserver, probeIntervalMs: config.links.probeIntervalMs }, io);
+    const anyRelay = () => this.relays.first;
+    this.dialability = new Dialability(self, self.testsAddress ?? false, { ...shared, anyRelay }, io);
+    const { maxPayloadBytes } = config;
+    this.sessions = new Sessions(self, { links, members, topics: this.topics, maxPayloadBytes }, io);
+    this.flapDamping = new FlapDamping(config.directory, keepalive, io);
+    // Soon all batches will go straight, so no tree grows for these.
+    const chooseTree = (now: number) => this.broadcast.trees.choose(now, epoch, false).id;
+    this.straight = new StraightWay(config, { ...shared, sessions: this.sessions, chooseTree }, io);
+    const { broadcast, straight } = this;
+    const isAlone = () => this.overlay.isAlone;
+    const listsOthers = () => members.present > 1;
+    const hasSilentSuspect = () => this.suspicion.hasSilentSuspect;
+    const publishing = { ...shared, own, broadcast, straight, isAlone, listsOthers, hasSilentSuspect };
+    this.publisher = new Publisher(config.publish, publishing, io);
+    this.registration = new Registration(self, io);
+    this.overlay = new Overlay(
+      self,
+      config.overlay,
+      {
+        answerTo: (now, message) => this.states.answer(now, message),
+        isWaitingForSeeds: () => !this.registration.isSettled,
+        listsOthers,
+        usesOf: (now, neighbor) => this.broadcast.trees.usesOf(now, neighbor),
+        known: () => this.#known(),
+        isUndialable: (id) => isUndialable(members.get(id)),
+        knowsAll: this.holdsAll,
+        isLarge,
+      },
+      io,
+    );
+    this.classic = makeClassic(self.contact.address, {
+      effects,
+      random,
+      hearsayPeers: () =>
+        [...this.overlay.neighbors.map(({ contact }) => contact), ...this.overlay.passive].map(addressOf),
+      members: () => [...this.#known()].map(addressOf),
+      emit,
+    });
+  }
+
+  /** Whether this peer has got the directory of the network, or has found no other peer. */
+  get isDirectoryKnown(): boolean {
+    return this.firstCopy?.isDone ?? true;
+  }
+
+  /** All present peers, this one included. If directories hold neighbors only, the passive view adds more. */
+  *#known(): Generator<Contact> {
+    const { table } = this.directory;
+    for (const record of table.records()) if (table.isPresent(record.id)) yield record;
+    if (!this.holdsAll) yield* this.overlay.passive;
+  }
+
+  /** Whether the directory holds all peers, and not only the neighbors. */
+  get holdsAll(): boolean {
+    return this.config.directory.directory === "full";
+  }
+}
+
+function addressOf({ address }: Contact): Address {
+  return address;
+}
