@@ -34,18 +34,18 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     // Either side prevents it alone, because the other may run 0.4.
     edits: [
       {
-        file: "src/api/calls/job-queue.ts",
+        file: "src/api/jobs/job-queue.ts",
         from: 'worker.peer.id, "job", content',
         to: 'worker.peer.id, "none", content',
       },
-      { file: "src/api/calls/worker-slots.ts", from: "jobs === undefined || mayBeStale", to: "jobs === undefined" },
+      { file: "src/api/jobs/worker-slots.ts", from: "jobs === undefined || mayBeStale", to: "jobs === undefined" },
     ],
   },
   reordering: {
     violates: "arrival order",
     edits: [
       {
-        file: "src/api/handler-queue.ts",
+        file: "src/api/scheduling/handler-queue.ts",
         from: "this.#order.push(call);",
         to: "this.#order.push(call.mayPass ? Object.assign(call, { sender: undefined }) : call);",
       },
@@ -53,12 +53,12 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   starvation: {
     violates: "no starvation",
-    edits: [{ file: "src/api/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" }],
+    edits: [{ file: "src/api/scheduling/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" }],
   },
   "dropped-send": {
     violates: "acknowledged means delivered",
     edits: [
-      { file: "src/api/listeners.ts", from: "this.#all) listener.unsubscribe();", to: "this.#all) listener.end();" },
+      { file: "src/api/subscribe/listeners.ts", from: "this.#all) listener.unsubscribe();", to: "this.#all) listener.end();" },
     ],
   },
   "missing-gap": {
@@ -112,11 +112,11 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "idle readers lose nothing",
     edits: [
       {
-        file: "src/api/subscription.ts",
+        file: "src/api/subscribe/subscription.ts",
         from: 'mayPassBacklog: request.overflow !== "error"',
         to: "mayPassBacklog: false",
       },
-      { file: "src/api/subscription.ts", from: "this.#gate.holdUp(waiting > 0)", to: "undefined" },
+      { file: "src/api/subscribe/subscription.ts", from: "this.#gate.holdUp(waiting > 0)", to: "undefined" },
     ],
   },
   "slow-last-replica": {
@@ -145,7 +145,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "double-stall": {
     needs: (plan) => callsOf(plan).some(({ computeMs = 0 }) => computeMs >= 2_000),
     violates: "alive means alive",
-    edits: [{ file: "src/api/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" }],
+    edits: [{ file: "src/api/scheduling/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" }],
   },
   "ack-before-replication": queueBug("no job lost", "replication/replication", "await this.commit()", "this.commit()"),
   "ack-before-sync": queueBug(

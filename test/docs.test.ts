@@ -57,7 +57,7 @@ describe("docs/api", () => {
   test("has every status and every trait of a peer, and the codes of the other errors", () => {
     const states = namesIn("src/core/model/record.ts", /"(\w+)"/g, "export type PeerStatus").slice(0, 4);
     const fields = namesIn("src/core/model/record.ts", /^ {2}readonly (\w+):/gm, "export interface PeerState");
-    const traits = namesIn("src/api/peer-choice.ts", /^ {2}readonly (\w+)\?:/gm);
+    const traits = namesIn("src/api/membership/peer-filter.ts", /^ {2}readonly (\w+)\?:/gm);
     expect(states).toContain("left");
     expect(fields).toContain("isSelf");
     expect(traits).toContain("tags");

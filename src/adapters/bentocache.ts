@@ -1,6 +1,6 @@
 /** Adapter for `bentocache`: when one process changes a value, all other processes drop their copy, without Redis. */
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
-import { warnOfUnknown } from "../api/unknown-options.js";
+import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer } from "../index.js";
 import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";

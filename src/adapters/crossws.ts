@@ -1,7 +1,7 @@
 /** Adapter for `crossws`, which Nitro and h3 use: messages of one server reach the WebSocket clients of all servers. */
 import { createRequire } from "node:module";
 import type { SyncAdapter, SyncMessage } from "crossws/sync";
-import { warnOfUnknown } from "../api/unknown-options.js";
+import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer } from "../index.js";
 import { readJson, writeJson } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";

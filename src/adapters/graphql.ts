@@ -1,6 +1,6 @@
 /** Adapter for `graphql-subscriptions`: subscribers at each server get the events of all servers, without Redis. */
 import { PubSubEngine } from "graphql-subscriptions";
-import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
+import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { whileHolding } from "./drain.js";

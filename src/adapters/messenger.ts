@@ -1,6 +1,6 @@
 /** How adapters send and receive: messages of up to 64 MiB, in a form that the adapters of 0.2 read and write too. */
 
-import { redactPayload } from "../api/redaction.js";
+import { redactPayload } from "../api/messages/redaction.js";
 import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../index.js";
 
 /**

@@ -5,7 +5,7 @@
  * dies, its entry disappears, and Moleculer is told.
  */
 import { Discoverers, Transporters } from "moleculer";
-import { warnOfUnknown } from "../api/unknown-options.js";
+import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer, Presence } from "../index.js";
 import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";

@@ -1,7 +1,7 @@
 /** For Aedes, and whatever else takes an `mqemitter`: MQTT brokers in several processes act as one, without Redis. */
 import { randomUUID } from "node:crypto";
 import localEmitter from "mqemitter";
-import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
+import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { DrainHold } from "./drain.js";

@@ -14,7 +14,7 @@ import {
   type WritePacket,
 } from "@nestjs/microservices";
 import type { Observable } from "rxjs";
-import { warnOfUnknown } from "../api/unknown-options.js";
+import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer, PeerEventMap, Present, ReceivedMessage } from "../index.js";
 import { DrainHold, whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";

@@ -2,8 +2,8 @@
 
 import { inspect } from "node:util";
 import type { Message, MessageProvider, TopicHandler } from "qified";
-import { redactPayload } from "../api/redaction.js";
-import { warnOfUnknown } from "../api/unknown-options.js";
+import { redactPayload } from "../api/messages/redaction.js";
+import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";

@@ -10,7 +10,7 @@ import type {
   Session,
   SocketId,
 } from "socket.io-adapter";
-import { warnOfUnknown } from "../api/unknown-options.js";
+import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer } from "../index.js";
 import { Adapter, ClusterAdapter, MessageType } from "./socket.io/library.js";
 import { eventPacket, type KeptSession, type ServerMessage, type WrittenOptions } from "./socket.io/messages.js";

@@ -1,7 +1,7 @@
 /** Checks what applications pass to `hearsay/admin`. */
 import { closedError, HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { guarded } from "../net/process-warning.js";
+import { guarded } from "../net/platform/process-warning.js";
 import { tokenIn } from "../net/security/token.js";
 import { type PeerWatch, watches } from "../observe/peer-watch.js";
 import type { AdminOptions } from "./options.js";

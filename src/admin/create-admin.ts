@@ -1,7 +1,7 @@
 /** The admin endpoint of a peer, inside a server of its application. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { HearsayError } from "../api/errors.js";
-import { checkNames, choice } from "../api/option-names.js";
+import { checkNames, choice } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { createApplication } from "../http/application.js";
 import type { Access } from "../http/guard.js";

@@ -2,7 +2,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The admin endpoint of a peer, on a port of its own. */
 import { HearsayError } from "../api/errors.js";
-import { checkNames } from "../api/option-names.js";
+import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { isLoopback } from "../core/model/address.js";
 import { peerSubject } from "../http/peer-subject.js";

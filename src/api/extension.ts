@@ -1,14 +1,14 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerState } from "../core/model/record.js";
-import type { AttemptFailedEvent } from "./attempt-failed-event.js";
-import type { HandlerErrorEvent } from "./calls/call-events.js";
-import type { QuestionHandler } from "./calls/question.js";
-import type { PeerInbox, StorageEvent } from "./inbox.js";
+import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
+import type { HandlerErrorEvent } from "./events/call-events.js";
+import type { QuestionHandler } from "./calls/inbound-call.js";
+import type { PeerInbox, StorageEvent } from "./peer-services.js";
 import type { Interceptors } from "./interceptors.js";
-import type { Bytes } from "./payload.js";
-import type { QueueTroubleEvent } from "./queue-trouble-event.js";
-import type { Schedule } from "./schedule.js";
+import type { Bytes } from "./messages/payload.js";
+import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
+import type { Schedule } from "./scheduling/schedule.js";
 
 /** The property of a peer that has its hooks. In the global registry, because a module may be in another bundle. */
 export const extensionKey: unique symbol = Symbol.for("hearsay.extension");

@@ -1,9 +1,9 @@
 /** Code that wraps what a peer sends and handles, for traces and measurements. */
 import { HearsayError } from "./errors.js";
-import { type MessageHeaders, type NoteOptions, noHeaders, noteOf } from "./message-note.js";
-import { checkPayload, text } from "./payload.js";
-import type { ReceivedMessage } from "./received-message.js";
-import { outgoingPayloads } from "./redaction.js";
+import { type MessageHeaders, type NoteOptions, noHeaders, noteOf } from "./messages/message-note.js";
+import { checkPayload, text } from "./messages/payload.js";
+import type { ReceivedMessage } from "./messages/received-message.js";
+import { outgoingPayloads } from "./messages/redaction.js";
 
 /** A call that sends something. */
 export interface OutgoingCall {

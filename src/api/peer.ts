@@ -28,35 +28,35 @@ import {
   type TopicsOptions,
   timeLimit,
   type WorkOptions,
-} from "./call-options.js";
+} from "./options/call-options.js";
 import { AnswerStream } from "./calls/answer-stream.js";
 import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
-import type { AnswerOptions, QuestionHandler, Worker } from "./calls/question.js";
-import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./calls/survey.js";
-import type { DrainHook, DrainTasks } from "./drain-hooks.js";
-import type { Listener, ListenOptions } from "./emitter.js";
+import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.js";
+import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./topics/survey.js";
+import type { DrainHook, DrainTasks } from "./shutdown/drain-hooks.js";
+import type { Listener, ListenOptions } from "./events/emitter.js";
 import { abortError, closedError, HearsayError } from "./errors.js";
 import { ExtensionHooks, extensionKey } from "./extension.js";
-import { Followers } from "./followers.js";
-import { checkEvent, type PeerEventMap, type PeerInbox } from "./inbox.js";
+import { Followers } from "./membership/followers.js";
+import { checkEvent, type PeerEventMap, type PeerInbox } from "./peer-services.js";
 import type { Interceptor, OutgoingCall } from "./interceptors.js";
-import { LastWork } from "./last-work.js";
-import type { Listening, MessageHandler, MessageListenOptions } from "./listeners.js";
-import { type NoteOptions, noteOf, writeNote } from "./message-note.js";
-import { checkNames, choice } from "./option-names.js";
-import { ownerOf } from "./ownership.js";
-import { withWholes } from "./parts.js";
-import { PayloadCopies } from "./payload.js";
-import { isWanted, type NativePeerState, type OwnerOptions, ownTags, type PeersWhere } from "./peer-choice.js";
+import { LastWork } from "./shutdown/graceful-shutdown.js";
+import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
+import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.js";
+import { checkNames, choice } from "./options/option-names.js";
+import { ownerOf } from "./membership/ownership.js";
+import { withWholes } from "./outbound/multipart.js";
+import { PayloadCopies } from "./messages/payload.js";
+import { isWanted, type NativePeerState, type OwnerOptions, ownTags, type PeersWhere } from "./membership/peer-filter.js";
 import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
-import type { Published } from "./publications.js";
-import type { Answer, Answers } from "./requests.js";
+import type { Published } from "./outbound/publications.js";
+import type { Answer, Answers } from "./outbound/unicast.js";
 import type { PeerRunner } from "./runner.js";
-import { inBursts, type Queued } from "./sender.js";
-import type { Latest, LatestOptions, Presence } from "./shared-maps.js";
-import type { ReaderInterest, SubscribeOptions, Subscription, SubscriptionRequest } from "./subscription.js";
-import { checkTopic } from "./topic.js";
-import type { TopicState } from "./topic-counts.js";
+import { inBursts, type Queued } from "./outbound/sender.js";
+import type { Latest, LatestOptions, Presence } from "./maps/shared-maps.js";
+import type { ReaderInterest, SubscribeOptions, Subscription, SubscriptionRequest } from "./subscribe/subscription.js";
+import { checkTopic } from "./topics/topic.js";
+import type { TopicState } from "./topics/topic-counts.js";
 import type {
   AnsweredValue,
   AnswerOf,
@@ -67,12 +67,12 @@ import type {
   TopicOf,
   TopicOrPattern,
   ValueOf,
-} from "./topic-types.js";
-import { warnOfUnknown } from "./unknown-options.js";
-import { abortable, deferred } from "./waiting.js";
-import { watchedPromise } from "./watched-promise.js";
+} from "./topics/topic-types.js";
+import { warnOfUnknown } from "./options/unknown-options.js";
+import { abortable, deferred } from "./scheduling/waiting.js";
+import { watchedPromise } from "./shutdown/watched-promise.js";
 
-export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./call-options.js";
+export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./options/call-options.js";
 
 /** The default of `DrainOptions.timeoutMs`. */
 const drainTimeoutMs = 25_000;

@@ -3,7 +3,7 @@
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import type { PeerTuning } from "../core/config.js";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import { journalOf } from "../observe/peer-journal.js";
 import type { StartedPeer } from "../runtime/create-peer.js";
 import { exitAlone, exitInterrupted } from "./exit-codes.js";

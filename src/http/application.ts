@@ -4,7 +4,7 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { type Context, Hono } from "hono";
 import { compress } from "hono/compress";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import { version } from "../observe/version.js";
 import dashboardFiles from "./dashboard-files.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";

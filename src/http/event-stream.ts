@@ -8,8 +8,8 @@
  * Messages are collected only while there are listeners, and a minute longer, for listeners that come back. All other
  * events are always collected, so that an incident can still be seen afterwards.
  */
-import { now } from "../net/clock.js";
-import { inNextTurn } from "../net/next-turn.js";
+import { now } from "../net/platform/clock.js";
+import { inNextTurn } from "../net/platform/next-turn.js";
 import { EventRing, frameOf, type RingLimits } from "./event-ring.js";
 import { RequestFailure } from "./request-failure.js";
 import type { StreamEvent } from "./schemas.js";

@@ -1,5 +1,5 @@
 /** The shared maps of a running peer, for the admin endpoint. */
-import { readText } from "../api/payload.js";
+import { readText } from "../api/messages/payload.js";
 import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { Entry } from "../core/model/message.js";

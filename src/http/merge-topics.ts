@@ -1,6 +1,6 @@
 /** Merges the topics that many peers have reported. A pure function. */
-import { globMatcher } from "../api/glob.js";
-import type { TopicState } from "../api/topic-counts.js";
+import { globMatcher } from "../api/subscribe/glob.js";
+import type { TopicState } from "../api/topics/topic-counts.js";
 import type { Someone, TopicAnswer, TopicPeers, TopicsAnswer } from "./schemas.js";
 
 /** The topics of one peer at one time. */

@@ -1,5 +1,5 @@
 /** The beginning of a message, for people. */
-import type { ReceivedMessage } from "../api/received-message.js";
+import type { ReceivedMessage } from "../api/messages/received-message.js";
 
 /** Length of a preview, in characters. */
 const previewMax = 100;

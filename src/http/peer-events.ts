@@ -2,8 +2,8 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { markOnlooker } from "../api/subscription.js";
-import { now } from "../net/clock.js";
+import { markOnlooker } from "../api/subscribe/subscription.js";
+import { now } from "../net/platform/clock.js";
 import { type ToldEvent, textsOf, watchEvents } from "../observe/events.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
 import { isOfVisit } from "../observe/visits.js";

@@ -7,7 +7,7 @@ import type { Address } from "../core/model/address.js";
 import type { Contact, PeerId } from "../core/model/identity.js";
 import type { PeerState } from "../core/model/record.js";
 import type { NeighborState } from "../core/peer-events.js";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
 import { linkSecurityOf } from "../observe/peer-watch.js";
 import { shownStatusOf } from "../observe/visits.js";

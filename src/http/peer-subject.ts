@@ -3,7 +3,7 @@
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/model/identity.js";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import { customMetricsOf, readMetric } from "../observe/custom-metrics.js";
 import { type ReportQuestion, reportTopic } from "../observe/peer-report.js";
 import { shownStatusOf } from "../observe/visits.js";

@@ -1,6 +1,6 @@
 /** The status of all queues of the network. Their leaders are asked only while somebody reads this. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import {
   confirmationMs,
   knownQueues,

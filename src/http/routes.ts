@@ -1,7 +1,7 @@
 /** All routes of the endpoint. Both the server and the OpenAPI description are made from this table. */
 
 import { z } from "zod";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import { mapKeyOf } from "./map-pages.js";
 import { countsOf, keyOf } from "./peer-pages.js";
 import { queueRoutes } from "./queue-routes.js";

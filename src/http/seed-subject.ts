@@ -1,7 +1,7 @@
 /** A seed behind an admin endpoint. */
 
 import type { Address } from "../core/model/address.js";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import type { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
 import { nameless, someone } from "./peer-pages.js";

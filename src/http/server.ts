@@ -3,7 +3,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { isLoopback } from "../core/model/address.js";
-import { listen } from "../net/listen.js";
+import { listen } from "../net/addresses/listen.js";
 import { type ApplicationOptions, createApplication } from "./application.js";
 import type { Token } from "./guard.js";
 import type { Subject } from "./subject.js";

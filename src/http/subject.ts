@@ -3,10 +3,10 @@
  * these interfaces.
  */
 
-import type { TopicsOptions } from "../api/call-options.js";
-import type { PeerTopics } from "../api/calls/survey.js";
+import type { TopicsOptions } from "../api/options/call-options.js";
+import type { PeerTopics } from "../api/topics/survey.js";
 import type { Peer } from "../api/peer.js";
-import type { TopicState } from "../api/topic-counts.js";
+import type { TopicState } from "../api/topics/topic-counts.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerCounters } from "../core/peer-events.js";
 import { isOver } from "../net/security/security.js";

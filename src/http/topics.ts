@@ -1,7 +1,7 @@
 /** The topics of the whole network: one peer asks all others for theirs, but only while somebody reads this. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { TopicState } from "../api/topic-counts.js";
-import { now } from "../net/clock.js";
+import type { TopicState } from "../api/topics/topic-counts.js";
+import { now } from "../net/platform/clock.js";
 import { mergeTopics, reportedTopicsMax, type TopicWitness } from "./merge-topics.js";
 import { freshMs, Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
 import type { TopicsAnswer } from "./schemas.js";

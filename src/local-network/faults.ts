@@ -1,5 +1,5 @@
 /** Network faults on request: cut paths and partitions. Peers and seeds are known by name. */
-import { Wires } from "../net/wires.js";
+import { Wires } from "../net/faults/wires.js";
 import type { NetworkEvent } from "./events.js";
 
 /** A cut path between two peers or seeds. */

@@ -7,7 +7,7 @@ import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
 import type { LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
 import { type Counts, Deliveries } from "./deliveries.js";

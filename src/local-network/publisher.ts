@@ -1,5 +1,5 @@
 /** Lets every peer publish once per interval. The peers take turns, so that messages flow evenly. */
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import type { LocalNetwork } from "./local-network.js";
 
 /** How much to publish, and how often. */

@@ -22,7 +22,7 @@ import type {
 import { actionNames } from "../http/schemas.js";
 import { seedPagesOf } from "../http/seed-subject.js";
 import type { NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.js";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import type { ReportQuestion } from "../observe/peer-report.js";
 import { eventLine, type NetworkEvent } from "./events.js";
 import { keyOf } from "./faults.js";

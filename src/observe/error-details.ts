@@ -1,5 +1,5 @@
 /** The parts of an error that logs and traces may show. */
-import { outgoingPayloads, redactPayload } from "../api/redaction.js";
+import { outgoingPayloads, redactPayload } from "../api/messages/redaction.js";
 
 const messageCharactersMax = 1_000;
 

@@ -3,9 +3,9 @@
  * into a limited number of warnings.
  */
 import { join } from "node:path";
-import type { DriverOwner } from "../net/driver.js";
-import { guarded } from "../net/process-warning.js";
-import type { Turned } from "../net/refusals.js";
+import type { DriverOwner } from "../net/driver/driver.js";
+import { guarded } from "../net/platform/process-warning.js";
+import type { Turned } from "../net/connections/refusals.js";
 import type { JournalOptions } from "./journal-options.js";
 import { LogFile } from "./log-file.js";
 import { turnedWarning } from "./log-lines.js";

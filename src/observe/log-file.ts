@@ -7,7 +7,7 @@
 import { copyFileSync, createWriteStream, existsSync, fstatSync, renameSync, type WriteStream } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import { fileTrouble } from "../storage/file-trouble.js";
 
 /** Limit of unwritten text. If the disk is too slow, further lines are dropped and counted. */

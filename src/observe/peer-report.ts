@@ -8,7 +8,7 @@ import type { Inspection } from "../core/inspection.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerState, PeerStatus } from "../core/model/record.js";
 import type { PeerCounters, PeerEvent } from "../core/peer-events.js";
-import { now } from "../net/clock.js";
+import { now } from "../net/platform/clock.js";
 import { LoopDelay, processorWaitMs } from "./loop-delay.js";
 import { version } from "./version.js";
 

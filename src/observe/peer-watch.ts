@@ -4,8 +4,8 @@ import type { Peer } from "../api/peer.js";
 import type { Inspection } from "../core/inspection.js";
 import type { Batch } from "../core/model/batch.js";
 import type { Contact } from "../core/model/identity.js";
-import { now } from "../net/clock.js";
-import type { Wires } from "../net/wires.js";
+import { now } from "../net/platform/clock.js";
+import type { Wires } from "../net/faults/wires.js";
 import { type PeerReport, type ReportedLink, type ReportQuestion, shortId } from "./peer-report.js";
 
 /** The first arrival of a batch at one peer. */

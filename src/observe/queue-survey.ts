@@ -2,7 +2,7 @@
 import { HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import type { QueueTroubleCause } from "../api/queue-trouble-event.js";
+import type { QueueTroubleCause } from "../api/events/queue-trouble-event.js";
 import { shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
 import { listQueues, openQueue, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
 

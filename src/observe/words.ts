@@ -1,6 +1,6 @@
 /** Makes text for logs and terminals. */
 
-import type { ReceivedMessage } from "../api/received-message.js";
+import type { ReceivedMessage } from "../api/messages/received-message.js";
 import type { Tags } from "../core/model/record.js";
 
 /** Such as `1 peer` or `2 peers`. */

@@ -1,5 +1,5 @@
 /** A condition variable: loops sleep on it until something changes, so an idle queue needs no timer. */
-import type { Schedule } from "../api/schedule.js";
+import type { Schedule } from "../api/scheduling/schedule.js";
 import { backoffMs } from "../core/timing/backoff.js";
 
 /** The pause before a call to another member is repeated, unless the membership changes first. */

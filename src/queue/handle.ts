@@ -1,8 +1,8 @@
 /** What `openQueue` returns. */
-import { limit } from "../api/call-options.js";
+import { limit } from "../api/options/call-options.js";
 import { HearsayError } from "../api/errors.js";
-import { checkNames, choice } from "../api/option-names.js";
-import type { PayloadOf } from "../api/topic-types.js";
+import { checkNames, choice } from "../api/options/option-names.js";
+import type { PayloadOf } from "../api/topics/topic-types.js";
 import type { Endpoint } from "./endpoint.js";
 import { queueClosedError } from "./jobs/client.js";
 import { DeadLetter } from "./jobs/jobs.js";

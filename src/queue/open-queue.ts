@@ -1,7 +1,7 @@
 /** Opens and finds queues. It imports nothing from Node.js, so the simulator can use it. */
 import { closedError, HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
-import { checkNames } from "../api/option-names.js";
+import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { Endpoint } from "./endpoint.js";
 import { QueueHandle } from "./handle.js";

@@ -1,6 +1,6 @@
 /** The records of which messages and files consist. Times are on the queue's clock. See `docs/protocol/queues.md`. */
-import type { MessageHeaders } from "../api/message-note.js";
-import type { Backoff } from "../api/retry-backoff.js";
+import type { MessageHeaders } from "../api/messages/message-note.js";
+import type { Backoff } from "../api/options/retry-backoff.js";
 import type { PeerId } from "../core/model/identity.js";
 
 /** Identifies a job: the name of its producer, and a number from 1. */

@@ -1,10 +1,10 @@
 /** The public types of `hearsay/queue`. */
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { MessageHeaders, NoteOptions } from "../api/message-note.js";
-import type { WithPayload } from "../api/payload.js";
-import type { ReceivedMessage } from "../api/received-message.js";
-import type { BackoffOptions } from "../api/retry-backoff.js";
-import type { PayloadOf } from "../api/topic-types.js";
+import type { MessageHeaders, NoteOptions } from "../api/messages/message-note.js";
+import type { WithPayload } from "../api/messages/payload.js";
+import type { ReceivedMessage } from "../api/messages/received-message.js";
+import type { BackoffOptions } from "../api/options/retry-backoff.js";
+import type { PayloadOf } from "../api/topics/topic-types.js";
 
 /** Options of `openQueue`. All but `store` apply only to replicas, and the leader's values are in force. */
 export interface QueueOptions {

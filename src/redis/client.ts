@@ -1,6 +1,6 @@
 /** One connection of a Redis client: reads its requests, runs them in order, and ends it. */
 import type { Socket } from "node:net";
-import { inNextTurn } from "../net/next-turn.js";
+import { inNextTurn } from "../net/platform/next-turn.js";
 import type { Piece } from "./backlog.js";
 import { dispatch } from "./commands/dispatch.js";
 import type { Host, Session, Transaction } from "./commands/session.js";

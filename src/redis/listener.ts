@@ -4,7 +4,7 @@ import { lstat, unlink } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
 import { ListenError } from "../index.js";
-import { checkListenPermission } from "../net/permissions.js";
+import { checkListenPermission } from "../net/platform/permissions.js";
 import { addressOf } from "./client.js";
 import type { RedisTlsOptions } from "./options.js";
 import { readCertificate, type Settings } from "./settings.js";

@@ -2,10 +2,10 @@
 import { readFile, stat } from "node:fs/promises";
 import { BlockList, isIP } from "node:net";
 import { createSecureContext } from "node:tls";
-import { warnOfUnknown } from "../api/unknown-options.js";
+import { warnOfUnknown } from "../api/options/unknown-options.js";
 import { HearsayError } from "../index.js";
-import { isDenial } from "../net/permissions.js";
-import { guarded } from "../net/process-warning.js";
+import { isDenial } from "../net/platform/permissions.js";
+import { guarded } from "../net/platform/process-warning.js";
 import { checkCredential } from "../net/security/credential.js";
 import type { RedisOptions, RedisTlsOptions } from "./options.js";
 

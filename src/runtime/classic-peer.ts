@@ -1,20 +1,20 @@
 /** A classic peer on a real port, with its log. */
 
 import { isIP } from "node:net";
-import type { ClassicPeerConfig } from "../api/defaults.js";
-import { warnOfTunables } from "../api/tunable-warnings.js";
-import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
+import type { ClassicPeerConfig } from "../api/options/defaults.js";
+import { warnOfTunables } from "../api/options/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import { ClassicPeerCore, type ClassicPeerEvent, PeerError } from "../classic/classic-peer-core.js";
 import { type ClassicMessage, classicPeerDefaults, type Gossip } from "../core/classic.js";
 import type { Effects } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { retiredOfClassicPeer } from "../core/retired-tunables.js";
-import { Driver } from "../net/driver.js";
-import type { DriverOptions } from "../net/driver-options.js";
+import { Driver } from "../net/driver/driver.js";
+import type { DriverOptions } from "../net/driver/driver-options.js";
 import { ListenError } from "../net/errors.js";
-import { systemRandom } from "../net/random.js";
-import { lookupAll } from "../net/shared-lookup.js";
-import { isLocalIp } from "../net/socket-address.js";
+import { systemRandom } from "../net/platform/random.js";
+import { lookupAll } from "../net/addresses/shared-lookup.js";
+import { isLocalIp } from "../net/addresses/socket-address.js";
 import { Journal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { PeerLines, peerWarning } from "../observe/log-lines.js";

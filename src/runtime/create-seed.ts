@@ -2,26 +2,26 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A seed on a real port, with its log. */
 
-import type { SeedConfig } from "../api/defaults.js";
-import { checkNames } from "../api/option-names.js";
-import { warnOfTunables } from "../api/tunable-warnings.js";
-import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
+import type { SeedConfig } from "../api/options/defaults.js";
+import { checkNames } from "../api/options/option-names.js";
+import { warnOfTunables } from "../api/options/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Dialect, Effects } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { retiredOfSeed } from "../core/retired-tunables.js";
-import { now } from "../net/clock.js";
-import type { AnyMessage } from "../net/connection.js";
-import { Driver } from "../net/driver.js";
-import type { DriverOptions } from "../net/driver-options.js";
-import { warnOfFakeTimers } from "../net/fake-timers.js";
-import { systemRandom } from "../net/random.js";
-import { Refusals, reasonOf } from "../net/refusals.js";
+import { now } from "../net/platform/clock.js";
+import type { AnyMessage } from "../net/connections/connection.js";
+import { Driver } from "../net/driver/driver.js";
+import type { DriverOptions } from "../net/driver/driver-options.js";
+import { warnOfFakeTimers } from "../net/platform/fake-timers.js";
+import { systemRandom } from "../net/platform/random.js";
+import { Refusals, reasonOf } from "../net/connections/refusals.js";
 import { interfaceFor, isConfined } from "../net/security/exposure.js";
 import { createIdentity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
-import { ownAddress } from "../net/socket-address.js";
+import { ownAddress } from "../net/addresses/socket-address.js";
 import { Journal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { seedLines, seedWarning } from "../observe/log-lines.js";

@@ -14,7 +14,7 @@ import {
   parseWireAddress,
 } from "../core/model/address.js";
 import { maxPauseLimitMs } from "../core/model/reserved-tags.js";
-import { readVariable } from "../net/read-variable.js";
+import { readVariable } from "../net/platform/read-variable.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 import { warnOfQuotes } from "../net/security/quotes.js";
 

@@ -1,11 +1,11 @@
 /** The wait of `createPeer` for the network. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
-import { abortable } from "../api/waiting.js";
+import { abortable } from "../api/scheduling/waiting.js";
 import { type Address, isLoopback, splitAddress } from "../core/model/address.js";
 import type { PeerEvent } from "../core/peer-events.js";
-import type { Turned } from "../net/refusals.js";
+import type { Turned } from "../net/connections/refusals.js";
 import { distrustText } from "../net/security/security.js";
-import { isLocalIp } from "../net/socket-address.js";
+import { isLocalIp } from "../net/addresses/socket-address.js";
 
 /** Longest delay of a timer, some 24 days. Node.js fires a timer with a longer delay at once. */
 const timerMaxMs = 2_147_483_647;

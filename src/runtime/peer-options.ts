@@ -1,8 +1,8 @@
 /** The options of a native peer, and their checks. */
 import { HearsayError } from "../api/errors.js";
-import { checkNames, choice } from "../api/option-names.js";
-import { ownTags } from "../api/peer-choice.js";
-import { userConfig } from "../api/tunable-warnings.js";
+import { checkNames, choice } from "../api/options/option-names.js";
+import { ownTags } from "../api/membership/peer-filter.js";
+import { userConfig } from "../api/options/tunable-warnings.js";
 import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
 import { type Address, parseAddress } from "../core/model/address.js";
 import type { Tags } from "../core/model/record.js";

@@ -1,4 +1,4 @@
-/** The meetings at one virtual relay, as in `net/meetings.ts`: it joins two links, and copies what arrives on them. */
+/** The meetings at one virtual relay, as in `net/connections/relay-sockets.ts`: it joins two links, and copies what arrives on them. */
 import type { Endpoint, LinkEnd, SimEvent } from "./link-ends.js";
 import type { Tcp } from "./tcp.js";
 

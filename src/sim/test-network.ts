@@ -24,9 +24,9 @@
 // biome-ignore lint/style/noRestrictedImports: this file is part of `import "hearsay"`, which loads no package.
 import { createHash } from "node:crypto";
 import type { Peer } from "../api/peer.js";
-import { ownTags } from "../api/peer-choice.js";
-import { userConfig } from "../api/tunable-warnings.js";
-import { type OptionNames, warnOfUnknown } from "../api/unknown-options.js";
+import { ownTags } from "../api/membership/peer-filter.js";
+import { userConfig } from "../api/options/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import { bridgeWith } from "../classic/bridge.js";
 import type { PeerConfig, PeerTuning } from "../core/config.js";
 import { type Address, joinAddress } from "../core/model/address.js";

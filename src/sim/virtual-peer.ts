@@ -1,5 +1,5 @@
 /** A virtual peer with the public API. */
-import { PeerInbox } from "../api/inbox.js";
+import { PeerInbox } from "../api/peer-services.js";
 import { Peer } from "../api/peer.js";
 import type { PeerRunner } from "../api/runner.js";
 import type { ClassicMessage, MakeClassicSide } from "../core/classic.js";

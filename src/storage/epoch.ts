@@ -7,9 +7,9 @@ import { readFile, rename } from "node:fs/promises";
 import type { Address } from "../core/model/address.js";
 import type { PeerId } from "../core/model/identity.js";
 import { canBeOutdone } from "../core/model/record.js";
-import { now } from "../net/clock.js";
-import { queryDirectory } from "../net/directory-query.js";
-import { whenUnlocked } from "../net/file-locks.js";
+import { now } from "../net/platform/clock.js";
+import { queryDirectory } from "../net/diagnostics/directory-query.js";
+import { whenUnlocked } from "../net/platform/file-locks.js";
 import type { Security } from "../net/security/security.js";
 import { writeWhole } from "./whole-file.js";
 

@@ -6,7 +6,7 @@
 import { type Address, isWildcard, parseAddress, splitAddress } from "../core/model/address.js";
 import { SeedsFileError } from "../net/errors.js";
 import { quotedUnlessKey, withoutKeys } from "../net/security/key-text.js";
-import { normalizeText, readTextFile, type TextFileError } from "../net/text-file.js";
+import { normalizeText, readTextFile, type TextFileError } from "../net/platform/text-file.js";
 
 const maxFileBytes = 1_048_576;
 

@@ -6,7 +6,7 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import type { Entry } from "../core/model/message.js";
-import { nextTurn } from "../net/next-turn.js";
+import { nextTurn } from "../net/platform/next-turn.js";
 import { isProven } from "../net/security/signatures.js";
 import { frameHeadBytes } from "../wire/native/byte-writer.js";
 import { codecs } from "../wire/native/messages.js";

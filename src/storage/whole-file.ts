@@ -3,8 +3,8 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readlinkSync, realpathSync } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { whenUnlocked } from "../net/file-locks.js";
-import { isDenial } from "../net/permissions.js";
+import { whenUnlocked } from "../net/platform/file-locks.js";
+import { isDenial } from "../net/platform/permissions.js";
 
 /** Twelve digits without a letter are more likely the date and time of a backup. */
 const draftSuffix = /^\.(?!\d+$)[0-9a-f]{12}$/;

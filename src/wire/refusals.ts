@@ -1,4 +1,4 @@
-/** Every reason for which a reader refuses bytes. `net/refusals.ts` has the other reasons to refuse a connection. */
+/** Every reason for which a reader refuses bytes. `net/connections/refusals.ts` has the other reasons to refuse a connection. */
 
 /** Why native bytes were not read. Close the connection, and log this. */
 export interface NativeRefusal {

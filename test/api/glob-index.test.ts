@@ -1,13 +1,13 @@
 /** A name costs the globs that it matches. These tests count comparisons, not time. */
 import { expect, test, vi } from "vitest";
-import * as glob from "../../src/api/glob.js";
-import { GlobIndex } from "../../src/api/glob-index.js";
+import * as glob from "../../src/api/subscribe/glob.js";
+import { GlobIndex } from "../../src/api/subscribe/glob-index.js";
 import { seededRandom } from "../../src/core/random.js";
 import { seededRuns } from "../seeded.js";
 import { envelopeOf, scene, settled } from "./stand-in-core.js";
 
 const work = vi.hoisted(() => ({ comparisons: 0 }));
-vi.mock("../../src/api/glob.js", async (original) => {
+vi.mock("../../src/api/subscribe/glob.js", async (original) => {
   const real = await original<typeof glob>();
   const globMatcher: typeof real.globMatcher = (pattern) => {
     const matches = real.globMatcher(pattern);

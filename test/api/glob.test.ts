@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { globMatcher, globPrefix } from "../../src/api/glob.js";
+import { globMatcher, globPrefix } from "../../src/api/subscribe/glob.js";
 
 test.each([
   ["news.*", ["news.", "news.a.b"], ["news", "anews.a"]],

@@ -1,8 +1,8 @@
 /** How messages and requests share the event loop, on a clock that only handlers move. */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { HandlerQueue } from "../../src/api/handler-queue.js";
-import { HandlerSlices } from "../../src/api/handler-slices.js";
+import { HandlerQueue } from "../../src/api/scheduling/handler-queue.js";
+import { HandlerSlices } from "../../src/api/scheduling/handler-slices.js";
 
 function scene() {
   let now = 0;

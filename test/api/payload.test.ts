@@ -1,7 +1,7 @@
 import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
-import { json, PayloadCopies, readJson, readText, text } from "../../src/api/payload.js";
-import { checkTopic } from "../../src/api/topic.js";
+import { json, PayloadCopies, readJson, readText, text } from "../../src/api/messages/payload.js";
+import { checkTopic } from "../../src/api/topics/topic.js";
 
 describe("a payload", () => {
   test("of text is UTF-8, and is read as what was written", () => {

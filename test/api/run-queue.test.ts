@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { HandlerCost, RunQueue } from "../../src/api/calls/run-queue.js";
-import { Schedule } from "../../src/api/schedule.js";
+import { Schedule } from "../../src/api/scheduling/schedule.js";
 
 function scene() {
   const seen = { now: 0, blockedMs: 0, blockedMaxMs: 0, answered: 0, late: 0, refused: 0, refusedLater: 0 };

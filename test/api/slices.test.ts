@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Peer } from "../../src/api/peer.js";
-import type { SubscribeOptions } from "../../src/api/subscription.js";
+import type { SubscribeOptions } from "../../src/api/subscribe/subscription.js";
 import type { PeerId } from "../../src/core/model/identity.js";
 import { linkedPeers } from "../support/loopback.js";
 import { envelopeOf, envelopes, id, scene, settled } from "./stand-in-core.js";

@@ -1,6 +1,6 @@
 /** A peer whose core is a stand-in: tests say what the core tells, and see what it is asked. */
 
-import { PeerInbox } from "../../src/api/inbox.js";
+import { PeerInbox } from "../../src/api/peer-services.js";
 import { Peer } from "../../src/api/peer.js";
 import type { PeerRequests } from "../../src/api/runner.js";
 import type { PublishRequest } from "../../src/core/broadcast/publisher.js";

@@ -1,8 +1,8 @@
 /** A subscription costs what it reads. These tests count work, not time. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PeerInbox } from "../../src/api/inbox.js";
-import { isWantedTopic } from "../../src/api/topic.js";
-import { TopicFilter } from "../../src/api/topic-filter.js";
+import { PeerInbox } from "../../src/api/peer-services.js";
+import { isWantedTopic } from "../../src/api/topics/topic.js";
+import { TopicFilter } from "../../src/api/subscribe/topic-filter.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import { TopicIndex } from "../../src/core/history/topic-index.js";
 import { NewBatch } from "../../src/core/model/batch.js";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { HearsayError } from "../../src/api/errors.js";
-import type { Overflow } from "../../src/api/message-buffer.js";
-import type { SubscribeOptions, Subscription } from "../../src/api/subscription.js";
+import type { Overflow } from "../../src/api/subscribe/message-buffer.js";
+import type { SubscribeOptions, Subscription } from "../../src/api/subscribe/subscription.js";
 import { peerDefaults } from "../../src/core/config.js";
 import type { Envelope } from "../../src/core/model/batch.js";
 import { batchOf, envelopeOf, envelopes, scene, settled } from "./stand-in-core.js";

@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
-import { abortable, deferred, type Wait } from "../../src/api/waiting.js";
+import { abortable, deferred, type Wait } from "../../src/api/scheduling/waiting.js";
 
 test.each<[string, (wait: Wait<string>, stop: AbortController) => void, string]>([
   ["a result", (wait) => wait.resolve("done"), "done"],

@@ -43,7 +43,7 @@ test.each([
   const from = "drainHooks.begin(limitMs!);";
   await bundle("checker/thread.ts", script, {
     violates: "host keeps running",
-    edits: [{ file: "src/api/last-work.ts", from, to: code + from }],
+    edits: [{ file: "src/api/shutdown/graceful-shutdown.ts", from, to: code + from }],
   });
   const simulator = new Simulator(script, 5_000);
   atEnd(() => simulator.close());

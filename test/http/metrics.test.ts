@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { beforeAll, expect, test } from "vitest";
-import { queryDirectory } from "../../src/net/directory-query.js";
+import { queryDirectory } from "../../src/net/diagnostics/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { environment } from "../../src/runtime/environment.js";

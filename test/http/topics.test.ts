@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { Registry } from "prom-client";
 import { describe, expect, test } from "vitest";
 import { registerMetrics, serveAdmin } from "../../src/admin/index.js";
-import { noCounts, type TopicState } from "../../src/api/topic-counts.js";
+import { noCounts, type TopicState } from "../../src/api/topics/topic-counts.js";
 import { mergeTopics, type TopicWitness } from "../../src/http/merge-topics.js";
 import { topicsSchema } from "../../src/http/schemas.js";
 import { TopicMetrics } from "../../src/http/topic-metrics.js";

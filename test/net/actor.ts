@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { HearsayError } from "../../src/api/errors.js";
 import type { Peer } from "../../src/api/peer.js";
-import type { SubscribeOptions, Subscription } from "../../src/api/subscription.js";
+import type { SubscribeOptions, Subscription } from "../../src/api/subscribe/subscription.js";
 import type { PeerState } from "../../src/core/model/record.js";
 import type { Gap, NeighborState } from "../../src/core/peer-events.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";

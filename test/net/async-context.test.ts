@@ -31,6 +31,6 @@ test("responders and listeners see the context of no request, and not that of ea
 test("handlers do not see the context of a request that has loaded the package", async () => {
   const storage = new AsyncLocalStorage<string>();
   vi.resetModules();
-  const { isolated } = await storage.run("first request", () => import("../../src/net/async-context.js"));
+  const { isolated } = await storage.run("first request", () => import("../../src/net/platform/async-context.js"));
   expect(storage.run("second request", () => isolated(() => storage.getStore()))).toBeUndefined();
 });

@@ -23,7 +23,7 @@ function run(ms: number): void {
 }
 
 test("the clock knows how long the machine has slept, also after it was set back", async () => {
-  const { now } = await import("../../src/net/clock.js");
+  const { now } = await import("../../src/net/platform/clock.js");
   run(1_000.5);
   expect(now()).toBe(start + 1_000);
   wall += hour;
@@ -36,7 +36,7 @@ test("the clock knows how long the machine has slept, also after it was set back
 });
 
 test("the clock never goes back, and does not run ahead of the machine's", async () => {
-  const { now } = await import("../../src/net/clock.js");
+  const { now } = await import("../../src/net/platform/clock.js");
   let last = now();
   for (let i = 0; i < 10_000; i++) {
     run(0.3);

@@ -2,7 +2,7 @@ import { createServer, type Socket } from "node:net";
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../src/core/model/address.js";
 import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../src/core/model/message.js";
-import { type DirectoryAnswer, queryDirectory } from "../../src/net/directory-query.js";
+import { type DirectoryAnswer, queryDirectory } from "../../src/net/diagnostics/directory-query.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { Seed } from "../../src/runtime/create-seed.js";
 import { environment } from "../../src/runtime/environment.js";

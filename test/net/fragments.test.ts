@@ -6,7 +6,7 @@ import { SendQueue } from "../../src/core/links/send-queue.js";
 import { NewBatch } from "../../src/core/model/batch.js";
 import { sessionCapability } from "../../src/core/model/message.js";
 import { UplinkWindow } from "../../src/core/timing/uplink-window.js";
-import { NativeConnection } from "../../src/net/native-connection.js";
+import { NativeConnection } from "../../src/net/connections/native-connection.js";
 import { addressOf, idOf } from "../support/numbered.js";
 
 const contact = { id: idOf(1), address: addressOf(1) };

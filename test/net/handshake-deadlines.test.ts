@@ -1,7 +1,7 @@
 /** Deadlines of handshakes under overload, in virtual time. */
 import { expect, test } from "vitest";
 import { LocalLoad } from "../../src/core/timing/local-load.js";
-import { HandshakeDeadlines } from "../../src/net/handshake-deadlines.js";
+import { HandshakeDeadlines } from "../../src/net/handshakes/handshake-deadlines.js";
 
 /** When a deadline ends, if a timer fires twice per second, and is `lateMs` late. */
 function endOf(timeoutMs: number, lateMs: number): number {

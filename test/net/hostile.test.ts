@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { DriverOptions } from "../../src/net/driver-options.js";
+import type { DriverOptions } from "../../src/net/driver/driver-options.js";
 import { patienceMs, until } from "../patience.js";
 import { bytesInUse } from "../support/memory.js";
 import {

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { expect, test } from "vitest";
-import { Meetings } from "../../src/net/meetings.js";
+import { Meetings } from "../../src/net/connections/relay-sockets.js";
 import { until } from "../patience.js";
 import { atEnd } from "../support/cleanup.js";
 import { serve } from "../support/ports.js";

@@ -1,6 +1,6 @@
 /** Which connections change the IP of a peer. `nat.test.ts` has a real move. */
 import { expect, onTestFinished, test } from "vitest";
-import { OwnIp } from "../../src/net/own-ip.js";
+import { OwnIp } from "../../src/net/addresses/own-ip.js";
 
 function follow(guess: string): { moves: string[]; connect(localAddress: string, remoteAddress?: string): void } {
   const moves: string[] = [];

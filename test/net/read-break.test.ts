@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { ReadBreak } from "../../src/net/read-break.js";
+import { ReadBreak } from "../../src/net/pacing/read-break.js";
 
 const world = vi.hoisted(() => ({ nowMs: 0, onSleep() {} }));
 vi.mock("node:timers/promises", async (original) => ({

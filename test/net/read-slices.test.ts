@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
-import { ReadSlices } from "../../src/net/read-slices.js";
+import { ReadSlices } from "../../src/net/pacing/read-slices.js";
 
 afterEach(() => vi.restoreAllMocks());
 

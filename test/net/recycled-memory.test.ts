@@ -14,7 +14,7 @@ import { type Batch, NewBatch } from "../../src/core/model/batch.js";
 import type { Neighbor, PeerId } from "../../src/core/model/identity.js";
 import { Uplink } from "../../src/core/straight/uplink.js";
 import { createTiming } from "../../src/core/timing/timing.js";
-import { NativeConnection } from "../../src/net/native-connection.js";
+import { NativeConnection } from "../../src/net/connections/native-connection.js";
 import { encodeBatch, sealedBatch } from "../../src/wire/native/batch.js";
 import { NativeReader } from "../../src/wire/native.js";
 import { serve } from "../support/ports.js";

@@ -1,7 +1,7 @@
 /** Dials to a name, with a resolver that answers only when the test says so. */
 import { expect, test, vi } from "vitest";
 import type { Address } from "../../src/core/model/address.js";
-import { probeAddress, resolveName } from "../../src/net/address-probe.js";
+import { probeAddress, resolveName } from "../../src/net/diagnostics/address-probe.js";
 import { until } from "../patience.js";
 import { startToy } from "./native-toys.js";
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { StallWatch } from "../../src/net/stall-watch.js";
+import { StallWatch } from "../../src/net/pacing/stall-watch.js";
 
 afterEach(() => vi.restoreAllMocks());
 

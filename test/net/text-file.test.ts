@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { decodeText, readTextFile } from "../../src/net/text-file.js";
+import { decodeText, readTextFile } from "../../src/net/platform/text-file.js";
 import { tempFolder } from "../support/cleanup.js";
 
 const text = "one\n\nGrüße 🙂\n";

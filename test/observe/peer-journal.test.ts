@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { PeerInbox } from "../../src/api/inbox.js";
+import { PeerInbox } from "../../src/api/peer-services.js";
 import { Peer } from "../../src/api/peer.js";
 import { joinAddress } from "../../src/core/model/address.js";
 import { parsePeerId } from "../../src/core/model/identity.js";

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import type { Schedule } from "../../src/api/schedule.js";
+import type { Schedule } from "../../src/api/scheduling/schedule.js";
 import { openQueue, type QueueOptions } from "../../src/queue/index.js";
 import { QueueClock } from "../../src/queue/replication/queue-clock.js";
 import { queueWorld, scheduleOf, TestDisk } from "./world.js";
 
 const hourMs = 3_600_000;
 
-/** The clocks of a machine, which behave as those of `src/net/clock.ts`. */
+/** The clocks of a machine, which behave as those of `src/net/platform/clock.ts`. */
 function machine(trueNow: () => number, errorMs = 0) {
   let stepsMs = 0;
   return {

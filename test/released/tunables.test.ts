@@ -1,6 +1,6 @@
 /** Programs for version 0.1. `0.1/defaults.json` has all tunables that it exported. */
 import { afterEach, expect, test, vi } from "vitest";
-import { userConfig } from "../../src/api/tunable-warnings.js";
+import { userConfig } from "../../src/api/options/tunable-warnings.js";
 import { peerConfig, withPreset } from "../../src/core/config.js";
 import * as hearsay from "../../src/index.js";
 import old from "./0.1/defaults.json" with { type: "json" };

@@ -1,6 +1,6 @@
 /** Responders and workers that compute, on the real event loop. */
 import { expect, test } from "vitest";
-import { deferred } from "../../src/api/waiting.js";
+import { deferred } from "../../src/api/scheduling/waiting.js";
 import { linkedPeers } from "../support/loopback.js";
 
 const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

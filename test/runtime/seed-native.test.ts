@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
 import type { Hello, Message } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
-import { Driver } from "../../src/net/driver.js";
+import { Driver } from "../../src/net/driver/driver.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";

@@ -1,7 +1,7 @@
 /** Questions on random histories, against a model that knows nothing of links or numbers. */
 import fc from "fast-check";
 import { expect } from "vitest";
-import type { Answers } from "../../src/api/requests.js";
+import type { Answers } from "../../src/api/outbound/unicast.js";
 import type { VirtualPeer } from "../../src/sim/virtual-peer.js";
 import { seededRuns } from "../seeded.js";
 import { ApiWorld } from "../support/api-world.js";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { json } from "../../src/api/payload.js";
+import { json } from "../../src/api/messages/payload.js";
 import type { Peer } from "../../src/api/peer.js";
 import { seededRandom } from "../../src/core/random.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";

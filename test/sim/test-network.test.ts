@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { json } from "../../src/api/payload.js";
+import { json } from "../../src/api/messages/payload.js";
 import type { Peer } from "../../src/api/peer.js";
-import type { SubscribeOptions } from "../../src/api/subscription.js";
+import type { SubscribeOptions } from "../../src/api/subscribe/subscription.js";
 import { seededRandom } from "../../src/core/random.js";
 import { createTestNetwork, type TestNetwork } from "../../src/sim/test-network.js";
 import { seededRuns } from "../seeded.js";

@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { StorageEvent } from "../../src/api/shared-maps.js";
+import type { StorageEvent } from "../../src/api/maps/shared-maps.js";
 import { readSnapshot } from "../../src/storage/snapshot-format.js";
 import { tempFolder } from "../support/cleanup.js";
 import { startTestPeer } from "../support/loopback.js";

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { splitAddress } from "../../src/core/model/address.js";
 import { peerSubject } from "../../src/http/peer-subject.js";
 import { type Endpoint, startEndpoint } from "../../src/http/server.js";
-import { Wires } from "../../src/net/wires.js";
+import { Wires } from "../../src/net/faults/wires.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { until } from "../cli/running.js";
 import { freePort } from "../support/ports.js";

@@ -1,6 +1,6 @@
 /** Sends to the clients of Socket.IO servers, from a process that is no server. */
 import type { Room } from "socket.io-adapter";
-import { warnOfUnknown } from "../../api/unknown-options.js";
+import { warnOfUnknown } from "../../api/options/unknown-options.js";
 import type { Peer } from "../../index.js";
 import { MessageType } from "./library.js";
 import { eventPacket, type ServerMessage, type WrittenOptions } from "./messages.js";

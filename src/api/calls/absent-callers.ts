@@ -2,8 +2,8 @@
  * Finds runs whose caller stays away. The event `dead` ends most of them, but none comes for a caller that already
  * counted as dead when its call arrived, or that this peer has never listed.
  */
-import type { Schedule } from "../schedule.js";
-import type { LiveQuestion } from "./question.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { LiveQuestion } from "./inbound-call.js";
 
 /** The jobs of a dispatcher that was declared dead for its silence go on this long. It may only be paused. */
 export const pausedDispatcherMs = 60_000;

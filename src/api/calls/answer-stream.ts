@@ -4,12 +4,12 @@ import { Queue } from "../../core/collections/queue.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { pullsAheadOf } from "../../legacy/api/pulled-pieces.js";
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
-import { type Note, writeNote } from "../message-note.js";
-import { checkWhole } from "../parts.js";
-import { type Bytes, joined } from "../payload.js";
-import type { NativePeerState } from "../peer-choice.js";
-import { Answer } from "../requests.js";
-import { onAbort } from "../waiting.js";
+import { type Note, writeNote } from "../messages/message-note.js";
+import { checkWhole } from "../outbound/multipart.js";
+import { type Bytes, joined } from "../messages/payload.js";
+import type { NativePeerState } from "../membership/peer-filter.js";
+import { Answer } from "../outbound/unicast.js";
+import { onAbort } from "../scheduling/waiting.js";
 import { type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf, streamEnded } from "./control.js";
 

@@ -6,9 +6,9 @@ import type { PeerId } from "../../core/model/identity.js";
 import type { PeerState } from "../../core/model/record.js";
 import type { Random } from "../../core/random.js";
 import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
-import type { Note } from "../message-note.js";
-import type { Asked, Miss } from "../requests.js";
-import { onAbort } from "../waiting.js";
+import type { Note } from "../messages/message-note.js";
+import type { Asked, Miss } from "../outbound/unicast.js";
+import { onAbort } from "../scheduling/waiting.js";
 import type { CallContext } from "./context.js";
 import type { Provider, Providers } from "./providers.js";
 

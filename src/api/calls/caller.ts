@@ -17,23 +17,23 @@
  */
 import { BusyMap } from "../../core/collections/busy-map.js";
 import { seededRandom } from "../../core/random.js";
-import { type DispatchOptions, limit, type RequestOptions, timeLimit } from "../call-options.js";
+import { type DispatchOptions, limit, type RequestOptions, timeLimit } from "../options/call-options.js";
 import { abortError, closedError, HearsayError } from "../errors.js";
-import { noteOf } from "../message-note.js";
-import { choice } from "../option-names.js";
-import { PayloadCopies } from "../payload.js";
-import { isWanted } from "../peer-choice.js";
-import type { Answer } from "../requests.js";
-import { checkedBackoff } from "../retry-backoff.js";
-import { checkTopic } from "../topic.js";
+import { noteOf } from "../messages/message-note.js";
+import { choice } from "../options/option-names.js";
+import { PayloadCopies } from "../messages/payload.js";
+import { isWanted } from "../membership/peer-filter.js";
+import type { Answer } from "../outbound/unicast.js";
+import { checkedBackoff } from "../options/retry-backoff.js";
+import { checkTopic } from "../topics/topic.js";
 import { AnswerStream } from "./answer-stream.js";
 import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
 import { type Credit, controlTopic } from "./control.js";
-import { DispatchedJob, defaultBackoff, type JobQueues } from "./dispatched-job.js";
-import { JobQueue } from "./job-queue.js";
+import { DispatchedJob, defaultBackoff, type JobQueues } from "../jobs/dispatched-job.js";
+import { JobQueue } from "../jobs/job-queue.js";
 import { type Offers, Providers } from "./providers.js";
-import type { LiveQuestion } from "./question.js";
+import type { LiveQuestion } from "./inbound-call.js";
 import { Request } from "./requester.js";
 
 const attemptsDefault = 5;

@@ -1,10 +1,10 @@
 import type { PeerId } from "../../core/model/identity.js";
 import type { Topics } from "../../core/topics/topics.js";
 import type { Interceptors } from "../interceptors.js";
-import type { Requests } from "../requests.js";
-import type { Schedule } from "../schedule.js";
-import type { TopicCounts } from "../topic-counts.js";
-import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
+import type { Requests } from "../outbound/unicast.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { TopicCounts } from "../topics/topic-counts.js";
+import type { HandlerErrorEvent, NoWorkerEvent } from "../events/call-events.js";
 
 /** What both sides of requests and jobs need of their peer. */
 export interface CallContext {

@@ -1,6 +1,6 @@
 /** What peers ask each other about requests and jobs. These are questions on a reserved topic, with JSON as payload. */
 import type { Content } from "../../core/model/batch.js";
-import { json } from "../payload.js";
+import { json } from "../messages/payload.js";
 
 /** No responder of the application gets its questions. A peer of release 0.2 answers them with `no-handler`. */
 export const controlTopic = "hearsay/calls";

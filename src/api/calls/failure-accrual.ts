@@ -5,7 +5,7 @@
 
 import { lruSet } from "../../core/collections/lru.js";
 import { backoffMs } from "../../core/timing/backoff.js";
-import { isWantedTopic } from "../topic.js";
+import { isWantedTopic } from "../topics/topic.js";
 
 /** Failures in a row that eject a responder, as in both models. */
 const failuresMax = 5;

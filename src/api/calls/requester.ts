@@ -6,10 +6,10 @@
 import type { PeerState } from "../../core/model/record.js";
 import type { Random } from "../../core/random.js";
 import { HearsayError } from "../errors.js";
-import { type Note, writeNote } from "../message-note.js";
-import { ownerOf } from "../ownership.js";
-import type { Bytes } from "../payload.js";
-import { Answer, type Miss } from "../requests.js";
+import { type Note, writeNote } from "../messages/message-note.js";
+import { ownerOf } from "../membership/ownership.js";
+import type { Bytes } from "../messages/payload.js";
+import { Answer, type Miss } from "../outbound/unicast.js";
 import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
 import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";

@@ -1,5 +1,5 @@
 /** The streams that handlers return. Nobody else holds them, so they are ended here, and their errors handled. */
-import type { Returned } from "./question.js";
+import type { Returned } from "./inbound-call.js";
 
 /** An async iterable, a stream of Node.js, or a web stream. */
 export interface ReturnedStream {

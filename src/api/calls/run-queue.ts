@@ -2,8 +2,8 @@
  * Calls responders and workers at their places in the `HandlerQueue`, and sheds those that would be too late.
  * It measures how long handlers block, and so knows how long a new call would wait.
  */
-import type { QueuedCall } from "../handler-queue.js";
-import type { Schedule } from "../schedule.js";
+import type { QueuedCall } from "../scheduling/handler-queue.js";
+import type { Schedule } from "../scheduling/schedule.js";
 
 /** A wait up to this is no backlog: it is about one slice. */
 const negligibleWaitMs = 10;

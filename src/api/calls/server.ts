@@ -9,9 +9,9 @@ import { exact } from "../../core/topics/topic-set.js";
 import { OwnOffers } from "../../legacy/api/own-offers.js";
 import { RoomTickets } from "../../legacy/api/room-tickets.js";
 import { HearsayError } from "../errors.js";
-import { json } from "../payload.js";
-import { isBroad, isInternal } from "../topic.js";
-import type { TopicState } from "../topic-counts.js";
+import { json } from "../messages/payload.js";
+import { isBroad, isInternal } from "../topics/topic.js";
+import type { TopicState } from "../topics/topic-counts.js";
 import { pausedDispatcherMs } from "./absent-callers.js";
 import type { CallContext } from "./context.js";
 import {
@@ -23,11 +23,11 @@ import {
   type OfferList,
   readControl,
 } from "./control.js";
-import { Isolation } from "./isolation.js";
-import { LiveQuestion, type QuestionHandler, type Worker } from "./question.js";
+import { Isolation } from "../jobs/isolation.js";
+import { LiveQuestion, type QuestionHandler, type Worker } from "./inbound-call.js";
 import { HandlerCost } from "./run-queue.js";
 import { type Handler, Runs } from "./runs.js";
-import { WorkerSlots } from "./worker-slots.js";
+import { WorkerSlots } from "../jobs/worker-slots.js";
 
 /** What the server needs of its peer. */
 export interface ServerSources extends CallContext {

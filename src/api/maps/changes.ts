@@ -1,7 +1,7 @@
 /** The changes of a shared map, for one reader. */
 import { Queue } from "../../core/collections/queue.js";
-import { ReaderGate } from "../reader-gate.js";
-import type { Schedule } from "../schedule.js";
+import { ReaderGate } from "../scheduling/reader-gate.js";
+import type { Schedule } from "../scheduling/schedule.js";
 
 /** A change of one key. */
 export interface Change<Value> {

@@ -1,7 +1,7 @@
 /** The maps of one kind that an application uses, and the readers of their changes. */
 import { HearsayError } from "../errors.js";
-import type { Schedule } from "../schedule.js";
-import { checkTopic, isBroad, isInternal } from "../topic.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import { checkTopic, isBroad, isInternal } from "../topics/topic.js";
 import { Changes } from "./changes.js";
 import type { SharedValue } from "./values.js";
 

@@ -1,7 +1,7 @@
 /** The values of shared maps, as applications see them. */
 import type { Entry } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
-import { type Bytes, copyOf, readJson, readText, WithPayload } from "../payload.js";
+import { type Bytes, copyOf, readJson, readText, WithPayload } from "../messages/payload.js";
 
 /** Not a private field, which could not be read through the proxy of a reactive store. */
 const held: unique symbol = Symbol("bytes");

@@ -11,7 +11,7 @@
 
 import type { EntryRequest } from "../../core/maps/replica.js";
 import type { Entry } from "../../core/model/message.js";
-import { warnOfUnknown } from "../unknown-options.js";
+import { warnOfUnknown } from "../options/unknown-options.js";
 import type { Change } from "./changes.js";
 import type { Present, SharedValue } from "./values.js";
 

@@ -2,7 +2,7 @@
 import { Command, Option } from "commander";
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
-import type { Answer } from "../../api/requests.js";
+import type { Answer } from "../../api/outbound/unicast.js";
 import { action } from "../action.js";
 import { exitAlone, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";

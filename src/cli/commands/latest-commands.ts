@@ -1,7 +1,7 @@
 /** `hearsay get` and `hearsay set`: join the network for a moment, read or change shared settings, and leave. */
 
 import { Command } from "commander";
-import type { Latest } from "../../api/shared-maps.js";
+import type { Latest } from "../../api/maps/shared-maps.js";
 import { textOf } from "../../observe/words.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine } from "../exit-codes.js";

@@ -38,7 +38,7 @@ async function runPlayground(options: PlaygroundCommandOptions): Promise<number>
     );
   }
   const server = fileServer(folder);
-  const { listen } = await import("../../net/listen.js");
+  const { listen } = await import("../../net/addresses/listen.js");
   await listen(server, { host: loopback, port: options.port });
   const { port } = server.address() as AddressInfo;
   const address = `http://${loopback}:${port}/`;

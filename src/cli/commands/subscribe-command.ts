@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
-import type { ReceivedMessage } from "../../api/received-message.js";
-import { deferred } from "../../api/waiting.js";
+import type { ReceivedMessage } from "../../api/messages/received-message.js";
+import { deferred } from "../../api/scheduling/waiting.js";
 import { counted, textOf } from "../../observe/words.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";

@@ -1,8 +1,8 @@
 /** `hearsay topics`: joins the network for a moment, and lists what its peers do with each topic. */
 import { Command } from "commander";
-import type { PeerTopics } from "../../api/calls/survey.js";
-import { isWantedTopic } from "../../api/topic.js";
-import type { TopicState } from "../../api/topic-counts.js";
+import type { PeerTopics } from "../../api/topics/survey.js";
+import { isWantedTopic } from "../../api/topics/topic.js";
+import type { TopicState } from "../../api/topics/topic-counts.js";
 import { printable } from "../../observe/words.js";
 import { action } from "../action.js";
 import { exitFine, exitTimeout } from "../exit-codes.js";

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from "commander";
 import ms from "ms";
 import { HearsayError } from "../../api/errors.js";
-import { checkTopic, topicBytesMax } from "../../api/topic.js";
+import { checkTopic, topicBytesMax } from "../../api/topics/topic.js";
 import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/model/address.js";
 import { type Tags, tagsFault } from "../../core/model/record.js";
 import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../runtime/environment.js";

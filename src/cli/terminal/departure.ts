@@ -3,7 +3,7 @@
  * it at once.
  */
 
-import { deferred } from "../../api/waiting.js";
+import { deferred } from "../../api/scheduling/waiting.js";
 import { exitInterrupted } from "../exit-codes.js";
 import { Output, type OutputOptions, type OutputRole } from "./output.js";
 

@@ -1,5 +1,5 @@
 /** Splits a stream of text into lines of limited length. It reads the encodings and line ends of all text files. */
-import { encodingOf } from "../../net/text-file.js";
+import { encodingOf } from "../../net/platform/text-file.js";
 
 /** Stands for a line above the limit. It is reported as soon as the limit is passed, and the rest of it is skipped. */
 export const tooLong = Symbol("too long");

@@ -1,6 +1,6 @@
 /** Formats messages: as JSON fields for programs, as lines for people. */
 
-import type { ReceivedMessage } from "../../api/received-message.js";
+import type { ReceivedMessage } from "../../api/messages/received-message.js";
 import { printable, textOf } from "../../observe/words.js";
 
 /** A message, an answer or a shared value. */

@@ -10,7 +10,7 @@
  *
  * A session also holds one incomplete payload that it receives: see `slicer.ts`.
  * Behind the lanes, a link's write buffer counts as congested from 1 MiB on, and the drop-oldest lane then waits.
- * `api/send-line.ts` lists what waits in front of them. Retained batches share their memory with the history.
+ * `api/outbound/send-buffer.ts` lists what waits in front of them. Retained batches share their memory with the history.
  */
 
 import { Queue } from "../collections/queue.js";

@@ -1,6 +1,6 @@
 /** Shared maps: answers of one peer, and requests to write. */
 import { z } from "zod";
-import { topicBytesMax } from "../../api/topic.js";
+import { topicBytesMax } from "../../api/topics/topic.js";
 import { count, cursor, someoneSchema, time } from "./parts.js";
 
 /** Kinds of shared maps, as `peer.latest()` and `peer.presence()` make them. */

@@ -5,7 +5,7 @@
 
 import type { CallContext } from "../../api/calls/context.js";
 import { contentOf, isOfferList, type OfferList, readControl } from "../../api/calls/control.js";
-import type { Asked } from "../../api/requests.js";
+import type { Asked } from "../../api/outbound/unicast.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { TopicEntry } from "../../core/model/message.js";
 import { exact, TopicSet } from "../../core/topics/topic-set.js";

@@ -4,7 +4,7 @@
  */
 
 import type { OfferList } from "../../api/calls/control.js";
-import type { LiveQuestion } from "../../api/calls/question.js";
+import type { LiveQuestion } from "../../api/calls/inbound-call.js";
 import type { PeerId } from "../../core/model/identity.js";
 
 /** The offers of one peer, and the peers that watch them. */

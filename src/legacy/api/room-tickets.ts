@@ -3,9 +3,9 @@
  * and then ask for `room`. Such a ticket waits in the worker's line like any demand.
  */
 
-import type { LiveQuestion } from "../../api/calls/question.js";
-import type { WorkerSlots } from "../../api/calls/worker-slots.js";
-import type { Schedule } from "../../api/schedule.js";
+import type { LiveQuestion } from "../../api/calls/inbound-call.js";
+import type { WorkerSlots } from "../../api/jobs/worker-slots.js";
+import type { Schedule } from "../../api/scheduling/schedule.js";
 
 /** Slots are kept this long for a dispatcher that was told of them. It does not say if it has no job left. */
 const promiseMs = 100;

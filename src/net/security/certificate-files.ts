@@ -2,9 +2,9 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { HearsayError } from "../../api/errors.js";
 import type { CredentialsEvent } from "../../core/peer-events.js";
-import { readTextFile } from "../text-file.js";
+import { readTextFile } from "../platform/text-file.js";
 import { hasKey, pemIn, shownFileName } from "./key-text.js";
-import { lookAgain } from "./look-again.js";
+import { lookAgain } from "./file-polling.js";
 import { encryptedKeyFault, pemBlocks, privateKeyBlock } from "./pem.js";
 import { markOf } from "./secret.js";
 import { type Credentials, isOver, type Security } from "./security.js";

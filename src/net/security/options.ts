@@ -2,13 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../api/errors.js";
-import { checkNames } from "../../api/option-names.js";
-import { warnOfUnknown } from "../../api/unknown-options.js";
-import { readVariable } from "../read-variable.js";
+import { checkNames } from "../../api/options/option-names.js";
+import { warnOfUnknown } from "../../api/options/unknown-options.js";
+import { readVariable } from "../platform/read-variable.js";
 import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
 import type { Identity } from "./keys.js";
-import { lookAgain } from "./look-again.js";
+import { lookAgain } from "./file-polling.js";
 import type { Warn } from "./quotes.js";
 import { checkRuntime } from "./runtime-support.js";
 import { authorityOf } from "./secret.js";

@@ -3,7 +3,7 @@
  * are narrow, because a random secret must never match: one of 64 secrets in base64 begins with a slash.
  */
 
-import { isVisibleFile } from "../permissions.js";
+import { isVisibleFile } from "../platform/permissions.js";
 import { hasKey, isPathLike, pemIn } from "./key-text.js";
 
 /** The note that `hearsay secret` prints on stderr. */

@@ -2,7 +2,7 @@
  * Replaces links whose proof is no longer valid, because a secret or an authority is no longer accepted, or a
  * certificate has expired. It replaces one link at a time, so that a peer always has others left.
  */
-import type { Connection } from "../connection.js";
+import type { Connection } from "../connections/connection.js";
 import type { Security } from "./security.js";
 
 /** Pause between two links. */

@@ -1,6 +1,6 @@
 /** Reads the secrets of an option, a variable or a file, and refuses public text. */
 import { HearsayError } from "../../api/errors.js";
-import { readTextFile } from "../text-file.js";
+import { readTextFile } from "../platform/text-file.js";
 import { checkCredential } from "./credential.js";
 import { hasKey, shownFileName } from "./key-text.js";
 import { isOwnNote, type Remedies, withoutOwnNote } from "./public-text.js";

@@ -1,9 +1,9 @@
 /** The token of an admin endpoint: which texts are good enough, and the file that holds one. */
 import { HearsayError } from "../../api/errors.js";
-import { readTextFile, type TextFileError } from "../text-file.js";
+import { readTextFile, type TextFileError } from "../platform/text-file.js";
 import { checkCredential } from "./credential.js";
 import { shownFileName } from "./key-text.js";
-import { repeatLook } from "./look-again.js";
+import { repeatLook } from "./file-polling.js";
 import { type Remedies, withoutOwnNote } from "./public-text.js";
 
 /** Shortest accepted token, in characters. Shorter ones can be guessed. */

@@ -1,5 +1,5 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
-import type { QueueTroubleCause } from "../../api/queue-trouble-event.js";
+import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
 import type { QueueStatus } from "../types.js";
 
 /** As in the alert HearsayQueueAlmostFull. */

@@ -1,6 +1,6 @@
 /** Calls the leader, and repeats each call until a leader confirms it. Jobs go out in batches, in the order of `add`. */
 import { HearsayError } from "../../api/errors.js";
-import { abortable, type Wait } from "../../api/waiting.js";
+import { abortable, type Wait } from "../../api/scheduling/waiting.js";
 import type { LeaderRequest, Reply, StreamPosition } from "../messages.js";
 import { waitMsOf } from "../options.js";
 import { idOf, type JobRecord, recordBytes } from "../records.js";

@@ -5,7 +5,7 @@
  * before each of these turns, an `add` would take seconds. So only the next handler waits for a time slice, which lets
  * requests pass the rest of the batch, and a long handler is followed by a break in which the replicas can write.
  */
-import type { Schedule } from "../../api/schedule.js";
+import type { Schedule } from "../../api/scheduling/schedule.js";
 import { Queue } from "../../core/collections/queue.js";
 
 /** After a shorter handler, even ten turns are over soon enough. */

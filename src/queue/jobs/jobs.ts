@@ -1,7 +1,7 @@
 /** Jobs as applications see them. */
-import { type MessageHeaders, noHeaders } from "../../api/message-note.js";
-import { type Bytes, WithPayload } from "../../api/payload.js";
-import { ReceivedMessage } from "../../api/received-message.js";
+import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.js";
+import { type Bytes, WithPayload } from "../../api/messages/payload.js";
+import { ReceivedMessage } from "../../api/messages/received-message.js";
 import type { BatchHead } from "../../core/model/batch.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../records.js";
 import type { FailedJob, Job } from "../types.js";

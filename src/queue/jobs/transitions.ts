@@ -1,5 +1,5 @@
 /** The records with which a leader moves a job through the transitions of `life-cycle.ts`. */
-import { retryDelayMs } from "../../api/retry-backoff.js";
+import { retryDelayMs } from "../../api/options/retry-backoff.js";
 import type { Random } from "../../core/random.js";
 import {
   type DoneRecord,

@@ -1,6 +1,6 @@
 /** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
 import { closedError, detailOf, HearsayError } from "../../api/errors.js";
-import { redactPayload } from "../../api/redaction.js";
+import { redactPayload } from "../../api/messages/redaction.js";
 import { Queue } from "../../core/collections/queue.js";
 import type { Address } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";

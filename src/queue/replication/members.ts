@@ -1,10 +1,10 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
 
-import type { Present } from "../../api/shared-maps.js";
+import type { Present } from "../../api/maps/shared-maps.js";
 import { type Address, splitAddress } from "../../core/model/address.js";
 import { contentBytes, idOf, type JobRecord } from "../records.js";
 
-export { queuePrefix } from "../../api/queue-slips.js";
+export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 
 /** Room in a message for its head and for a job's last error. */
 export const reservedBytes = 8_192;

@@ -7,7 +7,7 @@
  * - A step that only catches up with the queue's clock is a correction, which the queue has made already.
  * - The rest counts at once if there is no other replica. Otherwise it counts as far as another replica confirms it.
  */
-import type { Schedule } from "../../api/schedule.js";
+import type { Schedule } from "../../api/scheduling/schedule.js";
 
 /** Smaller differences between two clocks come from reading one after the other. */
 const stepMinMs = 50;

@@ -3,7 +3,7 @@
  * They are asked: a copy kept here would be behind, unless each SUBSCRIBE waited for all peers.
  */
 import { json, type Peer, type PeerState, type Presence, type ReceivedMessage } from "../../index.js";
-import { inNextTurn } from "../../net/next-turn.js";
+import { inNextTurn } from "../../net/platform/next-turn.js";
 import type { Binary } from "../resp/binary.js";
 import type { Kind, Subscriptions } from "../subscriptions.js";
 import { reservedPrefix } from "./wrapping.js";

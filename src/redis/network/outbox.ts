@@ -2,7 +2,7 @@
  * The messages of clients, from `PUBLISH` until the peer hands them back to its own listeners. They wait in the peer's
  * own queue, `Peer.enqueue`.
  */
-import { inBursts } from "../../api/sender.js";
+import { inBursts } from "../../api/outbound/sender.js";
 import { Queue } from "../../core/collections/queue.js";
 import type { Peer, ReceivedMessage } from "../../index.js";
 import { reservedPrefix } from "./wrapping.js";

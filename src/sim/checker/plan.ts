@@ -1,5 +1,5 @@
 /** A plan describes one run of the checker: a deployment, its workload and its faults. It is plain JSON. */
-import type { Overflow } from "../../api/message-buffer.js";
+import type { Overflow } from "../../api/subscribe/message-buffer.js";
 
 /** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
 export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"] as const;

@@ -1,7 +1,7 @@
 /** The simulator as a back end of the checker. The plan determines the whole run. */
 // biome-ignore lint/style/noRestrictedImports: only a macrotask proves that all microtasks have run. It reads no time.
 import { setImmediate as microtasksDone } from "node:timers/promises";
-import { ownTags } from "../../api/peer-choice.js";
+import { ownTags } from "../../api/membership/peer-filter.js";
 import { peerConfig } from "../../core/config.js";
 import { type Address, joinAddress } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";

@@ -153,7 +153,7 @@ export class VirtualHost implements Host {
     }
   }
 
-  /** As in `src/net/clock.ts`, the core's clock follows only the steps forward. */
+  /** As in `src/net/platform/clock.ts`, the core's clock follows only the steps forward. */
   #stepClock(): void {
     const { process } = this.virtual;
     process.clockAheadMs += Math.max(0, this.clockAheadMs - this.#seenAheadMs);

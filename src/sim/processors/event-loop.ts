@@ -1,7 +1,7 @@
 /**
  * The event loop of a process whose work takes time.
  *
- * It works in turns. As in `net/driver.ts`, a turn runs the timer if that is due, and then reads all that one socket
+ * It works in turns. As in `net/driver/driver.ts`, a turn runs the timer if that is due, and then reads all that one socket
  * has. The core handles these inputs at the beginning of the turn. What it sends leaves at the end, when the machine
  * has given the process the time for all of it. Later inputs wait.
  */

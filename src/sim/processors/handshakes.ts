@@ -2,7 +2,7 @@
  * The TLS handshakes of a virtual process. After TCP's own, three flights go to and fro, as in TLS 1.3. The dialer has
  * its link after the second, and the acceptor after the third. Each of the four steps costs a quarter.
  *
- * As in `net/tls-handshakes.ts`, a handshake goes on if the core gives its dial up. Further dials to that address wait
+ * As in `net/handshakes/tls-handshakes.ts`, a handshake goes on if the core gives its dial up. Further dials to that address wait
  * for it, and the first of them takes the connection over.
  */
 

@@ -1,5 +1,5 @@
 /** The processors of a virtual network, and what the work of a peer costs on them. */
-import { warnOfUnknown } from "../../api/unknown-options.js";
+import { warnOfUnknown } from "../../api/options/unknown-options.js";
 
 /** Processor time of each kind of work, in milliseconds. */
 export interface WorkCosts {

@@ -1,6 +1,6 @@
 /** Runs a scenario: the real cores on the virtual network. The scenario and its random seed determine the whole run. */
-import { userConfig } from "../../api/tunable-warnings.js";
-import { type OptionNames, warnOfUnknown } from "../../api/unknown-options.js";
+import { userConfig } from "../../api/options/tunable-warnings.js";
+import { type OptionNames, warnOfUnknown } from "../../api/options/unknown-options.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { PeerConfig } from "../../core/config.js";
 import { joinAddress } from "../../core/model/address.js";

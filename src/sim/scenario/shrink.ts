@@ -3,7 +3,7 @@
  * Hildebrandt, *Simplifying and isolating failure-inducing input*, 2002).
  */
 
-import { warnOfUnknown } from "../../api/unknown-options.js";
+import { warnOfUnknown } from "../../api/options/unknown-options.js";
 import type { Scenario } from "./scenario.js";
 
 /** Options of the search. */

@@ -5,7 +5,7 @@
  * (Groce et al., ISSTA 2012).
  */
 
-import { warnOfUnknown } from "../../api/unknown-options.js";
+import { warnOfUnknown } from "../../api/options/unknown-options.js";
 import { type Random, sample, seededRandom } from "../../core/random.js";
 import { worldRegions } from "./latency.js";
 import { misdeeds } from "./model.js";

@@ -1,5 +1,5 @@
 /** Warns of misspelled fields in scenarios that are built in code. Scenario files have a strict schema instead. */
-import { type OptionNames, warnOfUnknown } from "../../api/unknown-options.js";
+import { type OptionNames, warnOfUnknown } from "../../api/options/unknown-options.js";
 import type { Bandwidth, Fault, LatencyModel, NetworkModel, Scenario, Workload } from "./model.js";
 
 const scenarioFields: OptionNames<Scenario> = {

@@ -1,6 +1,6 @@
-import type { PublishOptions } from "../../../src/api/call-options.js";
+import type { PublishOptions } from "../../../src/api/options/call-options.js";
 import type { Peer } from "../../../src/api/peer.js";
-import type { SubscribeOptions } from "../../../src/api/subscription.js";
+import type { SubscribeOptions } from "../../../src/api/subscribe/subscription.js";
 import type { PeerTuning } from "../../../src/core/config.js";
 import type { Gap } from "../../../src/core/peer-events.js";
 import { ApiWorld } from "../../support/api-world.js";

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { afterEach, expect, test, vi } from "vitest";
 import { createPeer, createSeed, type PeerOptions } from "../../../src/index.js";
 import { createSecret } from "../../../src/net/security/secret.js";
-import { likelyIp } from "../../../src/net/socket-address.js";
+import { likelyIp } from "../../../src/net/addresses/socket-address.js";
 import { patienceMs } from "../../patience.js";
 import { tempFolder } from "../../support/cleanup.js";
 import { TestAuthority } from "./test-authority.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../src/index.js";
-import { queryDirectory } from "../../../src/net/directory-query.js";
+import { queryDirectory } from "../../../src/net/diagnostics/directory-query.js";
 import { createIdentity } from "../../../src/net/security/keys.js";
 import { securityOf } from "../../../src/net/security/options.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";

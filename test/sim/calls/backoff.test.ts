@@ -1,6 +1,6 @@
 /** The delays between the attempts of a dispatched job. */
 import { expect, test } from "vitest";
-import { checkedBackoff, retryDelayMs } from "../../../src/api/retry-backoff.js";
+import { checkedBackoff, retryDelayMs } from "../../../src/api/options/retry-backoff.js";
 import { seededRandom } from "../../../src/core/random.js";
 import type { DispatchOptions } from "../../../src/index.js";
 import { codeOf, peersOf } from "./scene.js";

@@ -1,7 +1,7 @@
 /** Demands and credits around large jobs: no job may wait next to an idle worker. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Job } from "../../../src/api/calls/question.js";
-import { Requests } from "../../../src/api/requests.js";
+import type { Job } from "../../../src/api/calls/inbound-call.js";
+import { Requests } from "../../../src/api/outbound/unicast.js";
 import { stateOf } from "../../support/api-world.js";
 import { codeOf, peersOf } from "./scene.js";
 

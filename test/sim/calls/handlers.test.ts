@@ -1,7 +1,7 @@
 /** Handlers that fail, and the streams that they return. */
 import { PassThrough } from "node:stream";
 import { describe, expect, test } from "vitest";
-import type { HandlerErrorEvent } from "../../../src/api/calls/call-events.js";
+import type { HandlerErrorEvent } from "../../../src/api/events/call-events.js";
 import { AnswerError } from "../../../src/api/errors.js";
 import { codeOf, peersOf } from "./scene.js";
 

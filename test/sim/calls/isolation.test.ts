@@ -1,7 +1,7 @@
 /** A job that crashes its workers meets a healthy one, in virtual time. Each has two attempts. */
 import { expect, test } from "vitest";
-import type { Job } from "../../../src/api/calls/question.js";
-import { deferred } from "../../../src/api/waiting.js";
+import type { Job } from "../../../src/api/calls/inbound-call.js";
+import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { codeOf, pause, peersOf } from "./scene.js";
 
 const worker = 2;

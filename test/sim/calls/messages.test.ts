@@ -1,7 +1,7 @@
 /** Headers, expiry, listeners, large messages and the queue, in virtual time. */
 import { describe, expect, test } from "vitest";
-import type { ReceivedMessage } from "../../../src/api/received-message.js";
-import { inBursts, type UnsentEvent } from "../../../src/api/sender.js";
+import type { ReceivedMessage } from "../../../src/api/messages/received-message.js";
+import { inBursts, type UnsentEvent } from "../../../src/api/outbound/sender.js";
 import { NewBatch } from "../../../src/core/model/batch.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { encodeBatch, readBatch, sealedBatch } from "../../../src/wire/native/batch.js";

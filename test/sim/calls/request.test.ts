@@ -1,8 +1,8 @@
 /** `request`, streams and `drain`, in virtual time. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Question } from "../../../src/api/calls/question.js";
+import type { Question } from "../../../src/api/calls/inbound-call.js";
 import { RunQueue } from "../../../src/api/calls/run-queue.js";
-import { deferred } from "../../../src/api/waiting.js";
+import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { stateOf } from "../../support/api-world.js";
 import { codeOf, pause, peersOf } from "./scene.js";
 

@@ -1,6 +1,6 @@
 /** Jobs on random histories, beside a dumb model: one central queue, and a script for each job. */
 import { expect } from "vitest";
-import type { Job } from "../../../src/api/calls/question.js";
+import type { Job } from "../../../src/api/calls/inbound-call.js";
 import { AnswerError } from "../../../src/api/errors.js";
 import { type Random, seededRandom } from "../../../src/core/random.js";
 import { modelOf } from "../../../src/sim/checker/plan.js";

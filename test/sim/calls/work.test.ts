@@ -1,7 +1,7 @@
 /** `work` and `dispatch`, in virtual time. */
 import { expect, test } from "vitest";
-import type { Job } from "../../../src/api/calls/question.js";
-import { deferred } from "../../../src/api/waiting.js";
+import type { Job } from "../../../src/api/calls/inbound-call.js";
+import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { stateOf } from "../../support/api-world.js";
 import { codeOf, pause, peersOf } from "./scene.js";
 

@@ -1,5 +1,5 @@
 /** Keys and values for tests of shared maps. */
-import type { SharedValue } from "../../../src/api/shared-maps.js";
+import type { SharedValue } from "../../../src/api/maps/shared-maps.js";
 import type { ApiWorld } from "../../support/api-world.js";
 
 export const dayMs = 86_400_000;

@@ -1,7 +1,7 @@
 /** Shared maps against a dumb model, on random histories: one plain map in which the last call wins. */
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import type { Change, Latest, Present, SharedValue } from "../../../src/api/shared-maps.js";
+import type { Change, Latest, Present, SharedValue } from "../../../src/api/maps/shared-maps.js";
 import { Flushes } from "../../../src/core/maps/flushes.js";
 import { Replica } from "../../../src/core/maps/replica.js";
 import { ReplicatedMaps } from "../../../src/core/maps/replicated-maps.js";

@@ -3,8 +3,8 @@ import { type Address, isLoopback, splitAddress } from "../../../core/model/addr
 import type { PeerId } from "../../../core/model/identity.js";
 import { type DirectoryEntry, seedCapability } from "../../../core/model/message.js";
 import { isObserver, isUndialable } from "../../../core/model/reserved-tags.js";
-import { queryDirectory } from "../../../net/directory-query.js";
-import { isLocalIp } from "../../../net/socket-address.js";
+import { queryDirectory } from "../../../net/diagnostics/directory-query.js";
+import { isLocalIp } from "../../../net/addresses/socket-address.js";
 import { counted } from "../../../observe/words.js";
 import type { Fault, Findings } from "./findings.js";
 import { type Answer, isAway, reach } from "./reach.js";

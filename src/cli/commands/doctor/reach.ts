@@ -2,7 +2,7 @@
 import { type Address, isIPv4, joinAddress, splitAddress } from "../../../core/model/address.js";
 import type { Hello } from "../../../core/model/message.js";
 import { secretDigits } from "../../../core/model/record.js";
-import { type Probed, probeAddress, resolveName } from "../../../net/address-probe.js";
+import { type Probed, probeAddress, resolveName } from "../../../net/diagnostics/address-probe.js";
 import type { Fault } from "./findings.js";
 import type { Service } from "./service.js";
 

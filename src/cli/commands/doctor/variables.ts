@@ -1,5 +1,5 @@
 /** The variables of the service that `hearsay doctor` examines: its env file, and names that nothing reads. */
-import { decodeText, readFileBytes } from "../../../net/text-file.js";
+import { decodeText, readFileBytes } from "../../../net/platform/text-file.js";
 import { usageFailure } from "../../failure.js";
 import { type Assignment, parseEnvFile } from "./env-file.js";
 import type { Findings } from "./findings.js";

@@ -2,8 +2,8 @@
 import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../core/model/address.js";
 import type { DialOutcome } from "../../../core/model/message.js";
 import { isUndialable } from "../../../core/model/reserved-tags.js";
-import { askToDial, resolveName } from "../../../net/address-probe.js";
-import { knownInterfaces } from "../../../net/interfaces.js";
+import { askToDial, resolveName } from "../../../net/diagnostics/address-probe.js";
+import { knownInterfaces } from "../../../net/addresses/interfaces.js";
 import { reachableAddress } from "../../../runtime/environment.js";
 import type { Fault, Findings } from "./findings.js";
 import { viewOf } from "./members.js";

@@ -1,6 +1,6 @@
 /** `hearsay peer --dialect classic`: runs a peer with the protocol of the original programs until it is stopped. */
 
-import { deferred } from "../../../api/waiting.js";
+import { deferred } from "../../../api/scheduling/waiting.js";
 import { type ClassicPeerEvent, PeerError } from "../../../classic/classic-peer-core.js";
 import { classicPeerDefaults } from "../../../core/classic.js";
 import { type Address, canonicalIp } from "../../../core/model/address.js";

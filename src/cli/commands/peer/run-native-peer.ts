@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import type { Subscription } from "../../../api/subscription.js";
+import type { Subscription } from "../../../api/subscribe/subscription.js";
 import { journalOf } from "../../../observe/peer-journal.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";

@@ -10,7 +10,7 @@ import type { PeerId } from "../../../core/model/identity.js";
 import { type DirectoryEntry, entryKey } from "../../../core/model/message.js";
 import type { PeerStatus } from "../../../core/model/record.js";
 import { isUndialable, withRelays } from "../../../core/model/reserved-tags.js";
-import { type DirectoryAnswer, queryDirectory } from "../../../net/directory-query.js";
+import { type DirectoryAnswer, queryDirectory } from "../../../net/diagnostics/directory-query.js";
 import type { Security } from "../../../net/security/security.js";
 import { printable, tagsText } from "../../../observe/words.js";
 import { environment } from "../../../runtime/environment.js";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { peerConfig } from "../../../core/config.js";
-import { decodeText } from "../../../net/text-file.js";
+import { decodeText } from "../../../net/platform/text-file.js";
 import { messageMaxBytes, randomSeedMax } from "../../../sim/scenario/checks.js";
 import { misdeeds } from "../../../sim/scenario/model.js";
 import { type Scenario, type ScenarioParts, scenario } from "../../../sim/scenario/scenario.js";

@@ -1,7 +1,7 @@
 /** Reads the traces of `hearsay sim --trace` in pieces, so that they may have any size. */
 
 import { closeSync, openSync, readSync } from "node:fs";
-import { decodeText, encodingOf } from "../../../net/text-file.js";
+import { decodeText, encodingOf } from "../../../net/platform/text-file.js";
 import type { TraceLine } from "../../../sim/trace/trace-lines.js";
 import { type Failure, orUsageFailure, usageFailure } from "../../failure.js";
 

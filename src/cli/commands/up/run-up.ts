@@ -7,7 +7,7 @@ import type { Counts } from "../../../local-network/deliveries.js";
 import type { NetworkEvent } from "../../../local-network/events.js";
 import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.js";
 import { Publisher } from "../../../local-network/publisher.js";
-import { now } from "../../../net/clock.js";
+import { now } from "../../../net/platform/clock.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { type EndpointPlace, endpointPlace, type HttpOptions, openEndpoint } from "../../options/http-options.js";

@@ -4,7 +4,7 @@ import ms from "ms";
 import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
 import type { LocalNetwork } from "../../../local-network/local-network.js";
 import type { Publisher } from "../../../local-network/publisher.js";
-import { now } from "../../../net/clock.js";
+import { now } from "../../../net/platform/clock.js";
 import { counted } from "../../../observe/words.js";
 import type { Output } from "../../terminal/output.js";
 

@@ -2,7 +2,7 @@
 import { constants, existsSync, fstatSync, statSync } from "node:fs";
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
-import { whenUnlocked } from "../../../net/file-locks.js";
+import { whenUnlocked } from "../../../net/platform/file-locks.js";
 import { createFolder, removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
 import { FileLock, LockWatch } from "./lock.js";
 import type { LockedStorage } from "./locked-storage.js";

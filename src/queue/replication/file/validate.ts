@@ -1,5 +1,5 @@
 /** Which files a replica refuses. All functions throw an `Error` that says why. */
-import type { Schedule } from "../../../api/schedule.js";
+import type { Schedule } from "../../../api/scheduling/schedule.js";
 import { contentBytes } from "../../records.js";
 import { Store } from "../store.js";
 import { networkOf, readBlocks, whyForeign } from "./format.js";

@@ -1,5 +1,5 @@
 /** Turns a disk that hangs into one that fails, so that the queue continues with its other replicas. */
-import type { Schedule } from "../../../api/schedule.js";
+import type { Schedule } from "../../../api/scheduling/schedule.js";
 import type { QueueStorage } from "../../types.js";
 
 /** A write may take this many seconds, and one more for each megabyte that it syncs. */

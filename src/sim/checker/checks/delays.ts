@@ -1,5 +1,5 @@
 /** Upper bounds for delays between healthy processes, derived from link speeds, latency, handler times and pauses. */
-import { sliceMs } from "../../../api/handler-slices.js";
+import { sliceMs } from "../../../api/scheduling/handler-slices.js";
 import { smallNetworkMax } from "../../../core/model/members.js";
 import { receiveBuffer } from "../../receive-buffers.js";
 import type { CallRecord, HandlerRun, History, ProcessRecord } from "../history.js";

@@ -1,6 +1,6 @@
 /** Checks of messages: order, acknowledgements and losses. */
-import { groupMax } from "../../../api/handler-queue.js";
-import { partBytesOf } from "../../../api/parts.js";
+import { groupMax } from "../../../api/scheduling/handler-queue.js";
+import { partBytesOf } from "../../../api/outbound/multipart.js";
 import {
   type CallRecord,
   type HandlerRun,

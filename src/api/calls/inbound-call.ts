@@ -1,0 +1,147 @@
+/** Questions and jobs as handlers get them, and what handlers return. */
+import type { Batch } from "../../core/model/batch.js";
+import { epochKey } from "../../core/model/message.js";
+import type { Added } from "../added.js";
+import type { HearsayError } from "../errors.js";
+import { type Note, type NoteOptions, readNote } from "../messages/message-note.js";
+import { type Bytes, viewOf } from "../messages/payload.js";
+import { ReceivedMessage } from "../messages/received-message.js";
+
+type WithDrainSignal = Added<{
+  /** Fires when this peer begins to drain or close. The answer still counts, so a long stream can end in good order. */
+  drainSignal?: AbortSignal;
+}>;
+
+/** A question or request, as a responder gets it. */
+export interface Question<Value = unknown> extends ReceivedMessage<Value>, WithDrainSignal {
+  /**
+   * Fires when nobody waits for the answer any more: the asker has died or left, or this peer was closed. For
+   * `request` and `dispatch` also at the caller's timeout or abort. A dispatcher that is only silent gets a minute.
+   */
+  readonly signal: AbortSignal;
+}
+
+/** A job, as a worker gets it. */
+export interface Job<Value = unknown> extends Question<Value> {
+  /** 1 at first. Above 1, an earlier worker may have done all or some of it. */
+  readonly attempt: number;
+}
+
+/** Options of `Peer.answer`. */
+export interface AnswerOptions {
+  /** Whether `Peer.drain` waits for running calls. If not, they get 500 ms when the peer closes. Default: true. */
+  readonly awaitOnDrain?: boolean | undefined;
+}
+
+/** An answer with headers or an expiry. */
+export interface Reply<Payload = Uint8Array | string> extends NoteOptions {
+  readonly payload: Payload;
+}
+
+/** An answer, or a piece of a stream. Nothing is an empty payload. */
+export type Returned<Payload = Uint8Array | string> = Payload | Reply<Payload> | ("" extends Payload ? Nothing : never);
+
+// biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` gives void, not undefined.
+type Nothing = undefined | void;
+
+type MaybePromise<Value> = Value | PromiseLike<Value>;
+
+/** Gets a question, and returns the answer: bytes, text, nothing, a {@link Reply}, or an async iterable of these. */
+export type QuestionHandler<Value = unknown, Payload = Uint8Array | string> = (
+  question: Question<Value>,
+) => MaybePromise<Returned<Payload> | AsyncIterable<Returned<Payload>>>;
+
+/** A {@link QuestionHandler} that needs no signal, and answers in one piece. So other code can call it, too. */
+export type Responder = (
+  question: ReceivedMessage,
+) => Uint8Array | string | undefined | Promise<Uint8Array | string | undefined>;
+
+/** Does a job. The job is finished when the function returns, or its promise resolves. */
+export type Worker<Value = unknown, Payload = Uint8Array | string> = (
+  job: Job<Value>,
+) => MaybePromise<Returned<Payload>>;
+
+/** A {@link Job} or {@link Question}, with what its peer needs to know. */
+export class LiveQuestion extends ReceivedMessage implements Job {
+  readonly #note: Note | undefined;
+  #controller: AbortController | undefined;
+  #reason: HearsayError | undefined;
+  #drainController: AbortController | undefined;
+  #isDraining = false;
+
+  constructor(batch: Batch, seq: number, topic: string, payload: Bytes, note: Note | undefined) {
+    super(batch, seq, topic, payload, true, note);
+    this.#note = note;
+  }
+
+  /** The questions of a batch. */
+  static allOf(batch: Batch): LiveQuestion[] {
+    return batch.open(
+      (seq, topic, memory, offset, length, note) =>
+        new LiveQuestion(batch, seq, topic, viewOf(memory, offset, length), readNote(note)),
+    );
+  }
+
+  /** Its number at the caller. Undefined for a question of `ask`. */
+  get call(): number | undefined {
+    return this.#note?.call;
+  }
+
+  /** 0 if it is no job. */
+  get attempt(): number {
+    return this.#note?.attempt ?? 0;
+  }
+
+  /** How long its asker waits. Undefined if it has not said so. */
+  get timeoutMs(): number | undefined {
+    return this.#note?.timeoutMs;
+  }
+
+  /** The kind of a job's credit. Undefined if a dispatcher of release 0.3 has pushed it. */
+  get credit(): string | undefined {
+    return this.#note?.state;
+  }
+
+  /** Names the process of its asker. */
+  get process(): string {
+    return epochKey(this);
+  }
+
+  get drainSignal(): AbortSignal {
+    this.#drainController ??= new AbortController();
+    if (this.#isDraining) this.#drainController.abort();
+    return this.#drainController.signal;
+  }
+
+  /** Made on demand: that takes longer than the rest of a small request. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#reason !== undefined) this.#controller.abort(this.#reason);
+    return this.#controller.signal;
+  }
+
+  get isAborted(): boolean {
+    return this.#reason !== undefined;
+  }
+
+  /** Whether its handler may have seen the signal fire, and so may have returned early. */
+  get isCutShort(): boolean {
+    return this.#controller !== undefined && this.#reason !== undefined;
+  }
+
+  /** Whether a handler has thrown this because one of the signals has fired. */
+  isAbort(error: unknown): boolean {
+    if (!this.isAborted && this.#drainController?.signal.aborted !== true) return false;
+    return error === this.#reason || (error as Partial<Error> | undefined)?.name === "AbortError";
+  }
+
+  drain(): void {
+    this.#isDraining = true;
+    this.#drainController?.abort();
+  }
+
+  abort(reason: HearsayError): void {
+    this.#reason ??= reason;
+    this.#controller?.abort(reason);
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * Typed events, delivered in the order in which they happened.
+ *
+ * Listeners run after the core has finished its work. So a listener may call the peer: that call is a new input, never
+ * one inside another. An error in a listener becomes an unhandled rejection, which Node.js reports, and the other
+ * listeners still run.
+ */
+
+import { Queue } from "../../core/collections/queue.js";
+import { closedError } from "../errors.js";
+import { HandlerQueue, type QueuedCall, resumeMicrotasks } from "../scheduling/handler-queue.js";
+import { HandlerSlices } from "../scheduling/handler-slices.js";
+import { abortable, onAbort } from "../scheduling/waiting.js";
+
+/** Options for listening to events. */
+export interface ListenOptions {
+  /** Stops listening when it fires. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Gets each event of one kind. */
+export type Listener<Event> = (event: Event) => void;
+
+interface Registration {
+  readonly listener: Listener<never>;
+  readonly off: () => void;
+}
+
+interface Queued {
+  readonly type: PropertyKey;
+  readonly event: unknown;
+}
+
+/** Maximum number of held events. Then the oldest is dropped. */
+const heldMax = 10_000;
+
+/**
+ * Events of several kinds.
+ *
+ * @typeParam Events - the name of each kind, and the type of its events
+ */
+export class Emitter<Events extends object> {
+  /** Runs each listener: see `PeerRunner.isolated`. */
+  isolated = (code: () => void): void => code();
+  /** Gets each event too, also while this one holds them back. For logs and the admin endpoint. */
+  mirror: Emitter<Events> | undefined;
+  readonly #registrations = new Map<PropertyKey, Set<Registration>>();
+  /** Each function rejects a promise of `once`. They are called when no more events will come. */
+  readonly #waiting = new Set<() => void>();
+  readonly #calls: HandlerQueue;
+  readonly #events = new Queue<Queued>();
+  /** Calls in the handler queue that have not begun. Each takes the oldest event. */
+  #scheduled = 0;
+  #isHeld = false;
+  #isEnded = false;
+
+  /** @param calls - where the calls of listeners wait. Default: a queue of its own, without slices */
+  constructor(calls: HandlerQueue = new HandlerQueue(new HandlerSlices({ runner: undefined }))) {
+    this.#calls = calls;
+  }
+
+  /** @returns a function that removes the listener */
+  on<Type extends keyof Events>(type: Type, listener: Listener<Events[Type]>, options?: ListenOptions): () => void {
+    const signal = options?.signal;
+    if (this.#isEnded || signal?.aborted) return () => {};
+    const registrations = this.#registrations.get(type) ?? new Set();
+    const off = () => {
+      stopListening();
+      registrations.delete(registration);
+    };
+    const registration: Registration = { listener, off };
+    const stopListening = onAbort(signal, off);
+    this.#registrations.set(type, registrations.add(registration));
+    return off;
+  }
+
+  /** Removes a listener, however often it was added. */
+  off<Type extends keyof Events>(type: Type, listener: Listener<Events[Type]>): void {
+    for (const registration of this.#registrations.get(type) ?? []) {
+      if (registration.listener === listener) registration.off();
+    }
+  }
+
+  /** @throws HearsayError as a rejection: `aborted`; `closed` if the events end first */
+  once<Type extends keyof Events>(type: Type, options?: ListenOptions): Promise<Events[Type]> {
+    return abortable(options?.signal, ({ resolve, reject }) => {
+      if (this.#isEnded) throw closedError();
+      const close = () => reject(closedError());
+      this.#waiting.add(close);
+      return [this.on(type, resolve), () => this.#waiting.delete(close)];
+    });
+  }
+
+  /** Whether an event has a listener. */
+  has(type: keyof Events): boolean {
+    return (this.#registrations.get(type)?.size ?? 0) > 0;
+  }
+
+  /** @param sender - see `QueuedCall.sender` */
+  emit<Type extends keyof Events>(type: Type, event: Events[Type], sender?: string): void {
+    if (this.#isEnded) return;
+    if (this.mirror?.has(type)) this.mirror.emit(type, event);
+    if (this.#isHeld && this.#events.size >= heldMax) this.#events.shift();
+    this.#events.push({ type, event });
+    this.#schedule(sender);
+  }
+
+  /** Keeps events for later listeners until {@link release}. */
+  hold(): void {
+    this.#isHeld = !this.#isEnded;
+  }
+
+  /** Delivers the held events. */
+  release(): void {
+    this.#isHeld = false;
+    this.#schedule();
+  }
+
+  /** Ends the events. Earlier ones are still delivered. */
+  end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.mirror?.end();
+    this.release();
+    this.#calls.push({ bytes: 0, run: () => this.#finish() });
+  }
+
+  #schedule(sender?: string): void {
+    for (; !this.#isHeld && this.#scheduled < this.#events.size; this.#scheduled++)
+      this.#calls.push(this.#delivery(sender));
+  }
+
+  /** Gives the oldest event to its listeners, one at a time. */
+  #delivery(sender: string | undefined): QueuedCall {
+    let queued: Queued | undefined;
+    let left: Registration[] | undefined;
+    const call = {
+      sender,
+      bytes: 0,
+      hasMore: false,
+      run: (): number => {
+        if (left === undefined) {
+          this.#scheduled--;
+          queued = this.#isHeld ? undefined : this.#events.shift();
+          if (queued === undefined) return 0;
+          left = [...(this.#registrations.get(queued.type) ?? [])].reverse();
+        }
+        const registration = left.pop();
+        call.hasMore = left.length > 0;
+        const waiting = this.#waiting.size;
+        const isAsync = registration !== undefined && this.#call(registration, queued!);
+        // It has resolved a promise of `once`.
+        return this.#waiting.size < waiting ? resumeMicrotasks : Number(isAsync);
+      },
+    };
+    return call;
+  }
+
+  /** @returns whether the listener has returned a promise */
+  #call(registration: Registration, { type, event }: Queued): boolean {
+    // An earlier listener of the same event may have removed this one.
+    if (!this.#registrations.get(type)!.has(registration)) return false;
+    let result: unknown;
+    try {
+      this.isolated(() => {
+        result = (registration.listener as Listener<unknown>)(event);
+      });
+    } catch (error) {
+      void Promise.reject(error);
+    }
+    return result instanceof Promise;
+  }
+
+  #finish(): undefined {
+    for (const reject of [...this.#waiting]) reject();
+    for (const registrations of this.#registrations.values()) for (const { off } of registrations) off();
+  }
+}

@@ -1,0 +1,255 @@
+/** A job at its dispatcher: it waits in a queue, runs at a worker, or pauses after an error. */
+
+import type { PeerId } from "../../core/model/identity.js";
+import { backoffMs } from "../../core/timing/backoff.js";
+import { HearsayError } from "../errors.js";
+import { type Note, writeNote } from "../messages/message-note.js";
+import type { Bytes } from "../messages/payload.js";
+import { Answer, type Miss } from "../outbound/unicast.js";
+import { type Backoff, retryDelayMs } from "../options/retry-backoff.js";
+import { Call, type CallRequest, type CallSources, errorOf } from "../calls/call.js";
+import { contentOf } from "../calls/control.js";
+import type { JobQueue } from "./job-queue.js";
+import type { Provider } from "../calls/providers.js";
+import type { WaitingJob } from "./waiting-jobs.js";
+
+/** The pauses before a job is tried again after an error of its handler. */
+export const defaultBackoff: Backoff = { initialMs: 100, maxMs: 5_000 };
+/** After so many deaths of its workers, a job may be their cause. One death is common, and isolation is slow. */
+const deathsBeforeIsolation = 2;
+const noWorkers: readonly Provider[] = [];
+
+/** A job, checked. */
+export interface DispatchArguments extends CallRequest {
+  readonly attempts: number;
+  readonly backoff: Backoff;
+  /** What it counts toward the limit for unfinished jobs. */
+  readonly bytes: number;
+}
+
+/** The queues of one topic. */
+export interface JobQueues {
+  readonly ordinary: JobQueue;
+  /** For jobs that may crash their workers. Each runs without others beside it. */
+  readonly isolated: JobQueue;
+  /** A job of this size begins or ends. */
+  count(step: 1 | -1, bytes: number): void;
+}
+
+/** One job, until a worker has finished it. */
+export class DispatchedJob extends Call<Answer> implements WaitingJob {
+  place = -1;
+  failedAt: readonly Provider[] = noWorkers;
+  declare protected readonly request: DispatchArguments;
+  readonly #queues: JobQueues;
+  /** The queue that it is in, or that has sent it. */
+  #queue: JobQueue;
+  /** The attempts that a worker may have begun. */
+  #attempts = 0;
+  /** Those of them that do not count, because another job may have crashed the worker. */
+  #excused = 0;
+  /** Those that have ended so, and still count. */
+  #sharedDeaths = 0;
+  /** The workers that were declared dead while they had it. */
+  #lostAt = noWorkers;
+  /** The tokens of open questions for the results of earlier attempts. */
+  #recalls: Map<Provider, number> | undefined;
+  /** Set when no attempt is left. */
+  #lastError: HearsayError | undefined;
+  #stopPause: (() => void) | undefined;
+  #stopExpiry: (() => void) | undefined;
+
+  constructor(request: DispatchArguments, sources: CallSources, queues: JobQueues) {
+    super(request, sources);
+    this.#queues = queues;
+    this.#queue = queues.ordinary;
+    queues.count(1, request.bytes);
+    this.begin();
+    const { expiresAt } = request.note;
+    if (expiresAt !== undefined) {
+      this.#stopExpiry = sources.schedule.after(expiresAt - sources.schedule.clockMs(), () => {
+        this.#stopExpiry = undefined;
+        this.#goOn();
+      });
+    }
+    this.#goOn();
+  }
+
+  get number(): number {
+    return this.request.note.call;
+  }
+
+  get isLastAttempt(): boolean {
+    return this.#attempts - this.#excused >= this.request.attempts - 1;
+  }
+
+  override awaits(id: PeerId): boolean {
+    return super.awaits(id) || [...(this.#recalls?.keys() ?? [])].some(({ peer }) => peer.id === id);
+  }
+
+  sendTo(worker: Provider): void {
+    const { topic, payload, note } = this.request;
+    const state = this.#queue.isIsolated ? "isolated" : "credited";
+    this.#leaveQueue();
+    this.send(worker, { topic, payload, note: writeNote({ ...note, attempt: this.#attempts + 1, state }) }, "job");
+  }
+
+  answered(payload: Bytes, note: Note | undefined): void {
+    const worker = this.#release(note?.state === "full" ? "lost" : "kept");
+    this.#queue.handled(worker, "succeeded");
+    this.succeed(new Answer(worker.peer, payload, note));
+  }
+
+  missing(reason: Miss, message: string, note: Note | undefined): void {
+    if (reason === "no-handler" || reason === "busy") {
+      this.#release("refused");
+      this.#goOn();
+      return;
+    }
+    const isDone = note?.state === "done";
+    const worker = this.#release(isDone || note?.state === "full" ? "lost" : "kept");
+    const { topic, attempts } = this.request;
+    const { schedule } = this.sources;
+    const error = errorOf(reason, message, topic, worker.peer, note);
+    this.#attempts++;
+    this.sources.providers.unanswered(worker.peer, reason);
+    if (isDone || reason === "closed") {
+      this.fail(error);
+      return;
+    }
+    if (reason === "dead") this.#died(worker);
+    else if (reason === "failed") this.#threw(worker);
+    if (this.#attempts - this.#excused >= attempts || reason === "expired") this.#lastError = error;
+    if (reason !== "failed") {
+      this.#goOn();
+      return;
+    }
+    schedule.soon(() => {
+      if (this.isSettled) return;
+      // Only the core sends a failure without a note: the result could not be delivered, as after a long pause here.
+      if (note === undefined && !worker.hasNoCredits) this.#recall(worker);
+      else if (this.#lastError !== undefined) this.#goOn();
+      else this.#pause();
+    });
+  }
+
+  /** A worker that was taken for dead is back. It may have the result of this job. */
+  workerReturned(worker: Provider): void {
+    const { id, epoch } = worker.peer;
+    const hadIt = this.#lostAt.some(({ peer }) => peer.id === id && peer.epoch === epoch);
+    if (hadIt && !this.awaits(id)) this.#recall(worker);
+  }
+
+  override fail(error: unknown): void {
+    const { topic, signal } = this.request;
+    if (!this.isSettled && !signal?.aborted) this.sources.counts.of(topic).failedJobs++;
+    super.fail(error);
+  }
+
+  protected override succeed(result: Answer): void {
+    this.sources.counts.of(this.request.topic).completedJobs++;
+    super.succeed(result);
+  }
+
+  protected ended(worker: Provider | undefined): void {
+    const { schedule, requests, providers } = this.sources;
+    // The worker may still run it, so the slot is not free.
+    if (worker !== undefined) this.#queue.released(worker, "lost");
+    this.#leaveQueue();
+    this.#stopExpiry?.();
+    this.#queues.count(-1, this.request.bytes);
+    for (const [{ peer }, token] of this.#recalls ?? []) {
+      schedule.soon(() => {
+        requests.forget(token);
+        providers.cancel(peer, { call: this.number });
+      });
+    }
+  }
+
+  #died(worker: Provider): void {
+    const { attempts } = this.request;
+    this.#lostAt = [...this.#lostAt, worker];
+    if (this.#queue.isIsolated || attempts === 1) return;
+    // It fails only for a death that no other job can have caused, on whatever topic.
+    if (this.#attempts - this.#excused >= attempts) this.#excused++;
+    else this.#sharedDeaths++;
+  }
+
+  /** This worker has survived the job, so the earlier ones have died of something else. */
+  #threw(worker: Provider): void {
+    this.#queue.handled(worker, "failed");
+    if (!this.failedAt.includes(worker)) this.failedAt = [...this.failedAt, worker];
+    this.#excused += this.#sharedDeaths;
+    this.#sharedDeaths = 0;
+  }
+
+  /** Asks for the result of an earlier attempt. No further one begins meanwhile, and the first result counts. */
+  #recall(worker: Provider): void {
+    const { requests, schedule } = this.sources;
+    this.#recalls ??= new Map();
+    const recalls = this.#recalls;
+    const ended = (outcome: () => void): void =>
+      schedule.soon(() => {
+        recalls.delete(worker);
+        if (!this.isSettled) outcome();
+      });
+    this.#leaveQueue();
+    const content = contentOf({ type: "result", call: this.number });
+    const token = requests.question(worker.peer.id, "none", content, Number.POSITIVE_INFINITY, {
+      isForApplication: true,
+      answered: (payload, note) =>
+        ended(() => {
+          const other = this.provider;
+          this.succeed(new Answer(worker.peer, payload, note));
+          if (other !== undefined) this.cancelAt(other);
+        }),
+      missing: (reason, message, note) => {
+        this.sources.providers.unanswered(worker.peer, reason);
+        ended(() => {
+          if (note?.state === "done") this.fail(errorOf(reason, message, this.request.topic, worker.peer, note));
+          else this.#goOn();
+        });
+      },
+    });
+    recalls.set(worker, token);
+  }
+
+  #release(slot: Parameters<JobQueue["released"]>[1]): Provider {
+    const worker = this.provider!;
+    this.provider = undefined;
+    this.#queue.released(worker, slot);
+    return worker;
+  }
+
+  #pause(): void {
+    this.#leaveQueue();
+    const { backoff } = this.request;
+    // Programs that don't set the option may rely on the documented delays, so they get no jitter.
+    const pauseMs =
+      backoff === defaultBackoff
+        ? backoffMs(this.#attempts - 1, backoff.initialMs, backoff.maxMs)
+        : retryDelayMs(backoff, this.#attempts, this.sources.random);
+    this.#stopPause = this.sources.schedule.after(pauseMs, () => this.#goOn());
+  }
+
+  /** Waits for the next attempt, or fails. Not while an earlier attempt may still give a result. */
+  #goOn(): void {
+    const { topic, note } = this.request;
+    if (this.provider !== undefined || this.#recalls?.size) return;
+    this.#leaveQueue();
+    if (this.#lastError !== undefined) this.fail(this.#lastError);
+    else if (note.expiresAt !== undefined && this.#stopExpiry === undefined) {
+      this.fail(new HearsayError("expired", `the job on ${JSON.stringify(topic)} has expired in the queue`));
+    } else {
+      const deaths = this.#lostAt.length;
+      const isIsolated = deaths >= deathsBeforeIsolation || (deaths > 0 && this.isLastAttempt);
+      this.#queue = isIsolated ? this.#queues.isolated : this.#queues.ordinary;
+      this.#queue.add(this);
+    }
+  }
+
+  #leaveQueue(): void {
+    this.#stopPause?.();
+    if (this.place >= 0) this.#queue.remove(this);
+  }
+}

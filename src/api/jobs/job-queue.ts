@@ -1,0 +1,268 @@
+/**
+ * The jobs of one topic at their dispatcher. A job stays here until a worker gives a credit for it: see
+ * `worker-slots.ts`. The queue tells its demand to as few workers as may cover it, and to more while these are full.
+ */
+import { PushedJobs } from "../../legacy/api/pushed-jobs.js";
+import type { CallSources } from "../calls/call.js";
+import { contentOf } from "../calls/control.js";
+import type { Provider } from "../calls/providers.js";
+import { type WaitingJob, WaitingJobs } from "./waiting-jobs.js";
+
+/** The pause after a worker has ended a demand. Some failures come at once, and would repeat without end. */
+const againMs = 100;
+/** A worker that has not reacted to a demand after this time may be blocked, so others are asked too. */
+const reactionMs = 100;
+/** Longer than most restarts of a worker. */
+const noWorkerMs = 5_000;
+
+/** What this queue has with one worker. */
+interface WorkerState {
+  /** Its jobs there. */
+  open: number;
+  /** The number of waiting jobs that the worker was told last. */
+  demand: number;
+  /** The question that registers the demand. */
+  token: number | undefined;
+  /** False while a credit for the whole demand is expected at once. */
+  isFull: boolean;
+  isPaused: boolean;
+  stopTimer: (() => void) | undefined;
+  /** Only for a worker of release 0.3. */
+  pushed: PushedJobs | undefined;
+}
+
+/** The ordinary jobs of one topic, or the isolated ones. */
+export class JobQueue {
+  readonly isIsolated: boolean;
+  readonly #goOnSoon: () => void;
+  readonly #topic: string;
+  readonly #sources: CallSources;
+  readonly #states = new Map<Provider, WorkerState>();
+  readonly #jobs = new WaitingJobs();
+  /** Stops the wait for the time at which a retry may go back to its worker. */
+  #stopRetryTimer: (() => void) | undefined;
+  /** Set while jobs wait and no worker exists. */
+  #stopNotice: (() => void) | undefined;
+
+  constructor(topic: string, isIsolated: boolean, sources: CallSources) {
+    this.#topic = topic;
+    this.isIsolated = isIsolated;
+    this.#sources = sources;
+    this.#goOnSoon = sources.schedule.once(() => this.goOn());
+  }
+
+  /** Number of jobs that wait for a worker. */
+  get waiting(): number {
+    return this.#jobs.size;
+  }
+
+  add(job: WaitingJob): void {
+    this.#jobs.add(job);
+    this.#goOnSoon();
+  }
+
+  remove(job: WaitingJob): void {
+    this.#jobs.remove(job);
+    this.#goOnSoon();
+  }
+
+  /** Brings the demand at each worker up to date. */
+  goOn(): void {
+    this.#stopRetryTimer?.();
+    if (this.#jobs.size + this.#states.size === 0 && this.#stopNotice === undefined) return;
+    const workers = this.#workers();
+    const { schedule } = this.#sources;
+    const { now } = schedule;
+    const living = new Set(workers);
+    for (const [worker, state] of this.#states) {
+      const isWanted = living.has(worker) && this.#jobs.countFor(now, worker, workers) > 0;
+      if (!isWanted && state.demand > 0) this.#demand(worker, 0);
+      if (state.open === 0 && !living.has(worker)) this.#states.delete(worker);
+    }
+    for (const [jobs, eligible] of this.#jobs.demands(now, workers)) this.#spread(jobs, eligible);
+    this.#stopRetryTimer = schedule.after(this.#jobs.nextChangeAt(now, workers) - now, () => this.goOn());
+    this.#watchForWorkers();
+  }
+
+  /** Sends up to `count` jobs to a process. @returns the demand that it has from now on */
+  credit(from: { readonly origin: string; readonly epoch: number }, count: number): number {
+    const { now } = this.#sources.schedule;
+    const workers = this.#workers();
+    const worker = workers.find(({ peer }) => peer.id === from.origin && peer.epoch === from.epoch);
+    this.#goOnSoon();
+    if (worker === undefined) {
+      // The answer ends the demand, also if this worker is no suspect any more when the queue goes on.
+      for (const [{ peer }, state] of this.#states) if (peer.id === from.origin) this.#endDemand(state);
+      return 0;
+    }
+    const state = this.#stateOf(worker);
+    for (let sent = 0; sent < count; sent++) {
+      const job = this.#jobs.pick(now, worker, workers);
+      if (job === undefined) break;
+      state.open++;
+      job.sendTo(worker);
+    }
+    if (state.demand === 0) return 0;
+    const left = this.#jobs.countFor(now, worker, workers);
+    const isCovered = !state.isFull && count >= state.demand && left <= this.#expected(workers) - state.demand;
+    state.stopTimer?.();
+    if (left === 0 || isCovered) this.#endDemand(state);
+    else Object.assign(state, { demand: left, isFull: true });
+    return state.demand;
+  }
+
+  /** A job is no longer at a worker. `slot` matters to a worker without credits: see {@link PushedJobs.released}. */
+  released(worker: Provider, slot: "kept" | "lost" | "refused"): void {
+    const state = this.#stateOf(worker);
+    state.open--;
+    state.pushed?.released(slot);
+    this.#goOnSoon();
+  }
+
+  /** A worker's handler has returned a result, or has thrown. */
+  handled(worker: Provider, outcome: "succeeded" | "failed"): void {
+    this.#jobs.breakerOf(worker)[outcome]();
+  }
+
+  #workers(): Provider[] {
+    const { providers } = this.#sources;
+    return providers.prepare() ? providers.workers(this.#topic).filter(({ peer }) => peer.status === "alive") : [];
+  }
+
+  /** The number of credits that these workers should give at once. */
+  #expected(workers: readonly Provider[]): number {
+    return workers.reduce((sum, worker) => {
+      const state = this.#states.get(worker);
+      return state === undefined || state.isFull ? sum : sum + state.demand;
+    }, 0);
+  }
+
+  /** Asks for credits for so many jobs. Each full worker widens the search, so it takes few round trips. */
+  #spread(jobs: number, workers: readonly Provider[]): void {
+    const { providers, random } = this.#sources;
+    const usable = workers.filter((worker) => {
+      const state = this.#states.get(worker);
+      return state === undefined || !(state.isFull || state.isPaused);
+    });
+    let missing = jobs * (1 + workers.length - usable.length) - this.#expected(workers);
+    if (missing <= 0) return;
+    const shares = usable.map((worker) => {
+      const { open = 0, demand = 0 } = this.#states.get(worker) ?? {};
+      // Dispatchers that start together must not all begin with the same worker.
+      worker.turn ||= -1 - random.below(2 ** 30);
+      const slots = this.isIsolated ? 1 : worker.concurrency(this.#topic);
+      return { worker, open, slots, before: demand, demand };
+    });
+    for (; missing > 0; missing--) {
+      const best = leastLoaded(shares, jobs);
+      if (best === undefined) break;
+      best.demand++;
+      best.worker.turn = ++providers.turns;
+    }
+    for (const { worker, before, demand } of shares) {
+      if (demand > before) this.#demand(worker, demand);
+      // This peer's own jobs fill that worker.
+      else if (missing > 0 && demand === 0) this.#demand(worker, jobs, true);
+    }
+  }
+
+  /** Tells a worker the number of waiting jobs. The question stays open as long as the worker knows of them. */
+  #demand(worker: Provider, jobs: number, isFull = false): void {
+    const { requests, schedule } = this.#sources;
+    const state = this.#stateOf(worker);
+    if (state.token !== undefined) requests.forget(state.token);
+    if (jobs === 0) this.#endDemand(state);
+    else if (state.demand === 0 && !isFull) {
+      state.stopTimer = schedule.after(reactionMs, () => {
+        state.isFull = true;
+        this.goOn();
+      });
+    }
+    Object.assign(state, { demand: jobs, isFull });
+    if (worker.hasNoCredits) {
+      this.#pushedTo(worker, state).goOnSoon();
+      return;
+    }
+    const ended = (reason?: string): void =>
+      schedule.soon(() => {
+        if (state.token !== token) return;
+        this.#endDemand(state);
+        if (reason === "no-handler") worker.hasNoCredits = true;
+        else this.#pause(state);
+        this.goOn();
+      });
+    const content = contentOf({ type: "demand", topic: this.#topic, jobs, isIsolated: this.isIsolated });
+    const asked = { answered: () => ended(), missing: ended };
+    // The answer to a credit states the demand too, and waits behind its jobs. A newer demand must not overtake it.
+    const token = requests.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, asked);
+    if (jobs > 0) state.token = token;
+    else requests.forget(token);
+  }
+
+  #endDemand(state: WorkerState): void {
+    if (state.token !== undefined) this.#sources.requests.forget(state.token);
+    state.stopTimer?.();
+    Object.assign(state, { demand: 0, token: undefined, isFull: false });
+  }
+
+  #pause(state: WorkerState): void {
+    state.isPaused = true;
+    this.#sources.schedule.after(againMs, () => {
+      state.isPaused = false;
+      this.goOn();
+    });
+  }
+
+  #pushedTo(worker: Provider, state: WorkerState): PushedJobs {
+    const credit = (count: number): void =>
+      void this.credit({ origin: worker.peer.id, epoch: worker.peer.epoch }, count);
+    state.pushed ??= new PushedJobs({ topic: this.#topic, worker, state, credit }, this.#sources);
+    return state.pushed;
+  }
+
+  #stateOf(worker: Provider): WorkerState {
+    let state = this.#states.get(worker);
+    if (state === undefined) {
+      const unset = { token: undefined, stopTimer: undefined, pushed: undefined };
+      state = { open: 0, demand: 0, isFull: false, isPaused: false, ...unset };
+      this.#states.set(worker, state);
+    }
+    return state;
+  }
+
+  #watchForWorkers(): void {
+    const { providers, schedule, report } = this.#sources;
+    const topic = this.#topic;
+    if (this.#jobs.size === 0 || providers.workers(topic).length > 0) {
+      this.#stopNotice?.();
+      this.#stopNotice = undefined;
+      return;
+    }
+    this.#stopNotice ??= schedule.after(noWorkerMs, () => {
+      const message = `jobs on ${JSON.stringify(topic)} wait, but no peer works on this topic: check its name, or start a worker`;
+      report({ type: "no-worker", topic, waitingJobs: this.waiting, message });
+    });
+  }
+}
+
+interface Share {
+  readonly worker: Provider;
+  readonly open: number;
+  readonly slots: number;
+  demand: number;
+}
+
+/** The one with the fewest jobs for its size. Among equals they take turns. */
+function leastLoaded(shares: readonly Share[], demandMax: number): Share | undefined {
+  let best: Share | undefined;
+  let bestLoad = 1;
+  for (const share of shares) {
+    const load = (share.open + share.demand) / share.slots;
+    if (share.demand >= demandMax) continue;
+    if (load < bestLoad || (load === bestLoad && best !== undefined && share.worker.turn < best.worker.turn)) {
+      best = share;
+      bestLoad = load;
+    }
+  }
+  return best;
+}

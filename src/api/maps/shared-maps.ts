@@ -1,0 +1,308 @@
+/** Connects the shared maps of an application with its core and its files. */
+
+import type { StoredEntry } from "../../core/maps/entry.js";
+import { type FlushOutcome, flushTimeoutMs } from "../../core/maps/flushes.js";
+import type { EntryRequest } from "../../core/maps/replica.js";
+import type { MapsWatcher } from "../../core/maps/replicated-maps.js";
+import { keysMax, valuesMaxBytes } from "../../core/maps/store.js";
+import { type Entry, valueMaxBytes } from "../../core/model/message.js";
+import type { PeerState } from "../../core/model/record.js";
+import { closedError, HearsayError } from "../errors.js";
+import type { Changes } from "./changes.js";
+import { OpenMaps } from "./open-maps.js";
+import { type SharedValue, sharedValueOf } from "./values.js";
+import { Latest, type MapSource, Presence } from "./views.js";
+import { PayloadCopies } from "../messages/payload.js";
+import type { PeerRequests, SavedMap, Snapshot } from "../runner.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import { checkTopic, isBroad, isInternal, isWantedTopic } from "../topics/topic.js";
+
+export type { Change } from "./changes.js";
+export type { Present, SharedValue } from "./values.js";
+export type { Latest, Presence } from "./views.js";
+
+type Kind = Entry["kind"];
+
+/** Options of `peer.latest`. */
+export interface LatestOptions {
+  /**
+   * Path of a file that keeps the map while no peer runs. Each map of each peer needs its own. It is read at the start.
+   * Changes are saved within a second, and by `flush` and `close`. If the file can't be used, the event `storage` says
+   * why, and the map works without it.
+   */
+  readonly file?: string | undefined;
+}
+
+/** The file of a shared map can't be used, or can be used again; or a closing peer has lost writes. */
+export interface StorageEvent {
+  readonly type: "storage";
+  /** Empty for a map without a file. */
+  readonly path: string;
+  /** For people: what is wrong. */
+  readonly message: string;
+  /** Only from `close`: the keys whose last write is neither at another peer nor on disk. */
+  readonly lost?: { readonly map: string; readonly keys: readonly string[] };
+  /** Only from a queue's worker that shuts down: the jobs whose results no replica has taken, so they may run again. */
+  readonly unsaved?: { readonly queue: string; readonly jobIds: readonly string[] };
+}
+
+/** A map that is kept on disk. */
+interface KeptMap {
+  readonly file: string;
+  readonly snapshot: Snapshot;
+  isRead: boolean;
+}
+
+const refusals = {
+  keys: `the shared maps have ${keysMax} keys, which is the limit: delete some`,
+  bytes: `the values of the shared maps would exceed the limit of ${valuesMaxBytes / 2 ** 20} MiB: delete some`,
+};
+/** A closing peer goes on giving others' entries to a neighbor for this long at most. They may never stop coming. */
+const feedingMaxMs = 10_000;
+const noBytes = new Uint8Array(0);
+
+/** All shared maps of one peer. */
+export class SharedMaps implements MapSource, MapsWatcher {
+  readonly #copies = new PayloadCopies(valueMaxBytes);
+  readonly #open = {
+    latest: new OpenMaps((name) => new Latest(this, name)),
+    presence: new OpenMaps((name) => new Presence(this, name)),
+  };
+  /** By name of the map. */
+  readonly #kept = new Map<string, KeptMap>();
+  /** Each resolves a promise of `ready`, if its map is here. */
+  readonly #readyChecks = new Set<() => void>();
+  readonly #schedule: Schedule;
+  readonly #report: (event: StorageEvent) => void;
+  /** For reading. Changes go through `PeerRunner.call`. */
+  #state!: PeerRequests["state"];
+  #refusesWrites = false;
+
+  constructor(schedule: Schedule, report: (event: StorageEvent) => void) {
+    this.#schedule = schedule;
+    this.#report = report;
+  }
+
+  get warn(): MapSource["warn"] {
+    return this.#schedule.runner.warn;
+  }
+
+  /** Connects with the core that holds the entries. */
+  start(): void {
+    this.#state = this.#schedule.runner.call((core) => core.state);
+    this.#state.watcher = this;
+  }
+
+  latest(name: string, { file }: LatestOptions): Latest {
+    if (isBroad(name)) throw new HearsayError("bad-topic", "the name of a map of latest values can't end with *");
+    const map = this.#open.latest.open(name);
+    if (file !== undefined && this.#kept.get(name)?.file !== file) this.#keep(name, file);
+    return map;
+  }
+
+  presence(name: string): Presence {
+    return this.#open.presence.open(name);
+  }
+
+  get(map: string, key: string): SharedValue | undefined {
+    const held = this.#state.replica.store.latest(map, key);
+    return held === undefined ? undefined : viewOf(held, undefined);
+  }
+
+  values(kind: Kind, name: string): SharedValue[] {
+    // A closed peer does not know who is present.
+    if (kind === "presence" && this.#schedule.isEnded) return [];
+    const { store, owners } = this.#state.replica;
+    const values: SharedValue[] = [];
+    for (const map of isBroad(name) ? store.names(kind) : [name]) {
+      if (!isWantedTopic(name, map) || (name === "*" && isInternal(map))) continue;
+      for (const held of store.of(kind, map)) {
+        const owner = kind === "presence" ? owners.of(held.entry) : undefined;
+        const value = owner?.isPresent === false ? undefined : viewOf(held, owner?.peer);
+        if (value !== undefined) values.push(value);
+      }
+    }
+    return values;
+  }
+
+  /** Writes a value. Undefined deletes the key. */
+  write({ kind, map, key, isDefault }: Omit<EntryRequest, "value">, payload: Uint8Array | string | undefined): void {
+    if (isBroad(map))
+      throw new HearsayError("bad-topic", `${map} is a wildcard: to change entries, use a name without *`);
+    // Presence ends with the peer anyway, and connections often close together with it.
+    if (this.#schedule.isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
+    checkTopic(key, "key");
+    // A value may stay for years, so it must not keep a shared block of memory alive.
+    const value = payload === undefined ? undefined : payload === "" ? noBytes : this.#copies.copy(payload).slice();
+    const limit = this.#schedule.runner.call((core, now) => core.setEntry(now, { kind, map, key, value, isDefault }));
+    if (limit !== undefined) throw new HearsayError("busy", refusals[limit]);
+  }
+
+  changes(kind: Kind, name: string): Changes<SharedValue> {
+    const reader = this.#open[kind].addReader(name, this.#schedule);
+    if (this.#schedule.isEnded) reader.end();
+    return reader;
+  }
+
+  ready(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
+    return this.#wait(signal, ({ resolve }) => {
+      const check = (): void => {
+        const isHere = isBroad(name) ? this.#state.isKnown : this.#state.isReady(kind, name);
+        if (isHere && (kind === "presence" || this.#kept.get(name)?.isRead !== false)) resolve();
+      };
+      check();
+      this.#readyChecks.add(check);
+      return [() => this.#readyChecks.delete(check)];
+    });
+  }
+
+  flush(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
+    return this.#wait(signal, ({ resolve, reject }) => {
+      const { runner } = this.#schedule;
+      const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
+      const sent = new Promise<FlushOutcome>((end) =>
+        runner.call(({ state }, now) => state.flushes.begin(now, this.#schedule.resuming(end))),
+      );
+      Promise.all([sent, saved]).then(([outcome]) => {
+        if (outcome !== "timeout") resolve();
+        else
+          reject(
+            new HearsayError(
+              "timeout",
+              `no other peer has confirmed the writes within ${flushTimeoutMs} ms, or the last one has ended`,
+            ),
+          );
+      }, reject);
+      return [];
+    });
+  }
+
+  /** See {@link MapsWatcher}. */
+  showing(held: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void {
+    const { kind, map, key } = held.entry;
+    const readers = this.#open[kind].readersOf(map);
+    const before = readers.length > 0 ? viewOf(held, peer) : undefined;
+    // Entries arrive in slices. Without this, the first `list()` would make all their objects in one turn.
+    const isNeeded = readers.length > 0 || this.#open[kind].shows(map);
+    const value = next !== undefined && isNeeded ? sharedValueOf(next, peer) : undefined;
+    held.view = value;
+    const { origin } = next ?? held.entry;
+    for (const reader of readers) reader.add(held, { map, key, value, before }, origin, next?.value?.length ?? 0);
+  }
+
+  /** See {@link MapsWatcher}. */
+  progressed(): void {
+    for (const check of this.#readyChecks) check();
+  }
+
+  /** The core has a new or changed entry. */
+  changed({ kind, map, key }: Entry): void {
+    if (kind === "latest") this.#kept.get(map)?.snapshot.changed(key);
+  }
+
+  /**
+   * Hands the last writes over and saves the files, before the peer leaves. Reports what is lost.
+   *
+   * @param settle - waits until its condition is true. Its result says whether the time was too short for that
+   */
+  async close(settle: (isDone: () => boolean) => Promise<boolean>): Promise<void> {
+    const { runner } = this.#schedule;
+    this.#refusesWrites = true;
+    let outcome: FlushOutcome | undefined;
+    const end = (how: FlushOutcome): void => {
+      outcome = how;
+    };
+    if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
+    else runner.call(({ state }, now) => state.flushes.begin(now, end));
+    // The files come first too, because a process that closes slowly is often killed. `close` reports their failures.
+    const firstSaves = Promise.allSettled(Array.from(this.#kept.values(), ({ snapshot }) => snapshot.flush()));
+    const feedsUntil = this.#schedule.now + feedingMaxMs;
+    const isFeeding = (): boolean => runner.call(({ state }, now) => now < feedsUntil && state.isFeeding(now));
+    const isCutOff = runner.call((core) => core.neighbors().length === 0);
+    const isLate = await settle(() => outcome !== undefined && !isFeeding());
+    await firstSaves;
+    const failures = new Map<string, Error>();
+    for (const [map, { snapshot }] of this.#kept) await snapshot.flush().catch((error) => failures.set(map, error));
+    const isUnsent = outcome === "timeout" || (outcome === undefined && (isLate || isCutOff));
+    if (!isUnsent && failures.size === 0) return;
+    for (const [map, keys] of this.#unconfirmedKeys()) {
+      const kept = this.#kept.get(map);
+      const lost = kept === undefined ? keys : keys.filter((key) => kept.snapshot.isUnsaved(key));
+      if (lost.length === 0 || (kept === undefined && !isUnsent)) continue;
+      const why = failures.get(map)?.message ?? "no other peer has confirmed them";
+      const message = `the last writes to ${lost.length} of the keys of the map ${JSON.stringify(map)} are lost: ${why}`;
+      this.#report({ type: "storage", path: kept?.file ?? "", message, lost: { map, keys: lost } });
+    }
+  }
+
+  /** Whether {@link close} has anything to do. */
+  get isUsed(): boolean {
+    return this.#state.size > 0 || this.#kept.size > 0;
+  }
+
+  /** The core has ended. */
+  end(): void {
+    for (const { snapshot } of this.#kept.values()) snapshot.stop();
+    for (const maps of Object.values(this.#open)) maps.end();
+  }
+
+  #wait(...how: Parameters<Schedule["wait"]>): Promise<void> {
+    return this.#schedule.pacing.paceUnordered(this.#schedule.wait(...how));
+  }
+
+  /** The unconfirmed keys of `latest` maps, by map. It stops at the first key of map number `mapsMax`. */
+  #unconfirmedKeys(mapsMax = Number.POSITIVE_INFINITY): Map<string, string[]> {
+    const found = new Map<string, string[]>();
+    for (const { entry } of this.#state.flushes.unconfirmed) {
+      if (entry.kind !== "latest") continue;
+      if (!found.has(entry.map)) found.set(entry.map, []);
+      found.get(entry.map)!.push(entry.key);
+      if (found.size === mapsMax) break;
+    }
+    return found;
+  }
+
+  #keep(name: string, file: string): void {
+    if (typeof file !== "string") throw new HearsayError("bad-option", "file must be the path of a file");
+    const snapshot = this.#schedule.runner.snapshot(file, this.#savedMap(name, file));
+    for (const [other, kept] of this.#kept) {
+      const isSameFile = kept.snapshot.place === snapshot.place;
+      if (other === name && isSameFile) return;
+      if (other !== name && !isSameFile) continue;
+      const advice = isSameFile ? ": give each map a file of its own" : "";
+      throw new HearsayError("bad-option", `this peer already keeps the map "${other}" in ${kept.file}${advice}`);
+    }
+    const kept = { file, snapshot, isRead: false };
+    this.#kept.set(name, kept);
+    this.#schedule.runner.call(({ state }, now) => state.reading(now, true));
+    void snapshot.open().then(() => {
+      kept.isRead = true;
+      if (!this.#schedule.isEnded) this.#schedule.runner.call(({ state }, now) => state.reading(now, false));
+      this.progressed();
+    });
+  }
+
+  #savedMap(name: string, path: string): SavedMap {
+    const { store } = this.#state.replica;
+    return {
+      name,
+      get: (key) => store.latest(name, key)?.entry,
+      *all() {
+        for (const { entry } of store.of("latest", name)) yield entry;
+      },
+      restore: (entries) => {
+        const isOlder = !this.#kept.get(name)!.isRead;
+        if (!this.#schedule.isEnded)
+          this.#schedule.runner.call((core, now) => core.restoreEntries(now, entries, isOlder));
+      },
+      report: (message) => this.#report({ type: "storage", path, message }),
+    };
+  }
+}
+
+/** The application's object for what a key shows. It is made once. */
+function viewOf(held: StoredEntry, peer: PeerState | undefined): SharedValue | undefined {
+  if (held.shown === undefined) return undefined;
+  held.view ??= sharedValueOf(held.shown, peer);
+  return held.view as SharedValue;
+}

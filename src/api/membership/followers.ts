@@ -1,0 +1,98 @@
+/** The listeners of `Peer.follow`. A change of members costs one pass over them, with one reading of the directory. */
+import type { PeerId } from "../../core/model/identity.js";
+import type { PeerState } from "../../core/model/record.js";
+import { ownerOf } from "./ownership.js";
+import type { NativePeerState } from "./peer-filter.js";
+import type { Schedule } from "../scheduling/schedule.js";
+
+/** What followers need of their peer. */
+export interface FollowerSources {
+  readonly schedule: Schedule;
+  isClosed(): boolean;
+  /** The peers that may own keys. */
+  candidates(): readonly NativePeerState[];
+}
+
+interface Follower {
+  readonly key: string;
+  readonly isWanted: (peer: PeerState) => boolean;
+  readonly listener: (owner: NativePeerState | undefined) => void;
+  /** The owner that the listener knows. Null before its first call. */
+  owner: PeerId | undefined | null;
+}
+
+/** The followers of one peer. */
+export class Followers {
+  readonly #sources: FollowerSources;
+  readonly #all = new Set<Follower>();
+  /** The rest of the current pass. A new change does not restart it, or the last followers could starve. */
+  #pass: Iterator<Follower> | undefined;
+  #needsPass = false;
+  /** Read once for a slice, and again after each change. */
+  #candidates: readonly NativePeerState[] | undefined;
+  readonly #workLater: () => void;
+
+  constructor(sources: FollowerSources) {
+    const { schedule } = sources;
+    this.#sources = sources;
+    this.#workLater = schedule.once(() => this.#work(), schedule.slices.run.bind(schedule.slices));
+  }
+
+  /** Calls the listener now, and at each change of the key's owner. @returns a function that ends it */
+  add(key: string, isWanted: Follower["isWanted"], listener: Follower["listener"]): () => void {
+    const follower: Follower = { key, isWanted, listener, owner: null };
+    this.#all.add(follower);
+    try {
+      this.#tell(follower, this.#sources.candidates());
+    } catch (error) {
+      // The caller gets no function that would end it.
+      this.#all.delete(follower);
+      throw error;
+    }
+    return () => void this.#all.delete(follower);
+  }
+
+  /** The members have changed. The core may call this. */
+  outdate(): void {
+    this.#needsPass = this.#all.size > 0;
+    this.#candidates = undefined;
+    this.#schedule();
+  }
+
+  /** Like {@link outdate}, but tells the followers at once, as far as the slice allows. */
+  update(): void {
+    this.outdate();
+    this.#work();
+  }
+
+  #schedule(): void {
+    if (this.#pass !== undefined || this.#needsPass) this.#workLater();
+  }
+
+  #work(): void {
+    while (this.#pass !== undefined || this.#needsPass) {
+      if (this.#pass === undefined) [this.#pass, this.#needsPass] = [this.#all.values(), false];
+      const { done, value } = this.#pass.next();
+      if (done || this.#sources.isClosed()) {
+        this.#pass = undefined;
+        continue;
+      }
+      try {
+        this.#candidates ??= this.#sources.candidates();
+        this.#tell(value, this.#candidates);
+      } catch (error) {
+        void Promise.reject(error);
+      }
+      if (this.#sources.schedule.slices.isOver()) break;
+    }
+    this.#candidates = undefined;
+    this.#schedule();
+  }
+
+  #tell(follower: Follower, candidates: readonly NativePeerState[]): void {
+    const owner = ownerOf(follower.key, candidates.filter(follower.isWanted));
+    if (owner?.id === follower.owner) return;
+    follower.owner = owner?.id;
+    this.#sources.schedule.runner.isolated(() => follower.listener(owner));
+  }
+}

@@ -1,0 +1,101 @@
+/** The option `where`: chooses peers from the directory. */
+
+import type { Dialect } from "../../core/effects.js";
+import type { PeerId } from "../../core/model/identity.js";
+import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../../core/model/record.js";
+import { maxPauseLimitMs, maxPauseTag, observerTag, relaysTag, withObserverTag } from "../../core/model/reserved-tags.js";
+import { HearsayError } from "../errors.js";
+import { choice } from "../options/option-names.js";
+
+/** The state of a peer that speaks the native protocol, and so has an id. */
+export interface NativePeerState extends PeerState {
+  readonly id: PeerId;
+}
+
+/** The options of `owner`. */
+export type OwnerOptions = { readonly where?: PeersWhere | undefined };
+
+/** Traits that a peer must have, all of them. */
+export interface PeerTraitsWanted {
+  /** One status, or a list of accepted ones. */
+  readonly status?: PeerStatus | readonly PeerStatus[] | undefined;
+  readonly dialect?: Dialect | undefined;
+  /** Tags with their values. The peer may have more tags. */
+  readonly tags?: Tags | undefined;
+  /** True: only the asking peer itself. False: only other peers. */
+  readonly isSelf?: boolean | undefined;
+  /** True: only observers, such as tools. False: only other peers. */
+  readonly isObserver?: boolean | undefined;
+}
+
+/** Which peers are wanted: those with these traits, or those for which a function returns true. */
+export type PeersWhere = PeerTraitsWanted | ((peer: PeerState) => boolean);
+
+const traits = ["status", "dialect", "tags", "isSelf", "isObserver"] as const;
+const statuses: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
+const dialects: readonly Dialect[] = ["native", "classic"];
+
+/**
+ * Makes a function that tells whether a peer is wanted.
+ *
+ * @throws HearsayError `bad-option` for an unknown trait or an impossible value. An empty list would hide the mistake
+ */
+export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => boolean {
+  if (where === undefined) return () => true;
+  if (typeof where === "function") return where;
+  if (typeof where !== "object" || where === null) {
+    throw new HearsayError("bad-option", "where must be an object of filters, or a function");
+  }
+  const unknown = Object.keys(where).find((name) => !traits.some((trait) => trait === name));
+  if (unknown !== undefined) {
+    throw new HearsayError("bad-option", `where has no filter ${unknown}; there are ${traits.join(", ")}`);
+  }
+  const { status, dialect, isSelf, isObserver } = where;
+  const wanted = status === undefined ? undefined : [status].flat();
+  for (const one of wanted ?? []) choice("status", one, statuses);
+  if (dialect !== undefined) choice("dialect", dialect, dialects);
+  if (isSelf !== undefined) choice("isSelf", isSelf, [true, false]);
+  if (isObserver !== undefined) choice("isObserver", isObserver, [true, false]);
+  const tags = Object.entries(checkedTags(where.tags ?? {}));
+  return (peer) =>
+    (wanted === undefined || wanted.includes(peer.status)) &&
+    (dialect === undefined || peer.dialect === dialect) &&
+    (isSelf === undefined || peer.isSelf === isSelf) &&
+    (isObserver === undefined || peer.isObserver === isObserver) &&
+    tags.every(([name, value]) => peer.tags[name] === value);
+}
+
+/**
+ * Checks tags, and copies them.
+ *
+ * @throws HearsayError `bad-option` for invalid tags
+ */
+export function checkedTags(tags: Tags): Tags {
+  const fault = tagsFault(tags);
+  if (fault !== undefined) throw new HearsayError("bad-option", fault);
+  return Object.freeze({ ...tags });
+}
+
+/**
+ * The tags for a peer's own record.
+ *
+ * @throws HearsayError `bad-option` for invalid tags, and for an invalid `observer` or `maxPauseMs`
+ */
+export function ownTags(tags: Tags, observer = false, maxPauseMs = 0): Tags {
+  const checked = withMaxPause(checkedTags(tags), maxPauseMs);
+  if (observerTag in checked) {
+    throw new HearsayError("bad-option", `the tag ${observerTag} is reserved: start the peer with observer: true`);
+  }
+  if (relaysTag in checked) throw new HearsayError("bad-option", `the tag ${relaysTag} is reserved`);
+  return choice("observer", observer, [true, false]) ? checkedTags(withObserverTag(checked)) : checked;
+}
+
+function withMaxPause(tags: Tags, maxPauseMs: number): Tags {
+  if (maxPauseTag in tags) {
+    throw new HearsayError("bad-option", `the tag ${maxPauseTag} is reserved: use the option maxPauseMs`);
+  }
+  if (typeof maxPauseMs !== "number" || !(maxPauseMs >= 0 && maxPauseMs <= maxPauseLimitMs)) {
+    throw new HearsayError("bad-option", `maxPauseMs must be a number from 0 to ${maxPauseLimitMs}, not ${maxPauseMs}`);
+  }
+  return maxPauseMs === 0 ? tags : checkedTags({ ...tags, [maxPauseTag]: String(Math.ceil(maxPauseMs)) });
+}

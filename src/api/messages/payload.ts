@@ -1,0 +1,214 @@
+/**
+ * Payloads are bytes. Text and JSON are ways to write and read them.
+ *
+ * ```ts
+ * await peer.publish("news", "plain text");
+ * await peer.publish("prices", json({ apple: 3 }));
+ * ```
+ */
+import { HearsayError } from "../errors.js";
+
+const encoder = new TextEncoder();
+// `ignoreBOM` keeps a byte order mark in the text, so that subscribers read exactly the published text.
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** A `Buffer` where the runtime has that class, as Node.js, Bun and Deno do. Otherwise a plain `Uint8Array`. */
+export type Bytes = typeof globalThis extends { Buffer: { alloc(size: number): infer Made } } ? Made : Uint8Array;
+
+declare const holds: unique symbol;
+
+/** The bytes that {@link json} makes. The compiler remembers the type of the value, for peers with typed topics. */
+export type Json<Value> = Uint8Array & { readonly [holds]?: Value };
+
+const RuntimeBuffer = (globalThis as { Buffer?: { from: typeof viewOf } }).Buffer;
+
+/** A part of some memory as a payload for an application, without a copy. */
+export function viewOf(memory: ArrayBuffer, offset: number, length: number): Bytes {
+  return RuntimeBuffer?.from(memory, offset, length) ?? (new Uint8Array(memory, offset, length) as Bytes);
+}
+
+/** A payload for an application, in memory of its own. */
+export function copyOf(bytes: Uint8Array): Bytes {
+  return viewOf(new Uint8Array(bytes).buffer, 0, bytes.length);
+}
+
+/** Turns text into a payload: UTF-8. `publish` does the same with a string. Half surrogate pairs become U+FFFD. */
+export function text(text: string): Uint8Array {
+  return encoder.encode(text);
+}
+
+/**
+ * Turns a value into a payload: JSON in UTF-8. The compiler checks the value against the place that takes the result,
+ * such as `publish` on a typed topic.
+ *
+ * @throws HearsayError `bad-payload` if the value can't be JSON: undefined, functions, BigInts, circular references
+ */
+// biome-ignore lint/suspicious/noExplicitAny: a variable that has held one payload must take any other.
+export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
+  let written: string | undefined;
+  try {
+    written = JSON.stringify(value);
+  } catch (cause) {
+    throw new HearsayError("bad-payload", `the value can't be written as JSON: ${messageOf(cause)}`, { cause });
+  }
+  if (written === undefined) {
+    throw new HearsayError("bad-payload", `the value can't be written as JSON: it is ${nameOf(value)}`);
+  }
+  return encoder.encode(written) as Json<Value>;
+}
+
+/** @throws HearsayError `bad-payload` unless it is bytes or text */
+export function checkPayload(payload: unknown): asserts payload is Uint8Array | string {
+  if (typeof payload === "string" || isBytes(payload)) return;
+  const hint = "pass a Uint8Array or a string, or json(value)";
+  throw new HearsayError("bad-payload", `a payload can't be ${nameOf(payload)}; ${hint}`);
+}
+
+/** Puts payloads together, in memory of their own. */
+export function joined(payloads: readonly Uint8Array[]): Bytes {
+  const length = payloads.reduce((sum, payload) => sum + payload.length, 0);
+  const whole = viewOf(new ArrayBuffer(length), 0, length);
+  let at = 0;
+  for (const payload of payloads) {
+    whole.set(payload, at);
+    at += payload.length;
+  }
+  return whole;
+}
+
+/** Small payloads share blocks of this size. A buffer for each would cost more than the rest of publishing. */
+const blockBytes = 32_768;
+/** Larger payloads get a buffer of their own. */
+const sharedBytesMax = 2_048;
+
+/** Copies payloads, because the caller may change its bytes while the message still travels. */
+export class PayloadCopies {
+  readonly #maxPayloadBytes: number;
+  readonly #advice: string;
+  #block = new ArrayBuffer(0);
+  #used = 0;
+
+  /** @param advice - what to do with a payload that is too large */
+  constructor(maxPayloadBytes: number, advice = "split it, or store it elsewhere and pass its address") {
+    this.#maxPayloadBytes = maxPayloadBytes;
+    this.#advice = advice;
+  }
+
+  /**
+   * Copies bytes, or encodes text as UTF-8. The result may share its buffer with other payloads, so applications must
+   * not get it.
+   *
+   * @throws HearsayError `bad-payload` if the payload is neither bytes nor text; `too-large` above the limit
+   */
+  copy(payload: Uint8Array | string): Uint8Array {
+    checkPayload(payload);
+    // UTF-8 needs at least one byte for each UTF-16 unit.
+    this.#mustFit(payload.length);
+    return typeof payload === "string" ? this.#encode(payload) : this.#copyBytes(payload);
+  }
+
+  #copyBytes(bytes: Uint8Array): Uint8Array {
+    if (bytes.length > sharedBytesMax) return new Uint8Array(bytes);
+    const room = this.#room(bytes.length);
+    room.set(bytes);
+    this.#used += bytes.length;
+    return room;
+  }
+
+  #encode(text: string): Uint8Array {
+    // UTF-8 needs at most three bytes for each UTF-16 unit.
+    const most = text.length * 3;
+    if (most > sharedBytesMax) {
+      const bytes = encoder.encode(text);
+      this.#mustFit(bytes.length);
+      return bytes;
+    }
+    const room = this.#room(most);
+    const { written } = encoder.encodeInto(text, room);
+    this.#mustFit(written);
+    this.#used += written;
+    return room.subarray(0, written);
+  }
+
+  #room(bytes: number): Uint8Array {
+    if (this.#used + bytes > this.#block.byteLength) {
+      this.#block = new ArrayBuffer(blockBytes);
+      this.#used = 0;
+    }
+    return new Uint8Array(this.#block, this.#used, bytes);
+  }
+
+  #mustFit(bytes: number): void {
+    const most = this.#maxPayloadBytes;
+    if (bytes <= most) return;
+    throw new HearsayError("too-large", `the payload has ${bytes} bytes, and the limit is ${most}: ${this.#advice}`);
+  }
+}
+
+/**
+ * Reads a payload as UTF-8.
+ *
+ * @throws HearsayError `bad-payload` if it is not UTF-8
+ */
+export function readText(payload: Uint8Array): string {
+  try {
+    return decoder.decode(payload);
+  } catch (cause) {
+    throw new HearsayError("bad-payload", "the payload is not UTF-8; read its bytes instead", { cause });
+  }
+}
+
+/**
+ * Reads a payload as JSON in UTF-8, with or without a byte order mark. The type `T` is not checked.
+ *
+ * @throws HearsayError `bad-payload` if it is not JSON
+ */
+export function readJson<T>(payload: Uint8Array): T {
+  const written = readText(payload);
+  try {
+    return JSON.parse(written.startsWith("\ufeff") ? written.slice(1) : written) as T;
+  } catch (error) {
+    // The parser's error quotes the payload, and loggers print causes too. So only the position is passed on.
+    const position = /JSON( at position \d+)(?: \(line \d+ column \d+\))?$/.exec(messageOf(error))?.[1] ?? "";
+    const cause = new SyntaxError(`syntax error${position} in ${payload.length} bytes`);
+    throw new HearsayError("bad-payload", `the payload is not JSON: ${cause.message}`, { cause });
+  }
+}
+
+/** Accepts bytes of another realm, too: a test runner's sandbox may have its own `Uint8Array`, but Node's `Buffer`. */
+function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array || Object.prototype.toString.call(value) === "[object Uint8Array]";
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+function nameOf(value: unknown): string {
+  if (value === undefined || value === null) return String(value);
+  if (typeof value !== "object") return `a ${typeof value}`;
+  return Array.isArray(value) ? "an array" : "an object";
+}
+
+/** Has a payload that can be read as text or JSON. */
+export abstract class WithPayload<Value = unknown> {
+  abstract readonly payload: Bytes;
+
+  /**
+   * The payload as UTF-8 text.
+   *
+   * @throws HearsayError `bad-payload` if it is not UTF-8
+   */
+  text(): string {
+    return readText(this.payload);
+  }
+
+  /**
+   * The payload as JSON. The type `T` is not checked.
+   *
+   * @throws HearsayError `bad-payload` if it is not JSON
+   */
+  json<T extends Value = Value>(): T {
+    return readJson<T>(this.payload);
+  }
+}

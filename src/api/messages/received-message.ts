@@ -1,0 +1,97 @@
+import type { Address } from "../../core/model/address.js";
+import type { Batch, BatchHead, Envelope } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import { type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
+import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
+
+/** Makes a readable id for logs: `1704067200.123:10.0.0.1:5000:#7` has the time, the publisher's address, and `seq`. */
+export function printMessageId(message: Pick<BatchHead, "publishedAt" | "address" | "seq">): string {
+  const { publishedAt, address, seq } = message;
+  const milliseconds = String(publishedAt % 1000).padStart(3, "0");
+  return `${Math.floor(publishedAt / 1000)}.${milliseconds}:${address}:#${seq}`;
+}
+
+/** The messages of a batch for one subscriber. Their payloads share one new copy of the batch. */
+export function messagesOf(batch: Batch, isDirect = false): ReceivedMessage[] {
+  return batch.open(
+    (seq, topic, memory, offset, length, note) =>
+      new ReceivedMessage(batch, seq, topic, viewOf(memory, offset, length), isDirect, readNote(note)),
+  );
+}
+
+/** Some messages of a batch for one subscriber. Their payloads share one new buffer, which holds nothing else. */
+export function copiesOf(messages: readonly Envelope[], isDirect = false): ReceivedMessage[] {
+  const memory = new ArrayBuffer(messages.reduce((sum, { payload }) => sum + payload.length, 0));
+  let offset = 0;
+  return messages.map((message) => {
+    const payload = viewOf(memory, offset, message.payload.length);
+    payload.set(message.payload);
+    offset += payload.length;
+    return new ReceivedMessage(message, message.seq, message.topic, payload, isDirect, readNote(message.note));
+  });
+}
+
+/** A message as a subscriber gets it. `Value`: the type of its JSON. */
+export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
+  /** Id of the publisher. */
+  declare readonly origin: PeerId;
+  /** Start of the publisher's process, in milliseconds since 1970. A restarted publisher has a higher epoch. */
+  declare readonly epoch: number;
+  /** A number from 1 that counts all messages of that process, on all topics. */
+  declare readonly seq: number;
+  /** Address of the publisher at that time. */
+  declare readonly address: Address;
+  /** Milliseconds since 1970, by the publisher's clock. */
+  declare readonly publishedAt: number;
+  declare readonly topic: string;
+  /**
+   * True if the message was sent to this peer only. `seq` then counts the messages from that publisher to this peer.
+   */
+  declare readonly isDirect: boolean;
+  /**
+   * The payload: a copy for this subscriber. Messages that were published together share one buffer of up to 64 KiB. To
+   * keep a few of them for long, use {@link copy}.
+   */
+  declare readonly payload: Bytes;
+  /** Empty if the sender has set none. */
+  declare readonly headers: MessageHeaders;
+  /** The end of its `expiresInMs`, in milliseconds since 1970, by the sender's clock. */
+  declare readonly expiresAt: number | undefined;
+  /** The number of parts in which it has travelled: see `inParts`. Otherwise 1. */
+  declare readonly partCount: number;
+
+  static {
+    // Most messages have no note, and then need no memory for these.
+    Object.assign(ReceivedMessage.prototype, { headers: noHeaders, expiresAt: undefined, partCount: 1 });
+  }
+
+  constructor(batch: BatchHead, seq: number, topic: string, payload: Bytes, isDirect: boolean, note?: Note) {
+    super();
+    this.origin = batch.origin;
+    this.epoch = batch.epoch;
+    this.seq = seq;
+    this.address = batch.address;
+    this.publishedAt = batch.publishedAt;
+    this.topic = topic;
+    this.payload = payload;
+    this.isDirect = isDirect;
+    if (note === undefined) return;
+    if (note.headers !== undefined) this.headers = note.headers;
+    if (note.expiresAt !== undefined) this.expiresAt = note.expiresAt;
+    if (note.partCount !== undefined) this.partCount = note.partCount;
+  }
+
+  /** Readable id for logs, as from {@link printMessageId}. In programs, compare `origin`, `epoch` and `seq`. */
+  get id(): string {
+    return printMessageId(this);
+  }
+
+  /** The same message, with its payload in a buffer of its own. */
+  copy(): ReceivedMessage<Value> {
+    const copy = new ReceivedMessage<Value>(this, this.seq, this.topic, this.payload, this.isDirect);
+    for (const name of ["headers", "expiresAt", "partCount"] as const) {
+      if (Object.hasOwn(this, name)) Object.assign(copy, { [name]: this[name] });
+    }
+    return Object.assign(copy, { payload: copyOf(this.payload) });
+  }
+}

@@ -1,0 +1,230 @@
+/** The options of a peer's methods, with their defaults and checks. */
+import { peerDefaults } from "../../core/config.js";
+import type { Abilities } from "../calls/control.js";
+import { HearsayError } from "../errors.js";
+import type { MessageListenOptions } from "../subscribe/listeners.js";
+import type { NoteOptions } from "../messages/message-note.js";
+import { checkNames, choice } from "./option-names.js";
+import type { PeersWhere } from "../membership/peer-filter.js";
+import type { BackoffOptions } from "./retry-backoff.js";
+import type { SubscribeOptions, SubscriptionRequest } from "../subscribe/subscription.js";
+import { TopicFilter, topicMatches } from "../subscribe/topic-filter.js";
+
+/** Options of `Peer.send`. */
+export interface SendOptions extends NoteOptions {
+  /**
+   * Allows a payload of up to 64 MiB. One above 900,000 bytes then travels in parts, and readers get it whole. A reader
+   * of release 0.2 gets the parts. Default: false.
+   */
+  readonly inParts?: boolean | undefined;
+  /** Ends the wait with `aborted`. The message may still arrive, unless the signal had fired before the call. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `Peer.enqueue`. */
+export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retain" | "ack"> {
+  /** Id of the one peer that gets the message, as with `send`. Default: it is published. */
+  readonly to?: string | undefined;
+  /** Ends the wait for room in the queue. The message is then not sent. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `Peer.request` and `Peer.requestStream`. */
+export interface RequestOptions extends NoteOptions {
+  /** Requests with the same key go to the same responder, from all peers. Default: the less busy of two. */
+  readonly key?: string | undefined;
+  /** Whether it goes to another responder if the first dies or leaves. It may then run twice. Default: false. */
+  readonly retry?: boolean | undefined;
+  /** Only responders with these traits, as in `Peer.peers`. Default: all. */
+  readonly where?: PeersWhere | undefined;
+  /** Longest wait for the answer, or with `requestStream` for each piece, in milliseconds. Default: 30,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the wait with an `AbortError`, and fires the responder's signal. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `Peer.work`. */
+export interface WorkOptions {
+  /** Number of jobs that run at the same time, from all dispatchers together. Default: 1. */
+  readonly concurrency?: number | undefined;
+}
+
+/** Options of `Peer.dispatch`. */
+export interface DispatchOptions extends NoteOptions {
+  /** How often the job may be begun. An attempt ends when its worker dies, leaves or throws. Default: 5. */
+  readonly attempts?: number | undefined;
+  /** The delays before retries after the handler has thrown. Default: from 100 ms to 5 s, without jitter. */
+  readonly backoff?: BackoffOptions | undefined;
+  /** Longest time in the queue and at workers together, in milliseconds. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the wait with an `AbortError`. The job leaves the queue, or its worker's signal fires. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of a question to all peers about their topics. */
+export interface SurveyOptions {
+  /** The longest wait for other peers, in milliseconds. Default: 1,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the wait with an `AbortError`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `Peer.topics`. */
+export interface TopicsOptions extends SurveyOptions {
+  /** Each peer reports at most this many topics. Default: 1,000, which is also the most. */
+  readonly limit?: number | undefined;
+}
+
+/** Options of `Peer.findPeers`. */
+export interface FindOptions extends Abilities, SurveyOptions {
+  /** Only peers with these traits, as in `Peer.peers`. Default: all. */
+  readonly where?: PeersWhere | undefined;
+}
+
+/** Options of `Peer.drain`. */
+export interface DrainOptions {
+  /** Longest wait for unfinished work, in milliseconds. Default: 25,000, as Kubernetes allows 30 s. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Options of `Peer.publish`. */
+export interface PublishOptions extends SendOptions {
+  /**
+   * Publish also if there is no neighbor, or if none acknowledges the message within 5 s. The message is kept for peers
+   * that join later, within the limits of history. Default: false, and `publish` rejects with `alone` or `timeout`.
+   */
+  readonly allowAlone?: boolean | undefined;
+  /**
+   * Wait until a neighbor has acknowledged the message. Default: true. With false, the promise resolves one round trip
+   * earlier, and the message is lost if this process ends before another peer has it.
+   */
+  readonly ack?: boolean | undefined;
+  /**
+   * Whether every peer gets the message, and keeps it for late subscribers and repairs. Default: true. With false, it
+   * goes only to the peers that subscribe now, and is kept nowhere: see `Subscription.ready`.
+   */
+  readonly retain?: boolean | undefined;
+  /** Ends the wait. The message may still go out. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `Peer.ask`. */
+export interface AskOptions extends NoteOptions {
+  /** Id of one peer, or a list of ids. Default: all other peers, except observers. */
+  readonly to?: string | readonly string[] | undefined;
+  /** Only peers with these traits, as in `Peer.peers`. Default: all. */
+  readonly where?: PeersWhere | undefined;
+  /** Longest wait for an answer, in milliseconds. Default: 30,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the wait with an `AbortError`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `Peer.ready`. */
+export interface ReadyOptions {
+  /** Number of living peers to wait for, this one included. Default: 2. */
+  readonly atLeast?: number | undefined;
+  /** Ends the wait with an `AbortError`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `Peer.close`. */
+export interface CloseOptions {
+  /**
+   * Longest wait for running responders and for other peers, together, in milliseconds. Default: 500 for responders,
+   * and for the last messages and writes as long as other peers keep confirming them.
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+const noteOptions = { headers: true, expiresInMs: true } as const;
+const waitOptions = { timeoutMs: true, signal: true } as const;
+const sendOptions = { ...noteOptions, inParts: true, signal: true } as const;
+
+/** The names of the options that each method accepts. */
+export const optionsOf = {
+  send: sendOptions satisfies Known<SendOptions>,
+  publish: { allowAlone: true, ack: true, retain: true, ...sendOptions } satisfies Known<PublishOptions>,
+  enqueue: { to: true, retain: true, ack: true, ...sendOptions } satisfies Known<EnqueueOptions>,
+  request: { key: true, retry: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<RequestOptions>,
+  dispatch: { attempts: true, backoff: true, ...waitOptions, ...noteOptions } satisfies Known<DispatchOptions>,
+  ask: { to: true, where: true, ...waitOptions, ...noteOptions } satisfies Known<AskOptions>,
+  topics: { limit: true, ...waitOptions } satisfies Known<TopicsOptions>,
+  findPeers: { subscribes: true, answers: true, works: true, where: true, ...waitOptions } satisfies Known<FindOptions>,
+  listen: {
+    match: true,
+    echo: true,
+    history: true,
+    onError: true,
+    signal: true,
+    awaitOnDrain: true,
+  } satisfies Known<MessageListenOptions>,
+  subscribe: {
+    order: true,
+    history: true,
+    bufferMax: true,
+    bufferMaxBytes: true,
+    overflow: true,
+    signal: true,
+    match: true,
+  } satisfies Known<SubscribeOptions>,
+} as const;
+type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
+
+/**
+ * Twice `reorderMax`: when a missing message arrives or is given up, that many waiting ones can become free at once.
+ */
+const bufferMaxDefault = 2 * peerDefaults.history.reorderMax;
+/** Twice `reorderMaxBytes`, for the same reason. */
+const bufferMaxBytesDefault = 2 * peerDefaults.history.reorderMaxBytes;
+
+/** Fills in the defaults of a subscription. @throws HearsayError `bad-option` */
+export function checkedRequest(
+  topic: string | undefined,
+  options: SubscribeOptions,
+): Omit<SubscriptionRequest, "interest" | "since"> {
+  return {
+    topic,
+    filter: topic === undefined ? new TopicFilter(["*"]) : filterOf([topic], options),
+    order: choice("order", options.order ?? "origin", ["origin", "any"]),
+    signal: options.signal,
+    bufferMax: limit("bufferMax", options.bufferMax ?? bufferMaxDefault),
+    bufferMaxBytes: limit("bufferMaxBytes", options.bufferMaxBytes ?? bufferMaxBytesDefault),
+    overflow: choice("overflow", options.overflow ?? "error", ["error", "drop-oldest", "drop-newest"]),
+  };
+}
+
+/** @throws HearsayError `bad-topic`, `bad-option` */
+export function filterOf(
+  topics: readonly string[],
+  { match = "prefix" }: Pick<SubscribeOptions, "match">,
+): TopicFilter {
+  return new TopicFilter(topics, choice("match", match, topicMatches));
+}
+
+/** Returns a `timeoutMs`. @throws HearsayError `bad-option` unless it is above 0 */
+export function timeLimit(timeoutMs: number): number {
+  if (timeoutMs > 0) return timeoutMs;
+  throw new HearsayError("bad-option", `timeoutMs must be a number above 0, not ${timeoutMs}`);
+}
+
+/** Returns a count. @throws HearsayError `bad-option` unless it is an integer from 1 */
+export function checkedCount(name: string, value: number): number {
+  if (Number.isInteger(value) && value >= 1) return value;
+  throw new HearsayError("bad-option", `${name} must be an integer of at least 1, not ${value}`);
+}
+
+/** Like {@link checkedCount}, but it also accepts `Infinity`. */
+export function limit(name: string, value: number): number {
+  return value === Number.POSITIVE_INFINITY ? value : checkedCount(name, value);
+}
+
+/** The time limit of `close` or `drain`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */
+export function closeLimitOf(options: CloseOptions): number | undefined {
+  // Programs pass `close` as a listener, and it then gets a signal's name, an exit code or an event.
+  if (options?.constructor !== Object) return undefined;
+  checkNames(options, { timeoutMs: true } satisfies Known<CloseOptions>);
+  const { timeoutMs } = options;
+  if (timeoutMs === undefined || (typeof timeoutMs === "number" && timeoutMs >= 0)) return timeoutMs;
+  throw new HearsayError("bad-option", `timeoutMs must be a number of 0 or more, not ${timeoutMs}`);
+}

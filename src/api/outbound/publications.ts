@@ -1,0 +1,204 @@
+/**
+ * Collects published messages into batches. The core answers once for a batch, and all of its promises are settled.
+ *
+ * A batch closes when the publishing code returns or awaits, so a single message does not wait. Under load it stays open
+ * longer (see `net/pacing/batch-pace.ts`), so that many messages share its cost.
+ * In an overloaded network it stays open for up to seconds (`Publisher.pauseMs`).
+ * A batch closes sooner when it has 64 KiB, or no room for the next message.
+ */
+
+import type { PublishRequest } from "../../core/broadcast/publisher.js";
+import {
+  type Batch,
+  batchMax,
+  batchMaxBytes,
+  batchTopicsMax,
+  type Content,
+  hasRoomForNotes,
+  type MessageId,
+} from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { PeerEvent } from "../../core/peer-events.js";
+import { closedError, HearsayError } from "../errors.js";
+import { printMessageId } from "../messages/received-message.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { TopicCounts } from "../topics/topic-counts.js";
+import type { Wait } from "../scheduling/waiting.js";
+
+/** A published message. Subscribers see the same `origin`, `epoch` and `seq`. */
+export interface Published extends MessageId {
+  /** Readable id for logs, as from {@link printMessageId}. */
+  readonly id: string;
+  /** Number of peers that this one sends the message to. 0 only with `allowAlone`, or with `retain: false`. */
+  readonly neighbors: number;
+}
+
+type Publication = Wait<Published>;
+
+/** Options that are the same for all messages of a batch. */
+export type HowToPublish = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
+
+/** A batch that is open, or waits for its answer. */
+interface Pending {
+  readonly token: number;
+  readonly how: HowToPublish;
+  readonly contents: Content[];
+  readonly topics: Set<string>;
+  bytes: number;
+  noteBytes: number;
+  readonly publications: Publication[];
+}
+
+/** Open promises of one peer's `publish`. The core limits their number. */
+export class Publications {
+  readonly #pending = new Map<number, Pending>();
+  /** The batch that takes new messages. */
+  #open: Pending | undefined;
+  /** A retained batch that stays open while the network is overloaded. Unretained ones pass it. */
+  #paced: Pending | undefined;
+  #lastToken = 0;
+  readonly #counts: TopicCounts;
+  readonly #schedule: Schedule;
+
+  constructor(counts: TopicCounts, schedule: Schedule) {
+    this.#schedule = schedule;
+    this.#counts = counts;
+  }
+
+  /** Number of batches without an answer, with the open one. */
+  get size(): number {
+    return this.#pending.size;
+  }
+
+  /**
+   * Adds a message to the open batch. The publication gets the core's answer, `closed`, or an error of the runner.
+   *
+   * @param content - must not change any more
+   */
+  add(content: Content, how: HowToPublish, publication: Publication): void {
+    let batch = (how.retain ? this.#paced : undefined) ?? this.#open;
+    if (batch !== undefined && !hasRoom(batch, content, how)) {
+      if (how.retain) this.flush();
+      else this.#send(batch, true);
+      batch = undefined;
+    }
+    const isFirst = batch === undefined;
+    if (batch === undefined) batch = this.#open = this.#begin(how);
+    batch.contents.push(content);
+    batch.topics.add(content.topic);
+    batch.bytes += content.payload.length;
+    batch.noteBytes += content.note?.length ?? 0;
+    batch.publications.push(publication);
+    if (batch.bytes >= batchMaxBytes) this.#send(batch);
+    else if (isFirst) {
+      this.#schedule.runner.soon(
+        () => {
+          if (this.#open === batch) this.#send(batch, true);
+        },
+        how.retain ? this.size - 1 : Math.min(1, this.size - 1),
+      );
+    }
+  }
+
+  /** Closes the batches, and gives them to the core, which may answer before this returns. */
+  flush(): void {
+    if (this.#paced !== undefined) this.#send(this.#paced);
+    if (this.#open !== undefined) this.#send(this.#open);
+  }
+
+  /** @param mayWait - whether a retained batch stays open for the core's pause. That pause may grow meanwhile */
+  #send(batch: Pending, mayWait = false): void {
+    if (this.#open === batch) this.#open = undefined;
+    else this.#paced = undefined;
+    const { token, contents, how } = batch;
+    try {
+      const pauseMs = this.#schedule.runner.call((core, now, publishedAt) => {
+        const dueInMs = mayWait && how.retain ? core.publishPauseMs(now) : 0;
+        if (dueInMs > 0) return dueInMs;
+        this.#count(batch);
+        core.publish(now, { token, contents, ...how, publishedAt });
+        return 0;
+      });
+      if (pauseMs === 0) return;
+      this.#paced = batch;
+      this.#schedule.after(pauseMs, () => this.#paced === batch && this.#send(batch, true));
+    } catch (error) {
+      for (const publication of this.#take(token)) publication.reject(error);
+    }
+  }
+
+  #count({ contents, topics, bytes }: Pending): void {
+    if (topics.size === 1) this.#counts.published(contents[0]!.topic, contents.length, bytes);
+    else for (const { topic, payload } of contents) this.#counts.published(topic, 1, payload.length);
+  }
+
+  /** The batch no longer counts as pending. @returns a function that resolves its promises */
+  published({ token, batch, neighbors }: Extract<PeerEvent, { type: "published" }>): () => undefined {
+    const publications = this.#take(token);
+    return () => {
+      for (let i = 0; i < publications.length; i++) publications[i]!.resolve(new PublishedMessage(batch, i, neighbors));
+    };
+  }
+
+  failed({ token, code, message }: Extract<PeerEvent, { type: "publish-failed" }>): void {
+    // One error for the batch: a stack trace for each refused message of a burst blocks until neighbors give up.
+    const error = code === "left" ? closedError() : new HearsayError(code, message);
+    for (const publication of this.#take(token)) publication.reject(error);
+  }
+
+  end(): void {
+    this.#open = this.#paced = undefined;
+    for (const token of [...this.#pending.keys()])
+      for (const publication of this.#take(token)) publication.reject(closedError());
+  }
+
+  #begin(how: HowToPublish): Pending {
+    const token = ++this.#lastToken;
+    const batch = { token, how, contents: [], topics: new Set<string>(), bytes: 0, noteBytes: 0, publications: [] };
+    this.#pending.set(token, batch);
+    return batch;
+  }
+
+  #take(token: number): readonly Publication[] {
+    const batch = this.#pending.get(token);
+    this.#pending.delete(token);
+    return batch?.publications ?? [];
+  }
+}
+
+/** Makes the `id` only when it is read: most applications never read it. */
+class PublishedMessage implements Published {
+  readonly origin: PeerId;
+  readonly epoch: number;
+  readonly seq: number;
+  readonly neighbors: number;
+  readonly #batch: Batch;
+
+  constructor(batch: Batch, index: number, neighbors: number) {
+    this.origin = batch.origin;
+    this.epoch = batch.epoch;
+    this.seq = batch.seq + index;
+    this.neighbors = neighbors;
+    this.#batch = batch;
+  }
+
+  get id(): string {
+    const { publishedAt, address } = this.#batch;
+    return printMessageId({ publishedAt, address, seq: this.seq });
+  }
+}
+
+/** Whether a batch has room for one more message. A message that is too large for any batch gets one of its own. */
+function hasRoom(
+  batch: Pending,
+  { topic, payload, note }: Content,
+  { allowAlone, ack, retain }: HowToPublish,
+): boolean {
+  const { how, contents, topics, bytes } = batch;
+  if (how.allowAlone !== allowAlone || how.ack !== ack || contents.length >= batchMax) return false;
+  if (how.retain !== retain) return false;
+  // An unretained batch must not carry one topic to the readers of another.
+  if (topics.size >= (retain ? batchTopicsMax : 1) && !topics.has(topic)) return false;
+  const noteBytes = batch.noteBytes + (note?.length ?? 0);
+  return bytes + payload.length <= batchMaxBytes && hasRoomForNotes(contents.length + 1, topics.size + 1, noteBytes);
+}

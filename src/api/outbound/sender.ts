@@ -1,0 +1,279 @@
+/**
+ * Turns the calls `publish`, `send` and `enqueue` into messages, and keeps them in the order of the calls. A message
+ * that can't go at once waits in the `SendLine` of its destination. From there:
+ *
+ * - **To all.** `Publications` collects a batch, and the core's `Publisher` numbers and signs it. It then takes the
+ *   drop-oldest lane of each reader's session, or a tree: `core/straight/straight.ts` says which. At a reader, the
+ *   `Sequencer` puts retained batches in order, and the `PeerInbox` finds the subscriptions.
+ * - **To one.** `Requests` gives it to the reliable lane of that peer's session, which takes its link or a neighbor:
+ *   `core/session/remote-process.ts` says which. It arrives in order, and goes straight to the `PeerInbox`.
+ *
+ * The first ack settles the promise. `calls/caller.ts` has the way of requests and jobs.
+ */
+
+import { classicTopic } from "../../core/classic.js";
+import type { Content } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { EnqueueOptions, PublishOptions, SendOptions } from "../options/call-options.js";
+import { abortError, closedError, HearsayError, rejectionWithCaller } from "../errors.js";
+import { noteOf, writeNote } from "../messages/message-note.js";
+import { choice } from "../options/option-names.js";
+import { checkWhole, partBytesOf, partsOf } from "./multipart.js";
+import { checkPayload, PayloadCopies, text } from "../messages/payload.js";
+import type { HowToPublish, Publications, Published } from "./publications.js";
+import type { Requests } from "./unicast.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import { Burst, Outgoing, SendLine, type Transmit } from "./send-buffer.js";
+import { checkTopic } from "../topics/topic.js";
+import { abortable, deferred, type Wait } from "../scheduling/waiting.js";
+
+/** A message in the queue of `Peer.enqueue`. */
+export interface Queued {
+  /**
+   * Settles like the promise of `publish` with `allowAlone`, or of `send`. If you don't read this property, a failure
+   * is the event `unsent`.
+   */
+  readonly sent: Promise<void>;
+}
+
+/** Messages of `Peer.enqueue` have failed, and nobody has waited for them. One event for each burst and topic. */
+export interface UnsentEvent {
+  readonly type: "unsent";
+  readonly topic: string;
+  /** The receiver. Undefined for a published message. */
+  readonly to: string | undefined;
+  readonly count: number;
+  /** The error of the first of them. */
+  readonly error: HearsayError;
+  /** For people: all of this in words. */
+  readonly message: string;
+}
+
+/** What the sender needs of its peer. */
+export interface SenderSources {
+  readonly publications: Publications;
+  readonly requests: Requests;
+  readonly schedule: Schedule;
+  tellLoss(event: UnsentEvent): void;
+}
+
+type Payload = Uint8Array | string;
+
+/**
+ * An option of `Peer.enqueue` for the Redis port, which limits itself: one transaction may have a million messages. They
+ * are never refused, and those of a {@link Burst} share the result of its last one. Their other options must be equal.
+ */
+export const inBursts: unique symbol = Symbol.for("hearsay.inBursts");
+
+/** Sends the messages of one peer. */
+export class Sender {
+  readonly #sources: SenderSources;
+  readonly #copies: PayloadCopies;
+  readonly #partBytes: number;
+  readonly #toAll: SendLine;
+  /** By receiver. None of them is empty. */
+  readonly #toOne = new Map<string, SendLine>();
+  readonly #unsent = new Map<string, { topic: string; to: string | undefined; count: number; error: HearsayError }>();
+  /** The result of the newest burst. */
+  #burstQueued!: Promise<Queued>;
+
+  constructor(sources: SenderSources, maxPayloadBytes: number) {
+    this.#sources = sources;
+    this.#copies = new PayloadCopies(maxPayloadBytes, "pass inParts: true, or store it elsewhere and pass its address");
+    this.#partBytes = partBytesOf(maxPayloadBytes);
+    this.#toAll = new SendLine(sources.schedule);
+  }
+
+  /** Messages that the core does not have yet. */
+  get waiting(): number {
+    return this.#lines.reduce((sum, { waiting }) => sum + waiting, 0);
+  }
+
+  /** Changes whenever a message from a queue is confirmed. */
+  get progress(): number {
+    return this.#lines.reduce((sum, { settledCost }) => sum + settledCost, 0);
+  }
+
+  publish(topic: string, payload: Payload, options: PublishOptions): Promise<Published> {
+    const { allowAlone = false, ack = true, retain = true, signal } = options;
+    const parts = this.#contentsOf(topic, payload, options, true);
+    const how = { allowAlone, ack, retain };
+    const { publications } = this.#sources;
+    const begin = (wait: Wait<Published>): undefined => {
+      if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(parts[0]!, how, wait);
+      else this.#toAll.add(new Outgoing(this.#toAll, parts, this.#publisher(how), wait as Wait<unknown>));
+    };
+    if (signal === undefined) {
+      return new Promise((resolve) => begin({ resolve, reject: (error) => resolve(rejectionWithCaller(error)) }));
+    }
+    return abortable(signal, begin);
+  }
+
+  send(to: string, topic: string, payload: Payload, options: SendOptions): Promise<void> {
+    const parts = this.#contentsOf(topic, payload, options, false);
+    const { queue } = this.#sources.schedule;
+    return new Promise<void>((resolve) => {
+      const wait = {
+        resolve: () => resolve(),
+        reject(error: unknown): void {
+          const fail = (): void => resolve(rejectionWithCaller(error));
+          if ((error as HearsayError).code === "gone") queue.resume(to, fail, Sender);
+          else fail();
+        },
+      };
+      if (parts.length === 1 && !this.#toOne.get(to)?.waiting) this.#sendTo(to)(parts[0]!, false, wait);
+      else {
+        const line = this.#lineTo(to);
+        line.add(new Outgoing(line, parts, this.#sendTo(to), wait));
+      }
+    });
+  }
+
+  enqueue(topic: string, payload: Payload, options: EnqueueOptions): Promise<Queued> {
+    const { to, retain = true, ack = true, signal } = options;
+    const parts = this.#contentsOf(topic, payload, options, to === undefined);
+    if (signal?.aborted) throw abortError(signal);
+    if (inBursts in options) {
+      this.#toAll.addToBurst(parts, () => this.#beginBurst({ allowAlone: true, ack, retain }));
+      return this.#burstQueued;
+    }
+    const line = to === undefined ? this.#toAll : this.#lineTo(to);
+    const transmit = to === undefined ? this.#publisher({ allowAlone: true, ack, retain }) : this.#sendTo(to);
+    const queued = new QueuedMessage((error) => this.#failed(topic, to, error as HearsayError));
+    const message = new Outgoing(line, parts, transmit, queued);
+    if (line.hasRoom) {
+      line.add(message);
+      return Promise.resolve(queued);
+    }
+    return abortable(signal, ({ resolve, reject }) => {
+      const { onUnheard } = queued;
+      let isQueued = false;
+      queued.onUnheard = reject;
+      message.onQueued = () => {
+        isQueued = true;
+        queued.onUnheard = onUnheard;
+        resolve(queued);
+      };
+      line.add(message);
+      return () => {
+        if (!isQueued) message.fail(closedError());
+      };
+    });
+  }
+
+  /** The core has ended. */
+  end(): void {
+    const error = closedError();
+    for (const line of this.#lines) line.end(error);
+    this.#reportUnsent();
+  }
+
+  #beginBurst(how: HowToPublish): Burst {
+    const { promise, resolve } = deferred<Queued>();
+    const transmit = this.#publisher(how);
+    const last = new QueuedMessage(() => {});
+    const open = (parts: Content[], isLast: boolean): Outgoing => {
+      const { topic } = parts[0]!;
+      const queued = isLast ? last : new QueuedMessage(last.onUnheard);
+      queued.onUnheard = (error) => this.#failed(topic, undefined, error as HearsayError);
+      return new Outgoing(this.#toAll, parts, transmit, queued);
+    };
+    this.#burstQueued = promise;
+    return new Burst(open, () => resolve(last));
+  }
+
+  get #lines(): SendLine[] {
+    return [this.#toAll, ...this.#toOne.values()];
+  }
+
+  #lineTo(to: string): SendLine {
+    const known = this.#toOne.get(to);
+    if (known !== undefined) return known;
+    const line = new SendLine(this.#sources.schedule, () => this.#toOne.get(to) === line && this.#toOne.delete(to));
+    this.#toOne.set(to, line);
+    return line;
+  }
+
+  #publisher(how: HowToPublish): Transmit {
+    const { publications } = this.#sources;
+    return (content, isPart, wait) => {
+      if (isPart) publications.flush();
+      publications.add(content, how, wait);
+      if (isPart) publications.flush();
+    };
+  }
+
+  #sendTo(to: string): Transmit {
+    return (content, _isPart, wait) => this.#sources.requests.send(to as PeerId, content, wait);
+  }
+
+  /** Checks a message, and copies it. */
+  #contentsOf(topic: string, payload: Payload, options: SendOptions, isPublished: boolean): Content[] {
+    checkTopic(topic);
+    if (isPublished && topic === classicTopic) {
+      throw new HearsayError("bad-topic", `the topic "${classicTopic}" is reserved for messages of classic peers`);
+    }
+    const note = noteOf(options, this.#sources.schedule.clockMs);
+    let small = payload;
+    if (options.inParts !== undefined && choice("inParts", options.inParts, [true, false])) {
+      checkPayload(payload);
+      checkWhole(payload.length);
+      // UTF-8 needs at most three bytes for each UTF-16 unit.
+      if (typeof payload === "string" && 3 * payload.length > this.#partBytes) small = text(payload);
+      if (typeof small !== "string" && small.length > this.#partBytes) {
+        checkWhole(small.length);
+        return partsOf(topic, small, note, this.#partBytes);
+      }
+    }
+    return [{ topic, payload: this.#copies.copy(small), note: writeNote(note) }];
+  }
+
+  #failed(topic: string, to: string | undefined, error: HearsayError): void {
+    if (this.#unsent.size === 0) void this.#sources.schedule.runner.nextTurn().then(() => this.#reportUnsent());
+    const key = `${to} ${topic}`;
+    const unsent = this.#unsent.get(key) ?? { topic, to, count: 0, error };
+    this.#unsent.set(key, unsent);
+    unsent.count++;
+  }
+
+  #reportUnsent(): void {
+    for (const { topic, to, count, error } of this.#unsent.values()) {
+      const what = `${count} of the queued messages on ${JSON.stringify(topic)}${to === undefined ? "" : ` to ${to}`}`;
+      const message = `${what} failed: ${error.message}`;
+      this.#sources.tellLoss({ type: "unsent", topic, to, count, error, message });
+    }
+    this.#unsent.clear();
+  }
+}
+
+/** Makes the promise `sent` only when it is read. */
+class QueuedMessage implements Queued, Wait<unknown> {
+  /** Gets an error for which nobody waits. */
+  onUnheard: (error: unknown) => void;
+  #sent: ReturnType<typeof deferred<void>> | undefined;
+  #outcome: "sent" | { readonly error: unknown } | undefined;
+
+  constructor(onUnheard: (error: unknown) => void) {
+    this.onUnheard = onUnheard;
+  }
+
+  get sent(): Promise<void> {
+    if (this.#sent === undefined) {
+      this.#sent = deferred();
+      if (this.#outcome === "sent") this.#sent.resolve();
+      else if (this.#outcome !== undefined) this.#sent.reject(this.#outcome.error);
+    }
+    return this.#sent.promise;
+  }
+
+  resolve(): void {
+    this.#outcome = "sent";
+    this.#sent?.resolve();
+  }
+
+  reject(error: unknown): void {
+    this.#outcome = { error };
+    if (this.#sent === undefined) this.onUnheard(error);
+    else this.#sent.reject(error);
+  }
+}

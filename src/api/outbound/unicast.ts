@@ -1,0 +1,356 @@
+/**
+ * Messages to one peer, and questions to many.
+ *
+ * ```ts
+ * peer.answer("load", () => json(loadavg()));
+ * const { answers, missing } = await other.ask("load");
+ * ```
+ *
+ * `ask` resolves when each peer has answered, died, left or timed out. So each missing answer has a peer and a reason.
+ */
+
+import { BusyMap } from "../../core/collections/busy-map.js";
+import type { Content } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { Direct, DirectKind } from "../../core/model/message.js";
+import type { PeerState } from "../../core/model/record.js";
+import type { DirectFailure, PeerEvent, UnansweredReason } from "../../core/peer-events.js";
+import type { OrderingKey, ReliableMessages } from "../../core/session/reliable-lane.js";
+import { controlTopic } from "../calls/control.js";
+import type { LiveQuestion } from "../calls/inbound-call.js";
+import { closedError, type ErrorDetail, HearsayError } from "../errors.js";
+import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "../messages/message-note.js";
+import { type Bytes, viewOf, WithPayload } from "../messages/payload.js";
+import type { NativePeerState } from "../membership/peer-filter.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import { abortable, type Wait } from "../scheduling/waiting.js";
+
+/** Events of a core about direct messages that this peer has sent. */
+export type RequestEvent = Extract<PeerEvent, { readonly type: "answered" | "unanswered" | "sent" | "send-failed" }>;
+
+/** The answer of one peer. `Value`: the type of its JSON. */
+export class Answer<Value = unknown> extends WithPayload<Value> {
+  /** State of the peer when it was asked. */
+  readonly peer: PeerState;
+  readonly payload: Bytes;
+  /** Empty if the responder has set none. */
+  declare readonly headers: MessageHeaders;
+  /** The end of its `expiresInMs`, in milliseconds since 1970, by the responder's clock. */
+  declare readonly expiresAt: number | undefined;
+
+  static {
+    Object.assign(Answer.prototype, { headers: noHeaders, expiresAt: undefined });
+  }
+
+  constructor(peer: PeerState, payload: Bytes, note?: Note) {
+    super();
+    this.peer = peer;
+    this.payload = payload;
+    if (note?.headers !== undefined) this.headers = note.headers;
+    if (note?.expiresAt !== undefined) this.expiresAt = note.expiresAt;
+  }
+}
+
+/** A peer that did not answer. */
+export interface MissingAnswer {
+  /** State of the peer when it was asked. */
+  readonly peer: PeerState;
+  /**
+   * Why there is no answer:
+   *
+   * - `dead`, `left`: the peer has died or left.
+   * - `timeout`: it is alive, but did not answer in time; or the question or the answer has expired.
+   * - `no-handler`: it does not answer questions on this topic.
+   * - `failed`: its responder threw an error, its answer could not be delivered, too many messages already waited for
+   *   it, it is overloaded, or this peer was closed.
+   */
+  readonly reason: "dead" | "left" | "timeout" | "no-handler" | "failed";
+  /** For people: what went wrong. */
+  readonly message: string;
+  /** With `failed`: the code and data of the `AnswerError` that its responder has thrown. */
+  readonly detail?: ErrorDetail;
+}
+
+/** The result of a question. */
+export interface Answers<Value = unknown> {
+  /** In the order of arrival. */
+  readonly answers: readonly Answer<Value>[];
+  readonly missing: readonly MissingAnswer[];
+}
+
+/** Why one question has no answer. */
+export type Miss = Exclude<UnansweredReason, "recalled"> | "no-handler" | "failed" | "expired";
+
+/** Waits for the reply to one question. The core calls it, so it must not call the core. */
+export interface Asked {
+  /** Whether it takes further replies, until it is forgotten. */
+  readonly staysOpen?: boolean;
+  /** Whether it can take another peer. It then gets `no-handler` if this one goes before it has the question. */
+  readonly isMovable?: boolean;
+  /** The `QueuedCall.group` of a plain answer. */
+  readonly group?: object | undefined;
+  /** Whether the replies to a control question reach the application. Others need no place in the `HandlerQueue`. */
+  readonly isForApplication?: boolean;
+  answered(payload: Bytes, note: Note | undefined): void;
+  /** @param message - for people: what went wrong */
+  missing(reason: Miss, message: string, note: Note | undefined): void;
+}
+
+interface OpenQuestion {
+  readonly asked: Asked;
+  readonly to: PeerId;
+  readonly isOrdered: boolean;
+  /** Its replies in the `HandlerQueue`. */
+  queued: number;
+}
+
+interface HowToAsk {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+interface HowToReply extends Pick<ReliableMessages, "isBulk"> {
+  /** Default: the number of the call, so that its replies keep their order. */
+  readonly orderingKey?: OrderingKey | undefined;
+  /** Ends when the reply has arrived. Without one (false), `close` does not wait for that either. */
+  readonly wait?: Wait<undefined> | false;
+}
+
+/** The wait for an answer whose loss no caller is told of, so that `drain` has to report it. */
+export class AnswerWait implements Wait<undefined> {
+  readonly resolve: () => void;
+  readonly reject: () => void;
+
+  /** @param settled - called by the core when the answer has arrived, or never will */
+  constructor(settled: () => void) {
+    this.resolve = this.reject = settled;
+  }
+}
+
+const ignored = new AnswerWait(() => {});
+
+/** The direct messages that one peer sends. */
+export class Requests {
+  /** Answers that were unconfirmed when this peer left. Read-only outside. */
+  lostAnswers = 0;
+  readonly #sending = new Map<number, Wait<undefined>>();
+  readonly #asked = new BusyMap<number, OpenQuestion>();
+  readonly #schedule: Schedule;
+  #lastToken = 0;
+
+  constructor(schedule: Schedule) {
+    this.#schedule = schedule;
+  }
+
+  /** Messages and answers that their receivers have not confirmed. */
+  get unconfirmed(): number {
+    return this.#sending.size;
+  }
+
+  /** Sends a message to one peer. The wait ends when that peer has it. */
+  send(to: PeerId, content: Content, wait: Wait<undefined>): void {
+    const token = ++this.#lastToken;
+    this.#sending.set(token, wait);
+    this.#schedule.runner.call((core, now, publishedAt) =>
+      core.send(now, {
+        token,
+        to,
+        kind: "message",
+        orderingKey: "message",
+        about: 0,
+        contents: [content],
+        publishedAt,
+      }),
+    );
+  }
+
+  /** Asks one peer. The reply may come before this returns. @returns a token for {@link forget} */
+  question(to: PeerId, orderingKey: OrderingKey, content: Content, answerWithinMs: number, asked: Asked): number {
+    const token = ++this.#lastToken;
+    const isControl = content.topic === controlTopic;
+    this.#asked.set(token, { asked, to, isOrdered: !isControl || asked.isForApplication === true, queued: 0 });
+    this.#schedule.runner.call((core, now, publishedAt) =>
+      core.send(now, {
+        token,
+        to,
+        kind: "question",
+        about: 0,
+        contents: [content],
+        publishedAt,
+        answerWithinMs,
+        isControl,
+        staysOpen: asked.staysOpen,
+        isMovable: asked.isMovable,
+        orderingKey,
+      }),
+    );
+    return token;
+  }
+
+  /** Nobody waits for this reply any more. */
+  forget(token: number): void {
+    if (this.#asked.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
+  }
+
+  /**
+   * Like `Schedule.after`, but the replies to these questions that have arrived by then come first, and may cancel it.
+   */
+  timeout(delayMs: number, tokens: () => readonly number[], code: () => void): () => void {
+    let isCancelled = false;
+    const cancel = this.#schedule.after(delayMs, () => {
+      const replied = tokens()
+        .map((token) => this.#asked.current.get(token))
+        .find((open) => open?.queued);
+      if (replied === undefined) code();
+      else this.#schedule.queue.resume(replied.to, () => isCancelled || code());
+    });
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
+  }
+
+  /** Takes back a question that still waits for a link. @returns false if its peer may get it */
+  withdraw(token: number): boolean {
+    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#asked.current.delete(token);
+  }
+
+  /** Replies to a question. The core tells the asker of a failure. */
+  reply(question: LiveQuestion, kind: DirectKind, payload: Uint8Array, note?: string, how?: HowToReply): void {
+    // The asker learns that this peer has left or died.
+    if (this.#schedule.isEnded) return;
+    const { origin: to, epoch, address, seq: about, topic } = question;
+    const token = ++this.#lastToken;
+    if (how?.wait !== false) this.#sending.set(token, how?.wait ?? ignored);
+    // The refusal of an `ask` tells a peer that closes that the earlier questions have come.
+    const orderingKey = how?.orderingKey ?? question.call ?? (kind === "no-handler" ? "question" : "none");
+    const contents = [{ topic, payload, note }];
+    const asker = { id: to, epoch, address };
+    this.#schedule.runner.call((core, now, publishedAt) =>
+      core.send(now, { token, to, kind, about, contents, publishedAt, asker, orderingKey, isBulk: how?.isBulk }),
+    );
+  }
+
+  /** Asks these peers. Resolves when each has answered, or can't answer any more. */
+  ask(peers: readonly NativePeerState[], content: Content, { timeoutMs, signal }: HowToAsk): Promise<Answers> {
+    return abortable(signal, ({ resolve }) => {
+      const answers: Answer[] = [];
+      const missing: MissingAnswer[] = [];
+      const settle = (): void => {
+        if (answers.length + missing.length === peers.length) resolve({ answers, missing });
+      };
+      settle();
+      const tokens = peers.map((peer) =>
+        this.question(peer.id, "none", content, timeoutMs, {
+          group: Requests,
+          answered(payload, note) {
+            answers.push(new Answer(peer, payload, note));
+            settle();
+          },
+          missing(reason, message, note) {
+            missing.push({
+              peer,
+              reason: publicReasonOf(reason),
+              message,
+              ...(note?.detail && { detail: note.detail }),
+            });
+            settle();
+          },
+        }),
+      );
+      return () => {
+        for (const token of tokens) this.forget(token);
+      };
+    });
+  }
+
+  notify(event: RequestEvent): void {
+    switch (event.type) {
+      case "answered": {
+        const { token, message } = event;
+        const note = readNote(message.batch.notes?.[0]);
+        const hasExpired = isExpired(note, this.#schedule.clockMs);
+        const isPlain = message.kind === "answer" && note?.state === undefined && !hasExpired;
+        this.#inOrder(token, isPlain, () => this.#answered(token, message, note, hasExpired));
+        break;
+      }
+      case "unanswered": {
+        const { token, reason } = event;
+        const tell = (): void =>
+          this.#take(token)?.missing(reason === "recalled" ? "no-handler" : reason, unanswered[reason], undefined);
+        if (reason === "dead" || reason === "left") this.#inOrder(token, false, tell);
+        else tell();
+        break;
+      }
+      default: {
+        const wait = this.#sending.get(event.token);
+        this.#sending.delete(event.token);
+        if (event.type === "send-failed" && event.code === "left" && wait instanceof AnswerWait) this.lostAnswers++;
+        if (event.type === "sent") wait?.resolve(undefined);
+        else wait?.reject(event.code === "left" ? closedError() : new HearsayError(event.code, failures[event.code]));
+      }
+    }
+  }
+
+  end(): void {
+    for (const wait of this.#sending.values()) wait.reject(closedError());
+    this.#sending.clear();
+    for (const token of [...this.#asked.current.keys()])
+      this.#take(token)?.missing("closed", unanswered.closed, undefined);
+  }
+
+  /** Tells the outcome of a question behind all that its peer has sent before. */
+  #inOrder(token: number, isPlain: boolean, tell: () => void): void {
+    const open = this.#asked.current.get(token);
+    if (!open?.isOrdered) {
+      tell();
+      return;
+    }
+    const settle = (): void => {
+      open.queued--;
+      tell();
+    };
+    open.queued++;
+    this.#schedule.queue.resume(open.to, settle, isPlain ? open.asked.group : undefined);
+  }
+
+  #take(token: number): Asked | undefined {
+    const asked = this.#asked.current.get(token)?.asked;
+    this.#asked.current.delete(token);
+    return asked;
+  }
+
+  #answered(token: number, { kind, batch }: Direct, note: Note | undefined, hasExpired: boolean): void {
+    const asked = this.#asked.current.get(token)?.asked;
+    if (asked === undefined) return;
+    if (!asked.staysOpen) this.#asked.current.delete(token);
+    const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
+    if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not started the call", note);
+    else if (kind === "no-handler") asked.missing("no-handler", "it has no responder for this topic", note);
+    else if (note?.state === "expired") asked.missing("expired", "the request had expired when it arrived", note);
+    else if (kind !== "answer") asked.missing("failed", new TextDecoder().decode(payload), note);
+    else if (hasExpired) asked.missing("expired", "its answer had expired", note);
+    else asked.answered(payload, note);
+  }
+}
+
+function publicReasonOf(miss: Miss): MissingAnswer["reason"] {
+  if (miss === "expired") return "timeout";
+  return miss === "busy" || miss === "closed" ? "failed" : miss;
+}
+
+const unanswered: Readonly<Record<UnansweredReason, string>> = {
+  dead: "it died before answering",
+  left: "it left before answering",
+  timeout: "it did not answer in time",
+  busy: "too many messages are already queued for it",
+  recalled: "it is draining or has left, and did not receive the request",
+  closed: "this peer was closed before the answer came",
+};
+
+const failures: Readonly<Record<DirectFailure, string>> = {
+  gone: "that peer has died or left, or is unknown. It may still have received the message",
+  busy: "too many messages are already queued for that peer: send more slowly, or await each message",
+  timeout: "that peer has not acknowledged the message, but may have received it",
+  left: "this peer has left the network",
+};

@@ -1,0 +1,189 @@
+/**
+ * Time slices for the application's code. Handlers that are called back to back block the event loop, and the peer
+ * then answers no probe. So after `sliceMs` without a turn of the event loop, the next handler waits for one.
+ *
+ * Only `setImmediate` can tell that the loop has turned, and a single message should not pay for one. So the time in
+ * handlers is summed up first, and the slice begins when that sum is large enough to matter.
+ */
+import { Queue } from "../../core/collections/queue.js";
+import type { PeerRunner } from "../runner.js";
+
+/** Far below a probe's timeout, and long enough that the turns between slices cost less than 1 % of the time. */
+export const sliceMs = 10;
+/** Handlers may take this long in total before a slice begins. */
+const untimedMs = 2;
+/**
+ * Each call makes its slice this much longer, up to a limit. Otherwise a turn reads more small messages than it hands
+ * over, also to a subscriber that does next to nothing, and the backlog keeps the garbage collector busy.
+ */
+const perCallMs = 0.02;
+const sliceMaxMs = 50;
+/**
+ * A process that competes for a core spends most of a slice preempted, and its next turn may be seconds away. So after
+ * a turn that took this long outside of handlers, a slice lasts for {@link sliceMaxMs} of processor time. Handlers can
+ * also block without computing, so they get half of that turn's time at most.
+ */
+const slowTurnMs = 200;
+/** No slice of short handlers lasts this long. After a longer one, the sockets need more than a turn to catch up. */
+const stallMs = 100;
+
+/** The slices of one peer. Without a clock, as in virtual time, a slice never ends. */
+export class HandlerSlices {
+  readonly #host: { readonly runner: PeerRunner | undefined };
+  readonly #tasks = new Queue<() => void>();
+  /** `stepping`: the next step is a pending microtask. `paused`: it follows the next turn of the event loop. */
+  #state: "idle" | "stepping" | "paused" = "idle";
+  #checkedAt = 0;
+  /** The time in handlers since a slice began or ended. */
+  #handlersMs = 0;
+  /** The rest of the last slice's turn. */
+  #othersMs = 0;
+  /** The processor time at the start of the slice. Only after a slow turn. */
+  #processorMs: number | undefined;
+  /** Undefined if the event loop has turned since the last slice began. */
+  #sliceBegunAt: number | undefined;
+  #sliceMs = sliceMs;
+  #isUnlimited = false;
+  #isCalling = false;
+  /** The turn that ends the current slice. */
+  #turn: Promise<void> | undefined;
+
+  constructor(host: { readonly runner: PeerRunner | undefined }) {
+    this.#host = host;
+  }
+
+  /** False in virtual time, where handlers take no time. */
+  get hasClock(): boolean {
+    return this.#host.runner?.monotonicMs !== undefined;
+  }
+
+  /** Reads the clock. */
+  get now(): number {
+    return this.#host.runner?.monotonicMs?.() ?? 0;
+  }
+
+  /** The time of the last check, which precedes each task. Reading it saves a call of the clock. */
+  get checkedAt(): number {
+    return this.#checkedAt;
+  }
+
+  /** While true, no slice ends. The core may call this. */
+  setUnlimited(isUnlimited: boolean): void {
+    this.#isUnlimited = isUnlimited;
+    if (isUnlimited && this.#state === "paused") this.#stepSoon(false);
+  }
+
+  /** Marks the start and the end of a task's calls. They go on in microtasks, so the event loop does not turn. */
+  setCalling(isCalling: boolean): void {
+    this.#isCalling = isCalling;
+  }
+
+  /** See `PeerRunner.markActive`. */
+  markActive(): void {
+    this.#host.runner?.markActive?.();
+  }
+
+  /** Whether tasks wait for the next turn of the event loop. */
+  get isPaused(): boolean {
+    return this.#state === "paused";
+  }
+
+  /** Whether the slice is used up. Call it between two handlers: the time since the last call counts as theirs. */
+  isOver(): boolean {
+    return this.#check(true);
+  }
+
+  /** Like {@link isOver}, for code that makes a backlog, and so always pauses. @returns the turn to wait for */
+  turnIfOver(): Promise<void> | undefined {
+    return this.#check(true, false) ? this.#turn : undefined;
+  }
+
+  /**
+   * Runs a task after the current code, and after earlier tasks, in a slice that has time left. Each task gets a
+   * microtask of its own, so the time of an async function that it resumes is counted before the next task.
+   */
+  run(task: () => void): void {
+    this.#tasks.push(task);
+    if (this.#state === "idle") this.#stepSoon(false);
+  }
+
+  /** Resolves a promise at once, if no task is before it. @returns false if the caller must use {@link run} instead */
+  tryResume<Value>(resolve: (value: Value) => void, value: Value): boolean {
+    const { hasClock } = this;
+    if (hasClock && (this.#state !== "idle" || this.#check(false))) return false;
+    resolve(value);
+    if (hasClock) this.#stepSoon(true);
+    return true;
+  }
+
+  readonly #step = (followsTask: boolean): void => {
+    const isOver = this.#check(followsTask);
+    if (this.#tasks.size === 0) this.#state = "idle";
+    else if (isOver) this.#state = "paused";
+    else {
+      try {
+        this.#tasks.shift()!();
+      } finally {
+        this.#stepSoon(true);
+      }
+    }
+  };
+
+  #stepSoon(followsTask: boolean): void {
+    this.#state = "stepping";
+    void Promise.resolve(followsTask).then(this.#step);
+  }
+
+  #check(wasBusy: boolean, isUnlimited: boolean = this.#isUnlimited): boolean {
+    const now = this.#host.runner?.monotonicMs?.();
+    if (now === undefined) return false;
+    if (wasBusy) this.#handlersMs += now - this.#checkedAt;
+    this.#checkedAt = now;
+    if (this.#sliceBegunAt !== undefined) {
+      if (now - this.#sliceBegunAt >= this.#sliceMs) return !isUnlimited && !this.#wasPreempted();
+      this.#sliceMs = Math.min(sliceMaxMs, this.#sliceMs + perCallMs);
+      return false;
+    }
+    if (this.#handlersMs < untimedMs) return false;
+    // One long handler uses up the slice that it starts. Otherwise a second one would follow, and double the stall.
+    // Code that checks on its own may instead have been idle since the last check, for any length of time.
+    const hasBlocked = this.#isCalling || this.#state === "stepping";
+    const usedMs = hasBlocked && this.#handlersMs >= sliceMs ? this.#handlersMs : 0;
+    this.#beginSlice(now, usedMs);
+    return usedMs > 0 && !isUnlimited;
+  }
+
+  #wasPreempted(): boolean {
+    if (this.#processorMs === undefined || 2 * this.#handlersMs >= this.#othersMs) return false;
+    return this.#host.runner!.processorMs!() - this.#processorMs < sliceMaxMs;
+  }
+
+  /** @param usedMs - the time that handlers have already had */
+  #beginSlice(now: number, usedMs = 0): void {
+    const runner = this.#host.runner!;
+    const begunAt = now - usedMs;
+    this.#handlersMs = usedMs;
+    this.#processorMs = this.#othersMs >= slowTurnMs ? runner.processorMs?.() : undefined;
+    this.#sliceBegunAt = begunAt;
+    this.#sliceMs = sliceMs;
+    this.#turn = runner.nextTurn();
+    void this.#turn.then(() => {
+      this.#othersMs = runner.monotonicMs!() - begunAt - this.#handlersMs;
+      // If other work makes the turns long, more of them would only starve the handlers.
+      if (this.#handlersMs < Math.max(stallMs, this.#othersMs) || runner.readBreak === undefined) this.#endSlice();
+      else {
+        this.#turn = runner.readBreak(this.#handlersMs);
+        void this.#turn.then(() => this.#endSlice());
+      }
+    });
+  }
+
+  #endSlice(): void {
+    this.#handlersMs = 0;
+    this.#sliceBegunAt = undefined;
+    if (this.#state !== "paused") return;
+    this.#beginSlice(this.#host.runner!.monotonicMs!());
+    this.#state = "stepping";
+    this.#step(false);
+  }
+}

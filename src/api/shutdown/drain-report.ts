@@ -1,0 +1,30 @@
+/** Says in words what a drain is waiting for. */
+import type { DrainTask } from "./drain-hooks.js";
+import type { PeerInbox } from "../peer-services.js";
+
+/** Thousands of tasks may be open, and a line of the log must stay readable. */
+const namesMax = 5;
+
+/** The names of tasks, each with its number if there are several. */
+export function describeTasks(tasks: readonly DrainTask[]): string {
+  const counts = new Map<string, number>();
+  for (const { name } of tasks) counts.set(name, (counts.get(name) ?? 0) + 1);
+  const names = Array.from(counts, ([name, count]) => (count === 1 ? name : `${name} (${count})`));
+  const rest = names.length > namesMax ? ` and ${names.length - namesMax} more` : "";
+  return names.slice(0, namesMax).join(", ") + rest;
+}
+
+/** All the work that is open in a peer. If there is none, the peer is waiting for others. */
+export function describeOpenWork({ server, caller, listeners, drainHooks, directBacklog }: PeerInbox): string {
+  const counts = {
+    "responders and workers": server.running - server.runs.unawaited,
+    "own requests and jobs": caller.open,
+    "listener calls": listeners.running,
+    "drain hooks": drainHooks.unfinished,
+    "backlog items": drainHooks.backlog + directBacklog,
+  };
+  const parts = Object.entries(counts).flatMap(([what, count]) => (count > 0 ? `${what} (${count})` : []));
+  const { tasks } = drainHooks;
+  if (tasks.length > 0) parts.push(describeTasks(tasks));
+  return parts.join(", ") || "acknowledgements from other peers";
+}

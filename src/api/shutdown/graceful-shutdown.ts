@@ -1,0 +1,230 @@
+/** The steps of `drain` and `close`: what a peer waits for before it leaves. */
+import type { CloseOptions } from "../options/call-options.js";
+import { describeOpenWork, describeTasks } from "./drain-report.js";
+import { HearsayError } from "../errors.js";
+import type { PeerInbox } from "../peer-services.js";
+import type { PeerRunner } from "../runner.js";
+
+/** Without a limit of the caller: the longest wait for responders, and for each further acknowledgement. */
+const patienceMs = 500;
+
+/**
+ * Longest wait until callers know that this peer drains. A frozen one is dead before that.
+ * It begins again while data arrives, because a caller's ack comes behind its earlier messages.
+ */
+const watchersMaxMs = 5_000;
+
+/** Longest wait for the next task of a backlog that may never end. */
+const stallMaxMs = 3_000;
+
+/** How often a long drain tells the logger what it is waiting for. */
+const reportIntervalMs = 5_000;
+
+/** One call of `close` or `drain`. Its waits share the caller's time limit. */
+export class LastWork {
+  readonly #runner: PeerRunner;
+  readonly #inbox: PeerInbox;
+  /** The part of that limit that is left. */
+  #leftMs: number | undefined;
+
+  constructor(inbox: PeerInbox, limitMs: number | undefined) {
+    this.#runner = inbox.schedule.runner;
+    this.#inbox = inbox;
+    this.#leftMs = limitMs;
+  }
+
+  /**
+   * Lets requests, jobs and handlers end, while the peer takes no new ones. Then it closes the peer.
+   *
+   * @throws HearsayError `timeout` if some are unfinished at the time limit
+   */
+  async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
+    const limitMs = this.#leftMs;
+    const { server, caller, listeners, requests, schedule, drainHooks } = this.#inbox;
+    const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
+    drainHooks.begin(limitMs!);
+    server.withdraw("draining");
+    this.#reportLater(reportIntervalMs);
+    const callersMs = schedule.isEnded ? 0 : await this.#sync();
+    const isCutOff = await this.#finishDownloads();
+    // Until then the handlers may need what listeners keep up to date. Later calls may come from listeners, without end.
+    const begun = [caller.watermark(), drainHooks.watermark()];
+    const begunTasks = new Set(drainHooks.tasks);
+    await this.#finishStep(
+      () => server.runs.calls === 0 && begun.every((isDone) => isDone()),
+      () => begunTasks.size > 0 && drainHooks.tasks.some((task) => begunTasks.has(task)),
+    );
+    listeners.unsubscribe();
+    this.#admitMessages((topic) => listeners.admits(topic));
+    const areCalled = schedule.queue.watermark();
+    const hasTasks = (): boolean => drainHooks.tasks.length > 0;
+    await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
+    await this.#finishBacklog(() => drainHooks.backlog);
+    if (callersMs > 0) await this.#settle(() => server.isWithdrawalKnown, callersMs, callersMs);
+    // A task may be waiting for a reply that comes to its adapter's listener.
+    this.#admitMessages((topic) => hasTasks() && listeners.isUnawaited(topic));
+    await this.#finishBacklog(() => this.#inbox.directBacklog);
+    const running = (): number => (schedule.isEnded ? 0 : calls() + listeners.running);
+    await this.#settle(() => running() === 0, Number.POSITIVE_INFINITY);
+    let unfinished = schedule.isEnded ? 0 : running() + Number(isCutOff);
+    if (hasTasks()) {
+      await this.#settle(() => !hasTasks() && running() === 0, Number.POSITIVE_INFINITY);
+      // A task that is abandoned may be in the middle of a call, which must not fail the drain either.
+      if (!hasTasks()) unfinished = Math.max(unfinished, running());
+      else if (!schedule.isEnded) {
+        this.#inbox.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
+      }
+    }
+    drainHooks.isOver = true;
+    await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
+    unfinished += requests.lostAnswers;
+    if (drainHooks.errors.length > 0) throw drainHooks.errors[0];
+    if (unfinished === 0) return;
+    throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
+  }
+
+  /** @param refuseCalls - is called when responders and listeners no longer need the peer */
+  async close(refuseCalls: () => void): Promise<void> {
+    const { publications, server, maps, schedule, closeHooks, drainHooks } = this.#inbox;
+    try {
+      server.withdraw("closing");
+      const awaited = (): number => server.running - (drainHooks.isOver ? server.runs.unawaited : 0);
+      if (awaited() > 0) await this.#settle(() => awaited() === 0, patienceMs);
+      // A responder that has started the drain may be about to answer.
+      if (drainHooks.isOver && server.runs.unawaited > 0) {
+        await this.#settle(() => server.running === 0, patienceMs, patienceMs);
+      }
+      this.#admitMessages(() => false);
+      if (schedule.queue.isBehind) await this.#finishListeners();
+      refuseCalls();
+      if (closeHooks.size > 0) await Promise.all([...closeHooks].map((hook) => hook()));
+      // A process that was killed can't say goodbye.
+      if (!this.#inbox.schedule.isEnded) {
+        publications.flush();
+        // Flushes of maps have a time limit of their own.
+        if (maps.isUsed) await maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
+        if (this.#unconfirmed > 0) await this.#flushMessages();
+        // Replies that have arrived must not end as `closed`.
+        if (schedule.queue.isBehind) await this.#finishListeners();
+      }
+      if (!this.#inbox.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
+    } finally {
+      this.#inbox.end();
+      await this.#runner.close();
+    }
+    // More may have come during the waits above.
+    if (schedule.queue.isBehind) await this.#finishListeners();
+  }
+
+  /** The timer ends with the peer. */
+  #reportLater(afterMs: number): void {
+    const { schedule } = this.#inbox;
+    if (schedule.isEnded) return;
+    schedule.after(reportIntervalMs, () => {
+      this.#inbox.reportStall(`drain is still waiting after ${afterMs / 1_000} s for ${describeOpenWork(this.#inbox)}`);
+      this.#reportLater(afterMs + reportIntervalMs);
+    });
+  }
+
+  /**
+   * Waits for the work of one step, and then for tasks. A task may never end. If it used up the timeout, the work of
+   * the later steps would fail the drain, so it gets only half of the time that is left.
+   */
+  async #finishStep(isDone: () => boolean, hasTasks: () => boolean): Promise<void> {
+    await this.#settle(isDone, Number.POSITIVE_INFINITY);
+    if (!hasTasks()) return;
+    await this.#settle(() => !hasTasks() && isDone(), Number.POSITIVE_INFINITY, Math.floor(this.#leftMs! / 2));
+  }
+
+  /**
+   * Waits until callers know of the drain, and the messages that were published before it are here.
+   *
+   * @returns how much longer to wait for callers, once the handlers have had their time
+   */
+  async #sync(): Promise<number> {
+    const isKnown = (): boolean => this.#inbox.server.isWithdrawalKnown;
+    const { isDone, limitMs } = this.#runner.call((core, now) => core.syncBeforeLeaving(now));
+    // A frozen publisher must not use up the time that handlers need.
+    const syncMs = Math.min(limitMs, Math.floor(this.#leftMs! / 2));
+    await this.#settle(() => isKnown() && isDone(), syncMs, syncMs);
+    return isKnown() ? 0 : watchersMaxMs - syncMs;
+  }
+
+  /** From now on, the core confirms only such direct messages. The senders of others get `gone`. */
+  #admitMessages(admits: (topic: string) => boolean): void {
+    if (!this.#inbox.schedule.isEnded) this.#runner.call((core) => core.admitMessages(admits));
+  }
+
+  /**
+   * Waits while the count falls. A stall is no error, and leaves time for the later steps: a `subscribe` loop may be
+   * awaiting this drain, and a library's stream may be endless.
+   */
+  async #finishBacklog(count: () => number): Promise<void> {
+    for (let before = Number.POSITIVE_INFINITY; count() > 0 && count() < before; ) {
+      before = count();
+      await this.#settle(() => count() < before, stallMaxMs, Math.min(stallMaxMs, Math.floor(this.#leftMs! / 2)));
+    }
+  }
+
+  /** Waits for what others have sent before they knew of the drain, while it moves. @returns whether time ran out */
+  async #finishDownloads(): Promise<boolean> {
+    const { server, parts, schedule } = this.#inbox;
+    const runner = this.#runner;
+    const isDone = (): boolean => server.isWithdrawalKnown;
+    while (!schedule.isEnded && !isDone() && runner.call((core, now) => core.isDownloading(now))) {
+      if (this.#leftMs! <= 0) return true;
+      await this.#settle(isDone, watchersMaxMs, watchersMaxMs);
+    }
+    // The later parts of a message wait in front of its sender's core, so no ack covers them.
+    const begun = parts.incomplete();
+    const isMoving = (): boolean =>
+      begun.some(({ origin, isOpen }) => isOpen() && runner.call((core) => core.hasBacklogWith(origin)));
+    if (begun.length > 0) await this.#settle(() => !isMoving(), Number.POSITIVE_INFINITY);
+    return !schedule.isEnded && isMoving();
+  }
+
+  /** Number of messages and answers that wait for an acknowledgement. Readers are asked for theirs. */
+  get #unconfirmed(): number {
+    const { publications, requests, sender, schedule } = this.#inbox;
+    if (schedule.isEnded) return 0;
+    const straight = this.#runner.call((core, now) => core.straight.drain(now));
+    return sender.waiting + publications.size + requests.unconfirmed + straight;
+  }
+
+  /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
+  async #finishListeners(): Promise<void> {
+    const { queue, slices } = this.#inbox.schedule;
+    // Without slices that takes only microtasks, and virtual time may stand still.
+    if (!slices.hasClock) return queue.flush();
+    const isDone = queue.watermark();
+    const waitedMs = await this.#runner.settle(isDone, this.#leftMs ?? Number.POSITIVE_INFINITY);
+    if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
+  }
+
+  async #flushMessages(): Promise<void> {
+    // A waiting batch that goes out raises the number, so any change is progress.
+    const state = (): string => `${this.#unconfirmed} ${this.#inbox.sender.progress}`;
+    const isUploading = (): boolean =>
+      this.#leftMs === undefined && this.#runner.call((core, now) => core.isUploading(now));
+    for (let before = ""; this.#unconfirmed > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft)); ) {
+      before = state();
+      await this.#settle(() => state() !== before || this.#haveAllLeft, patienceMs);
+    }
+  }
+
+  /** Whether no peer can confirm anything any more. A dead peer does not count as gone: it may come back. */
+  get #haveAllLeft(): boolean {
+    return this.#runner.call((core) => {
+      const others = core.peers().filter(({ isSelf }) => !isSelf);
+      return core.neighbors().length === 0 && others.length > 0 && others.every(({ status }) => status === "left");
+    });
+  }
+
+  /** @returns whether the time was used up */
+  async #settle(isDone: () => boolean, defaultMs: number, mostMs = Number.POSITIVE_INFINITY): Promise<boolean> {
+    const limitMs = Math.min(this.#leftMs ?? defaultMs, mostMs);
+    const waitedMs = await this.#runner.settle(() => this.#inbox.schedule.isEnded || isDone(), limitMs);
+    if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
+    return waitedMs >= limitMs;
+  }
+}

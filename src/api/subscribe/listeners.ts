@@ -1,0 +1,229 @@
+/**
+ * Messages as function calls.
+ *
+ * ```ts
+ * const end = peer.listen(["orders", "refunds"], (message) => console.log(message.topic, message.text()));
+ * ```
+ *
+ * All listeners of a peer share one queue, so a publisher's order holds across topics and listeners.
+ */
+import type { Batch } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { Added } from "../added.js";
+import type { Interceptors } from "../interceptors.js";
+import { isExpired } from "../messages/message-note.js";
+import { copiesOf, type ReceivedMessage } from "../messages/received-message.js";
+import type { Reader, Routes } from "./subscription-index.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { SubscriptionRequest } from "./subscription.js";
+import type { TopicMatch } from "./topic-filter.js";
+import { onAbort } from "../scheduling/waiting.js";
+
+/** Gets each message. The next call does not wait for a promise that it returns. */
+export type MessageHandler<Value = unknown> = (message: ReceivedMessage<Value>, delivery: Delivery) => unknown;
+
+/** How a message has come to a listener. */
+export interface Delivery {
+  /**
+   * It was published no later than this, by `Peer.now`, whatever the publisher's clock says. For a message that was
+   * held up, that is long ago. Infinity if it is not known: for direct messages, and those of `history`.
+   */
+  readonly publishedBy: number;
+}
+
+/** Options of `Peer.listen`. */
+export interface MessageListenOptions {
+  /** How the topics are compared. Default: `prefix`. */
+  readonly match?: TopicMatch | undefined;
+  /** Whether this peer's own messages come too. Default: true. */
+  readonly echo?: boolean | undefined;
+  /** `retained`: first the messages that the network remembers. Default: `none`. */
+  readonly history?: "retained" | "none" | undefined;
+  /** Gets what the handler throws or rejects with. Default: that is an unhandled rejection. */
+  readonly onError?: ((error: unknown, message: ReceivedMessage) => void) | undefined;
+  /** Whether `Peer.drain` waits for the promises of the handler. Default: true. */
+  readonly awaitOnDrain?: boolean | undefined;
+  /** Ends the listener. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+type WithDrain = Added<{
+  /**
+   * Ends the listener after the messages that have already arrived. Resolves when the handler has been called with
+   * them. It does not wait for the handler's promises, so a handler may await it.
+   */
+  drain?: () => Promise<void>;
+}>;
+
+/** A function that ends a listener. The handler is not called afterwards. */
+export interface Listening extends WithDrain {
+  (): void;
+  /** See `Subscription.ready`. */
+  ready(): Promise<void>;
+}
+
+/** The arguments of `listen`, checked. */
+export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "signal" | "since" | "interest"> {
+  readonly onError: MessageListenOptions["onError"];
+  readonly handler: MessageHandler;
+  readonly awaitOnDrain: boolean;
+  /** Its messages are not wanted. */
+  readonly muted: PeerId | undefined;
+}
+
+/** What listeners need of their peer. */
+export interface ListenerSources {
+  readonly interceptors: Interceptors;
+  readonly schedule: Schedule;
+}
+
+/** The state of one listener. */
+interface LiveListener extends Reader {
+  /** Open promises of its handler. */
+  pending: number;
+  /** During a drain it takes `direct` messages only, or `none`. */
+  takes: "all" | "direct" | "none";
+  readonly awaitOnDrain: boolean;
+  /** Takes no further published messages. */
+  unsubscribe(): void;
+}
+
+/** The listeners of one peer. */
+export class Listeners {
+  readonly #sources: ListenerSources;
+  readonly #routes: Routes;
+  readonly #all = new Set<LiveListener>();
+  #queued = 0;
+  #pending = 0;
+  /** The part of the open promises that a drain does not wait for. */
+  #unawaited = 0;
+
+  constructor(sources: ListenerSources, routes: Routes) {
+    this.#sources = sources;
+    this.#routes = routes;
+  }
+
+  /** Calls that are queued, or {@link pending}. */
+  get running(): number {
+    return this.#queued + this.pending;
+  }
+
+  /** Calls whose promise is open, and that a drain waits for. */
+  get pending(): number {
+    return this.#pending - this.#unawaited;
+  }
+
+  /** Starts a listener. It gets the messages of `past` first. */
+  add(request: ListenRequest, past: readonly Batch[]): Listening {
+    const { filter, muted, since, interest, signal } = request;
+    let isCancelled = false;
+    let stopWatching: (() => void) | undefined;
+    const reader: LiveListener = {
+      pending: 0,
+      takes: "all",
+      awaitOnDrain: request.awaitOnDrain,
+      filter,
+      buffered: 0,
+      dropped: 0,
+      take: (message, publishedBy) => {
+        if (publishedBy < since || message.origin === muted) return;
+        if (reader.takes !== "all" && !message.isDirect) return;
+        const { schedule } = this.#sources;
+        this.#queued++;
+        schedule.queue.push({
+          sender: message.origin,
+          bytes: message.payload.length,
+          run: () => {
+            const before = this.#pending;
+            this.#queued--;
+            if (!isCancelled && !isExpired(message, schedule.clockMs))
+              schedule.runner.isolated(() => this.#call(reader, request, message, { publishedBy }));
+            // An async handler may compute after its first `await`, and that time belongs to the slice.
+            return this.#pending - before;
+          },
+        });
+      },
+      end: () => {
+        if (!this.#all.delete(reader)) return;
+        this.#routes.remove(reader);
+        stopWatching?.();
+        reader.unsubscribe();
+      },
+      unsubscribe() {
+        if (reader.takes !== "all") return;
+        reader.takes = "direct";
+        interest.end();
+      },
+    };
+    const cancel = (): void => {
+      isCancelled = true;
+      reader.end();
+    };
+    this.#all.add(reader);
+    this.#routes.add(reader);
+    for (const batch of past) {
+      for (const message of copiesOf(batch.messages.filter(({ topic }) => filter.matches(topic)))) {
+        reader.take(message, Number.POSITIVE_INFINITY);
+      }
+    }
+    stopWatching = onAbort(signal, cancel);
+    const { pacing, queue } = this.#sources.schedule;
+    const drain = (): Promise<void> => {
+      reader.end();
+      return pacing.paceUnordered(queue.flush());
+    };
+    return Object.assign(cancel, {
+      drain,
+      ready: (...options: Parameters<typeof interest.ready>) => pacing.paceUnordered(interest.ready(...options)),
+    });
+  }
+
+  /** The present listeners take no further published messages. Those that have come are still handled. */
+  unsubscribe(): void {
+    for (const listener of this.#all) listener.unsubscribe();
+  }
+
+  /**
+   * After {@link unsubscribe}: whether a direct message may be confirmed. A running handler may depend on it. But a
+   * listener whose calls overlap might never be idle, so its messages are refused from the first overlap on.
+   */
+  admits(topic: string): boolean {
+    for (const listener of this.#all) {
+      if (listener.takes === "all" || !listener.filter.matches(topic)) continue;
+      if (listener.pending > 0) listener.takes = "none";
+      if (listener.takes === "none") return false;
+    }
+    return true;
+  }
+
+  /** Whether a topic has listeners, and a drain waits for none of them. */
+  isUnawaited(topic: string): boolean {
+    const matching = [...this.#all].filter(({ filter }) => filter.matches(topic));
+    return matching.length > 0 && matching.every(({ awaitOnDrain }) => !awaitOnDrain);
+  }
+
+  #call(
+    listener: LiveListener,
+    { handler, onError, awaitOnDrain }: ListenRequest,
+    message: ReceivedMessage,
+    delivery: Delivery,
+  ): void {
+    let result: unknown;
+    try {
+      result = this.#sources.interceptors.handling("listen", message, () => handler(message, delivery));
+    } catch (error) {
+      result = Promise.reject(error);
+    }
+    if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function") return;
+    this.#pending++;
+    listener.pending++;
+    if (!awaitOnDrain) this.#unawaited++;
+    void Promise.resolve(result)
+      .catch(onError === undefined ? undefined : (error) => onError(error, message))
+      .finally(() => {
+        this.#pending--;
+        listener.pending--;
+        if (!awaitOnDrain) this.#unawaited--;
+      });
+  }
+}

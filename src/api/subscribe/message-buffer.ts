@@ -1,0 +1,223 @@
+/**
+ * Messages that wait for a subscriber: first those from history, then a limited number of new ones. A new message is
+ * gated until its burst has its turn in the handler queue, and readable from then on.
+ *
+ * Messages from history don't count, because they need little memory: the history holds their batches anyway.
+ */
+
+import { Queue } from "../../core/collections/queue.js";
+import type { Batch, Content } from "../../core/model/batch.js";
+import { backlogMax } from "../scheduling/handler-queue.js";
+import { isExpired, readNote } from "../messages/message-note.js";
+import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
+import type { TopicFilter } from "./topic-filter.js";
+
+/** What happens when the buffer of a subscription is full. */
+export type Overflow =
+  /** The subscriber gets the messages in the buffer, and then an `overflow` error. */
+  | "error"
+  /** The oldest message in the buffer is lost. */
+  | "drop-oldest"
+  /** The new message is lost. */
+  | "drop-newest";
+
+/** Limits of a {@link MessageBuffer}. */
+export interface BufferLimits {
+  /** Maximum number of messages, at least 1. */
+  readonly bufferMax: number;
+  /** Maximum bytes of payloads. One message is always accepted, whatever its size. */
+  readonly bufferMaxBytes: number;
+  readonly overflow: Overflow;
+}
+
+/** Twice the backlog at which slices no longer end, because that limit takes effect only after an input. */
+const exemptMax = { bufferMax: 2 * backlogMax.count, bufferMaxBytes: 2 * backlogMax.bytes } as const;
+
+/** The messages that wait for one subscriber. */
+export class MessageBuffer {
+  /** Messages that found no room. Read-only outside. */
+  lost = 0;
+  readonly #limits: BufferLimits;
+  readonly #isWanted: (topic: string) => boolean;
+  readonly #startMs: number;
+  /** The newest batch is first, so that `pop` takes the oldest. */
+  #past: Batch[];
+  /** Wanted messages in `#past` and `#opened`. */
+  #pastCount = 0;
+  #opened: ReceivedMessage[] = [];
+  readonly #readable = new Queue<ReceivedMessage>();
+  /** By the number of their burst, oldest first. No queue is empty. */
+  readonly #gated = new Map<number, Queue<ReceivedMessage>>();
+  /** Readable and gated messages. */
+  #count = 0;
+  #gatedDirects = 0;
+  /** The number of messages that have become readable after the last direct one. */
+  #sinceDirect = Number.POSITIVE_INFINITY;
+  /** What does not count against the limits: see {@link exempt}. */
+  #exempt = 0;
+  #exemptBytes = 0;
+  #bytes = 0;
+
+  /** Takes those messages from `past` that match the filter, and have not expired at `startMs`. */
+  constructor(limits: BufferLimits, past: readonly Batch[], filter: TopicFilter, startMs: number) {
+    this.#limits = limits;
+    this.#isWanted = (topic) => filter.matches(topic);
+    this.#startMs = startMs;
+    this.#past = past.filter(({ topics }) => topics.some(this.#isWanted)).reverse();
+    for (const batch of this.#past) {
+      this.#pastCount += this.#isAllWanted(batch) ? batch.count : this.#wanted(batch.messages).length;
+    }
+  }
+
+  /** Number of waiting messages, with those from history. */
+  get size(): number {
+    return this.#pastCount + this.#count;
+  }
+
+  /** Whether {@link shift} has a message. */
+  get hasReadable(): boolean {
+    return this.#pastCount > 0 || this.#readable.size > 0;
+  }
+
+  /** True after a loss with the overflow `error`. The buffer then accepts no more messages. */
+  get isBroken(): boolean {
+    return this.lost > 0 && this.#limits.overflow === "error";
+  }
+
+  /** How many messages are left to finish, up to the last direct one. `begun`: those that were read, but not finished. */
+  directBacklog(begun: number): number {
+    if (this.#gatedDirects > 0) return this.size + begun;
+    return Math.max(0, this.#pastCount + this.#readable.size + begun - this.#sinceDirect);
+  }
+
+  /**
+   * Makes room for a message that waits because of the peer. The room goes away as the subscriber catches up.
+   *
+   * @param isIdle - whether only other handlers keep the subscriber from reading everything. If not, one that wants the
+   * newest messages gets twice its limits at most, so that it does not fall ever further behind
+   */
+  exempt({ payload }: ReceivedMessage, isIdle: boolean): void {
+    const isLimited = !isIdle && this.#limits.overflow === "drop-oldest";
+    const { bufferMax, bufferMaxBytes } = isLimited ? this.#limits : exemptMax;
+    if (this.#exempt < bufferMax) this.#exempt++;
+    if (this.#exemptBytes < bufferMaxBytes) {
+      this.#exemptBytes = Math.min(this.#exemptBytes + payload.length, bufferMaxBytes);
+    }
+  }
+
+  /**
+   * Adds a gated message if there is room.
+   *
+   * @returns number of messages lost: this one, or older ones
+   */
+  add(message: ReceivedMessage, burst: number): number {
+    const before = this.lost;
+    const bytes = message.payload.length;
+    while (this.#isFull(bytes) || this.isBroken) {
+      this.lost++;
+      if (this.#limits.overflow !== "drop-oldest") return 1;
+      this.#dropOldest();
+    }
+    const gated = this.#gated.get(burst) ?? new Queue();
+    if (gated.size === 0) this.#gated.set(burst, gated);
+    gated.push(message);
+    if (message.isDirect) this.#gatedDirects++;
+    this.#count++;
+    this.#bytes += bytes;
+    return this.lost - before;
+  }
+
+  /**
+   * The subscriber has proved slow. If it wants the newest ones, it must not work
+   * through all that has piled up while it was idle.
+   *
+   * @returns number of messages lost
+   */
+  skipAhead(): number {
+    const { overflow, bufferMax, bufferMaxBytes } = this.#limits;
+    if (overflow !== "drop-oldest") return 0;
+    const before = this.lost;
+    while (this.#readable.size > 1 && (this.#count > 2 * bufferMax || this.#bytes > 2 * bufferMaxBytes)) {
+      this.lost++;
+      this.#dropOldest();
+    }
+    return this.lost - before;
+  }
+
+  /** Makes the messages of a burst readable. */
+  release(burst: number): void {
+    const gated = this.#gated.get(burst);
+    if (gated === undefined) return;
+    this.#gated.delete(burst);
+    while (gated.size > 0) {
+      const message = gated.shift()!;
+      if (message.isDirect) this.#gatedDirects--;
+      this.#sinceDirect = message.isDirect ? 0 : this.#sinceDirect + 1;
+      this.#readable.push(message);
+    }
+  }
+
+  /** Takes the oldest readable message. */
+  shift(): ReceivedMessage | undefined {
+    if (this.#pastCount > 0) {
+      while (this.#opened.length === 0) this.#opened = this.#open(this.#past.pop()!).reverse();
+      this.#pastCount--;
+      return this.#opened.pop();
+    }
+    if (this.#readable.size === 0) return undefined;
+    const message = this.#removeFirst(this.#readable);
+    this.#exempt = Math.min(this.#exempt, this.#count);
+    this.#exemptBytes = Math.min(this.#exemptBytes, this.#bytes);
+    return message;
+  }
+
+  clear(): void {
+    this.#past = [];
+    this.#opened = [];
+    this.#readable.takeAll();
+    this.#gated.clear();
+    this.#pastCount = this.#count = this.#gatedDirects = this.#bytes = 0;
+  }
+
+  #open(batch: Batch): ReceivedMessage[] {
+    return this.#isAllWanted(batch) ? messagesOf(batch) : copiesOf(this.#wanted(batch.messages));
+  }
+
+  #isAllWanted({ topics, notes }: Batch): boolean {
+    return notes === undefined && topics.every(this.#isWanted);
+  }
+
+  #wanted<Message extends Content>(messages: readonly Message[]): Message[] {
+    return messages.filter(
+      ({ topic, note }) => this.#isWanted(topic) && !isExpired(readNote(note), () => this.#startMs),
+    );
+  }
+
+  #isFull(moreBytes: number): boolean {
+    const { bufferMax, bufferMaxBytes } = this.#limits;
+    const count = this.#count - this.#exempt;
+    const bytes = this.#bytes - this.#exemptBytes;
+    // One message is accepted whatever its size.
+    return count >= bufferMax || ((count > 0 || bytes > 0) && this.#count > 0 && bytes + moreBytes > bufferMaxBytes);
+  }
+
+  /** The subscriber does not keep up. It wants the newest messages, so it also loses the room for a backlog. */
+  #dropOldest(): void {
+    this.#exempt = Math.min(this.#exempt, this.#limits.bufferMax);
+    this.#exemptBytes = Math.min(this.#exemptBytes, this.#limits.bufferMaxBytes);
+    if (this.#readable.size > 0) {
+      this.#removeFirst(this.#readable);
+      return;
+    }
+    const [burst, gated] = this.#gated.entries().next().value!;
+    if (this.#removeFirst(gated).isDirect) this.#gatedDirects--;
+    if (gated.size === 0) this.#gated.delete(burst);
+  }
+
+  #removeFirst(queue: Queue<ReceivedMessage>): ReceivedMessage {
+    const message = queue.shift()!;
+    this.#count--;
+    this.#bytes -= message.payload.length;
+    return message;
+  }
+}

@@ -1,0 +1,138 @@
+/** Finds the subscriptions and listeners that get the messages of a batch. */
+import type { Batch, Envelope } from "../../core/model/batch.js";
+import { GlobIndex } from "./glob-index.js";
+import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
+import type { TopicFilter } from "./topic-filter.js";
+
+/** A subscription or a listener. */
+export interface Reader {
+  readonly filter: TopicFilter;
+  /** Messages that wait for the application, and those that were lost because it was too slow. */
+  readonly buffered: number;
+  readonly dropped: number;
+  /** Takes a message that came to the network at `arrivedAt`. */
+  take(message: ReceivedMessage, arrivedAt: number): void;
+  end(): void;
+}
+
+/** The subscriptions of admin endpoints. They read all topics, and must not count as readers of the application. */
+export const onlookers = new WeakSet<object>();
+
+type Table = Map<string, Set<Reader>>;
+
+/** Limit for the topics and readers in the cache of look-ups, together. Beyond it, the cache starts again. */
+const cachedMax = 4_096;
+
+/** Readers with the same `order`, by topic. */
+export class Routes {
+  readonly all = new Set<Reader>();
+  readonly #byTopic: Table = new Map();
+  /** Readers of several topics, such as `config/*`, or of all. */
+  readonly #byPrefix: Table = new Map();
+  /** The lengths of the prefixes that were ever added. There are at most 255. */
+  readonly #prefixLengths = new Set<number>();
+  readonly #globs = new GlobIndex<Reader>();
+  /** The readers of recent topics. Its lists never change, so a reader may end during a delivery. */
+  readonly #cache = new Map<string, readonly Reader[]>();
+  #cached = 0;
+
+  add(reader: Reader): void {
+    this.#clearCache();
+    this.all.add(reader);
+    for (const { length } of reader.filter.prefixes) this.#prefixLengths.add(length);
+    for (const glob of reader.filter.globs) this.#globs.add(glob, reader);
+    for (const [table, key] of this.#placesOf(reader)) table.set(key, (table.get(key) ?? new Set()).add(reader));
+  }
+
+  remove(reader: Reader): void {
+    if (!this.all.delete(reader)) return;
+    this.#clearCache();
+    for (const glob of reader.filter.globs) this.#globs.delete(glob, reader);
+    for (const [table, key] of this.#placesOf(reader)) {
+      table.get(key)!.delete(reader);
+      if (table.get(key)!.size === 0) table.delete(key);
+    }
+  }
+
+  /** Whether anybody reads this topic. */
+  has(topic: string): boolean {
+    return this.#takersOf(topic).length > 0;
+  }
+
+  /** Whether the application reads this topic. */
+  isWanted(topic: string): boolean {
+    return this.#takersOf(topic).some((reader) => !onlookers.has(reader));
+  }
+
+  /** Delivers the messages of a batch. `arrivedAt`: when the batch came to the network, by this peer's clock. */
+  deliver(batch: Batch, arrivedAt: number, isDirect = false): void {
+    if (this.all.size === 0) return;
+    const { topics } = batch;
+    const takers = this.#takersOf(topics[0]!);
+    if (topics.length > 1 && !topics.every((topic) => areSame(this.#takersOf(topic), takers))) {
+      const byTopic = new Map(topics.map((topic) => [topic, this.#takersOf(topic)]));
+      deliverShares(batch.messages, byTopic, arrivedAt, isDirect);
+      batch.release?.();
+      return;
+    }
+    // Each subscriber gets a copy of its own.
+    const copies: ReceivedMessage[][] = [];
+    while (copies.length < takers.length) copies.push(messagesOf(batch, isDirect));
+    for (let i = 0; i < batch.count; i++) {
+      for (let taker = 0; taker < takers.length; taker++) takers[taker]!.take(copies[taker]![i]!, arrivedAt);
+    }
+  }
+
+  *#placesOf({ filter }: Reader): Iterable<[table: Table, key: string]> {
+    for (const topic of filter.topics) yield [this.#byTopic, topic];
+    for (const prefix of filter.prefixes) yield [this.#byPrefix, prefix];
+  }
+
+  #takersOf(topic: string): readonly Reader[] {
+    return this.#cache.get(topic) ?? this.#lookUp(topic);
+  }
+
+  #lookUp(topic: string): readonly Reader[] {
+    // A reader with several names may be found under more than one.
+    const found = new Set(this.#globs.find(topic));
+    for (const length of this.#prefixLengths)
+      for (const one of this.#byPrefix.get(topic.slice(0, length)) ?? []) found.add(one);
+    for (const one of this.#byTopic.get(topic) ?? []) found.add(one);
+    if (this.#cached > cachedMax) this.#clearCache();
+    const takers = [...found];
+    this.#cache.set(topic, takers);
+    this.#cached += 1 + takers.length;
+    return takers;
+  }
+
+  #clearCache(): void {
+    this.#cache.clear();
+    this.#cached = 0;
+  }
+}
+
+function areSame(one: readonly Reader[], other: readonly Reader[]): boolean {
+  return one === other || (one.length === other.length && one.every((taker, i) => taker === other[i]));
+}
+
+/** Gives each subscriber copies of its own topics only. Waiting subscribers wake in the order of the messages. */
+function deliverShares(
+  messages: readonly Envelope[],
+  takersByTopic: ReadonlyMap<string, readonly Reader[]>,
+  arrivedAt: number,
+  isDirect: boolean,
+): void {
+  const shares = new Map<Reader, Envelope[]>();
+  for (const message of messages) {
+    for (const taker of takersByTopic.get(message.topic)!) {
+      const share = shares.get(taker);
+      if (share === undefined) shares.set(taker, [message]);
+      else share.push(message);
+    }
+  }
+  const copies = new Map<Reader, ReceivedMessage[]>();
+  for (const [taker, share] of shares) copies.set(taker, copiesOf(share, isDirect).reverse());
+  for (const { topic } of messages) {
+    for (const taker of takersByTopic.get(topic)!) taker.take(copies.get(taker)!.pop()!, arrivedAt);
+  }
+}

@@ -1,0 +1,325 @@
+// The types use `Symbol.asyncDispose`, which not every compiler of a user loads by itself.
+/// <reference lib="esnext.disposable" preserve="true" />
+/**
+ * A subscription: messages as an async iterator.
+ *
+ * ```ts
+ * for await (const message of peer.subscribe("news")) console.log(message.text());
+ * ```
+ */
+
+import type { Batch } from "../../core/model/batch.js";
+import { abortError, HearsayError } from "../errors.js";
+import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
+import { isExpired } from "../messages/message-note.js";
+import { ReaderGate } from "../scheduling/reader-gate.js";
+import type { ReceivedMessage } from "../messages/received-message.js";
+import { onlookers, type Routes, type Reader as TopicReader } from "./subscription-index.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { TopicFilter, TopicMatch } from "./topic-filter.js";
+import { onAbort, type Wait } from "../scheduling/waiting.js";
+
+/** Options of `peer.subscribe`. */
+export interface SubscribeOptions {
+  /** How the topic is compared. Default: `prefix`. */
+  readonly match?: TopicMatch | undefined;
+  /** Ends the iteration with an `AbortError`. Messages in the buffer are lost. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Order of the messages:
+   *
+   * - `origin`: messages of one publisher in the order in which it published them. A message waits for missing earlier
+   *   ones, until they arrive or are reported as a `gap`. The default.
+   * - `any`: each message at once.
+   */
+  readonly order?: "origin" | "any" | undefined;
+  /**
+   * Earlier messages:
+   *
+   * - `retained`: first the messages that this peer remembers, and those that it still fetches. The default.
+   * - `none`: new messages only. A message that is on its way at that moment may arrive too.
+   */
+  readonly history?: "retained" | "none" | undefined;
+  /**
+   * Messages that may wait for the subscriber, from 1 to `Infinity`. Default: 32,768. Use more than `reorderMax`,
+   * because that many can become free at once. Messages from history don't count.
+   */
+  readonly bufferMax?: number | undefined;
+  /** Payload bytes that may wait for the subscriber. Default: 32 MiB. One message is always accepted. */
+  readonly bufferMaxBytes?: number | undefined;
+  /**
+   * What happens when the buffer is full:
+   *
+   * - `error`: the subscriber gets the messages in the buffer, and then an `overflow` error. The default.
+   * - `drop-oldest`, `drop-newest`: messages are lost, and the iteration continues. Such a subscription does not wait
+   *   for the backlog that other senders have caused at other handlers.
+   *
+   * In all cases, `dropped` counts the lost messages, and the peer emits an `overflow` event.
+   */
+  readonly overflow?: Overflow | undefined;
+}
+
+/**
+ * The messages of one topic, or of all, each once. The subscription starts with the call of `subscribe`, not with the
+ * first read. `break` ends it, and so does the end of an `await using` block. When the peer is closed, the loop ends
+ * after the messages in the buffer.
+ *
+ * Several open calls of `next` get one message each, in their order.
+ */
+export interface Subscription<Value = unknown>
+  extends AsyncIterableIterator<ReceivedMessage<Value>, undefined, void>,
+    AsyncDisposable {
+  /** Undefined for all topics. */
+  readonly topic: string | undefined;
+  /** Number of messages in the buffer. */
+  readonly buffered: number;
+  /** Number of messages lost because the buffer was full. */
+  readonly dropped: number;
+  /**
+   * Resolves when all living peers know of this subscription. From then on it gets what they publish with
+   * `retain: false`. Other messages need this wait only at a peer that has just started with `history: "none"`.
+   *
+   * @throws HearsayError as a rejection: `aborted` by the subscription's signal; `closed` if it ends first
+   */
+  ready(): Promise<void>;
+  /**
+   * The next message, or the end.
+   *
+   * @throws HearsayError as a rejection: `aborted`, `overflow`. Once, then the iteration has ended
+   */
+  next(): Promise<IteratorResult<ReceivedMessage<Value>, undefined>>;
+  /** Ends the subscription. Messages in the buffer are lost. */
+  return(): Promise<IteratorResult<ReceivedMessage<Value>, undefined>>;
+  /** Ends the subscription, and rejects with the error. */
+  throw(error?: unknown): Promise<IteratorResult<ReceivedMessage<Value>, undefined>>;
+}
+
+/** The options of a subscription, with all defaults. */
+export interface SubscriptionRequest extends BufferLimits {
+  readonly topic: string | undefined;
+  readonly filter: TopicFilter;
+  readonly order: "origin" | "any";
+  readonly signal: AbortSignal | undefined;
+  /** Messages that came to the network earlier are not wanted. Milliseconds since 1970, by the peer's clock. */
+  readonly since: number;
+  readonly interest: ReaderInterest;
+}
+
+/** The part of a subscription or listener in the interest of its peer. */
+export interface ReaderInterest {
+  /** See {@link Subscription.ready}. Any options are reported as unknown. */
+  ready(options?: unknown): Promise<void>;
+  end(): void;
+  /** From now on, `findPeers` asks this peer before it lists it. Only in the turn in which the reader has begun. */
+  markApproximate(): void;
+}
+
+/** What a subscription needs of its peer. */
+export interface SubscriptionSources {
+  readonly routes: Routes;
+  readonly schedule: Schedule;
+  /** So many messages were lost since the last call. */
+  overflowed(dropped: number): void;
+}
+
+type Next = IteratorResult<ReceivedMessage, undefined>;
+
+type Reader = Wait<Next>;
+
+/** A {@link Subscription}, with the methods that the peer calls. */
+export class LiveSubscription implements Subscription, TopicReader {
+  readonly filter: TopicFilter;
+  readonly request: SubscriptionRequest;
+  readonly #sources: SubscriptionSources;
+  readonly #buffer: MessageBuffer;
+  readonly #readers: Reader[] = [];
+  readonly #gate: ReaderGate;
+  /** Whether a loop reads it. Only then does a call of `next` mark the end of the previous message. */
+  #isIterated = false;
+  #stopListening: (() => void) | undefined;
+  #untoldLosses = 0;
+  /** No more messages will come. Those in the buffer can still be read. */
+  #isEnded = false;
+  /** The error for the next call of `next`. */
+  #failure: HearsayError | undefined;
+  /** The buffer was cleared. After that, no `overflow` error is reported. */
+  #isOver = false;
+
+  /** Begins with the messages of `past`. Its routes give it later ones until it has ended. */
+  constructor(request: SubscriptionRequest, past: readonly Batch[], sources: SubscriptionSources) {
+    this.request = request;
+    this.#sources = sources;
+    this.filter = request.filter;
+    this.#buffer = new MessageBuffer(request, past, request.filter, sources.schedule.clockMs());
+    this.#gate = new ReaderGate(sources.schedule, {
+      mayPassBacklog: request.overflow !== "error",
+      open: (_count, burst) => this.#buffer.release(burst),
+      canWake: () => this.#readers.length > 0 && this.#buffer.hasReadable,
+      wake: () => this.#wake(),
+    });
+    sources.routes.add(this);
+    const { signal } = request;
+    this.#stopListening = onAbort(signal, () => this.#fail(abortError(signal!)));
+  }
+
+  get topic(): string | undefined {
+    return this.request.topic;
+  }
+
+  get buffered(): number {
+    return this.#buffer.size;
+  }
+
+  get dropped(): number {
+    return this.#buffer.lost;
+  }
+
+  /** The messages that a loop has yet to finish, up to the last direct one, whose sender has an acknowledgement. */
+  get directBacklog(): number {
+    const inBody = this.#readers.length === 0 ? 1 : 0;
+    return this.#isIterated ? this.#buffer.directBacklog(inBody) : 0;
+  }
+
+  /** Takes a message that came to the network at `arrivedAt`. */
+  take(message: ReceivedMessage, arrivedAt: number): void {
+    if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
+    const buffer = this.#buffer;
+    const waiting = this.#readers.length;
+    const holdUp = this.#gate.holdUp(waiting > 0);
+    const awaitsSlice = waiting > 0 && this.#sources.schedule.slices.isPaused;
+    if (holdUp !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, holdUp === "idle");
+    const lost = buffer.add(message, this.#gate.burstOf(message.origin));
+    if (lost === 0 || this.request.overflow === "drop-oldest") this.#gate.add(message.origin, message.payload.length);
+    if (lost > 0) this.#countLosses(lost);
+  }
+
+  /** Ends the subscription. Messages in the buffer can still be read. */
+  end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#stopListening?.();
+    this.#sources.routes.remove(this);
+    this.request.interest.end();
+    this.#finishIfEmpty();
+  }
+
+  ready(options?: unknown): Promise<void> {
+    return this.#paced(this.request.interest.ready(options));
+  }
+
+  next(): Promise<IteratorResult<ReceivedMessage, undefined>> {
+    const mustWait = this.#readers.length > 0 || this.#sources.schedule.slices.isOver();
+    const lost = this.#gate.wasAwayLong ? this.#buffer.skipAhead() : 0;
+    if (lost > 0) this.#countLosses(lost);
+    const message = mustWait ? undefined : this.#read();
+    if (message !== undefined) return Promise.resolve({ done: false, value: message });
+    const failure = this.#failure;
+    if (failure !== undefined) {
+      this.#failure = undefined;
+      return this.#paced(Promise.reject(failure));
+    }
+    if (this.#isEnded && this.#buffer.size === 0 && (this.#isOver || !this.#buffer.isBroken)) {
+      return this.#paced(Promise.resolve(done));
+    }
+    return new Promise((resolve, reject) => {
+      this.#readers.push({ resolve, reject });
+      this.#gate.markWaiting();
+      this.#finishIfEmpty();
+    });
+  }
+
+  return(): Promise<IteratorResult<ReceivedMessage, undefined>> {
+    this.#stop();
+    return this.#paced(Promise.resolve(done));
+  }
+
+  throw(error?: unknown): Promise<IteratorResult<ReceivedMessage, undefined>> {
+    this.#stop();
+    return this.#paced(Promise.reject(error));
+  }
+
+  [Symbol.asyncIterator](): this {
+    this.#isIterated = true;
+    return this;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stop();
+  }
+
+  #paced<Result>(promise: Promise<Result>): Promise<Result> {
+    return this.#sources.schedule.pacing.paceUnordered(promise);
+  }
+
+  /** One event reports all losses of a burst. */
+  #countLosses(lost: number): void {
+    if (this.#untoldLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
+    this.#untoldLosses += lost;
+  }
+
+  #reportLosses(): void {
+    this.#sources.overflowed(this.#untoldLosses);
+    this.#untoldLosses = 0;
+  }
+
+  /** The oldest message that has not expired, if its turn has come. */
+  #read(): ReceivedMessage | undefined {
+    while (this.#buffer.hasReadable) {
+      const message = this.#buffer.shift();
+      if (isExpired(message, this.#sources.schedule.clockMs)) continue;
+      this.#gate.markRead();
+      return message;
+    }
+    return undefined;
+  }
+
+  #wake(): void {
+    while (this.#readers.length > 0) {
+      const value = this.#read();
+      if (value === undefined) break;
+      this.#readers.shift()!.resolve({ done: false, value });
+    }
+    this.#finishIfEmpty();
+  }
+
+  /** Tells the waiting calls of `next` if no message will come for them. */
+  #finishIfEmpty(): void {
+    if (this.#readers.length === 0 || this.#buffer.size > 0) return;
+    if (this.#buffer.isBroken && !this.#isOver) this.#fail(this.#overflowError());
+    if (this.#isEnded) for (const reader of this.#readers.splice(0)) reader.resolve(done);
+  }
+
+  #stop(): void {
+    this.#isOver = true;
+    this.#failure = undefined;
+    this.#buffer.clear();
+    this.end();
+    this.#finishIfEmpty();
+  }
+
+  /** Rejects the first waiting call of `next`, or else the next one. */
+  #fail(error: HearsayError): void {
+    this.#isOver = true;
+    this.#buffer.clear();
+    const reader = this.#readers.shift();
+    if (reader !== undefined) reader.reject(error);
+    else this.#failure = error;
+    this.end();
+  }
+
+  #overflowError(): HearsayError {
+    const { topic, bufferMax, bufferMaxBytes } = this.request;
+    const what = topic === undefined ? "of all topics" : `of topic ${JSON.stringify(topic)}`;
+    const limits = `${bufferMax} messages or ${bufferMaxBytes} bytes were waiting`;
+    const advice = "read faster, raise bufferMax and bufferMaxBytes, or set overflow to drop-oldest or drop-newest";
+    return new HearsayError("overflow", `${this.dropped} messages ${what} were lost because ${limits}: ${advice}`);
+  }
+}
+
+const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
+
+/** Makes a subscription one of the {@link onlookers}, in the turn in which it has begun. */
+export function markOnlooker(subscription: object): void {
+  onlookers.add(subscription);
+  if (subscription instanceof LiveSubscription) subscription.request.interest.markApproximate();
+}

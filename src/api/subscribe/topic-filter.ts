@@ -1,0 +1,59 @@
+/** The topics that one subscription or listener reads. */
+import { globPrefix } from "./glob.js";
+import { GlobIndex } from "./glob-index.js";
+import { checkTopic } from "../topics/topic.js";
+
+/**
+ * How a name stands for topics:
+ *
+ * - `prefix`: a `*` at the end stands for any text, as in `config/*`.
+ * - `glob`: the patterns of Redis, with `*`, `?`, `[a-z]` and `\` anywhere, as in `user:*:updated`.
+ * - `exact`: no character has a special meaning. For names that come from users.
+ */
+export type TopicMatch = "prefix" | "glob" | "exact";
+
+/** The values of {@link TopicMatch}. */
+export const topicMatches: readonly TopicMatch[] = ["prefix", "glob", "exact"];
+
+/** Some names, and the topics that they stand for. */
+export class TopicFilter {
+  readonly names: readonly string[];
+  /** A matching topic is one of `topics`, begins with one of `prefixes`, or matches one of `globs`. */
+  readonly topics = new Set<string>();
+  readonly prefixes = new Set<string>();
+  readonly globs = new Set<string>();
+  /** Whether {@link interests} stand for no other topics than the filter. */
+  readonly isExact: boolean;
+  readonly #prefixLengths: readonly number[];
+  /** Made on demand: only messages from history are compared here, and new ones in `Routes`. */
+  #globIndex: GlobIndex<true> | undefined;
+
+  /** @throws HearsayError `bad-topic` */
+  constructor(names: readonly string[], match: TopicMatch = "prefix") {
+    this.names = names;
+    for (const name of names) {
+      checkTopic(name);
+      if (match === "glob" && /[*?[\\]/.test(name)) this.globs.add(name);
+      else if (match === "prefix" && name.endsWith("*")) this.prefixes.add(name.slice(0, -1));
+      else this.topics.add(name);
+    }
+    this.isExact = match === "prefix" || (this.globs.size === 0 && !names.some((name) => name.endsWith("*")));
+    this.#prefixLengths = [...new Set(Array.from(this.prefixes, ({ length }) => length))];
+  }
+
+  /** As the core names them: a prefix ends with `*`. They may stand for more topics than the filter. */
+  get interests(): string[] {
+    const prefixes = new Set([...this.prefixes, ...Array.from(this.globs, globPrefix)]);
+    return [...this.topics, ...Array.from(prefixes, (prefix) => `${prefix}*`)];
+  }
+
+  matches(topic: string): boolean {
+    if (this.topics.has(topic)) return true;
+    if (this.globs.size === 0) return this.#prefixLengths.some((length) => this.prefixes.has(topic.slice(0, length)));
+    if (this.#globIndex === undefined) {
+      this.#globIndex = new GlobIndex();
+      for (const glob of this.globs) this.#globIndex.add(glob, true);
+    }
+    return this.#globIndex.find(topic).length > 0;
+  }
+}

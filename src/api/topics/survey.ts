@@ -1,0 +1,147 @@
+/** Finds out what peers do with topics: from the table of topics, and by a question where that does not say enough. */
+
+import { topicRoles } from "../../core/model/message.js";
+import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
+import type { Added } from "../added.js";
+import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../options/call-options.js";
+import { closedError, HearsayError } from "../errors.js";
+import type { PeerInbox } from "../peer-services.js";
+import type { NativePeerState } from "../membership/peer-filter.js";
+import type { MissingAnswer, Requests } from "../outbound/unicast.js";
+import { checkTopic } from "./topic.js";
+import { noCounts, type TopicState } from "./topic-counts.js";
+import { type Abilities, contentOf, readControl } from "../calls/control.js";
+
+/** What one peer does with topics. */
+export interface PeerTopics {
+  readonly peer: NativePeerState;
+  /** At most 1,000: first those with waiting or lost messages or jobs, then the most used. */
+  readonly topics: readonly TopicState[];
+}
+
+type Missing = {
+  /** The peers that have not answered. A peer always sets it, as a property that is not enumerable. */
+  readonly missing?: readonly MissingAnswer[];
+};
+
+/** `Missing` as it is if `IsSet` is `any`, and otherwise as a member that is read without `undefined`. */
+type WithMissing<IsSet> = {
+  readonly [Name in keyof Missing]: 0 extends 1 & IsSet ? Missing[Name] : Added<Missing>[Name];
+};
+
+/**
+ * Code for release 0.4 assigns a survey, whose `missing` may be undefined, to a variable that holds a result. Code for
+ * 0.5 reads `missing` of a result without a check. No two structures allow both. But the compiler compares two
+ * instances of one interface by their type arguments alone, and `any` matches `true`.
+ */
+interface Survey<in out IsSet> extends Array<PeerTopics>, WithMissing<IsSet> {}
+
+/** One element for each peer that has answered `Peer.topics`. A test double may leave `missing` undefined. */
+// biome-ignore lint/suspicious/noExplicitAny: see `Survey`.
+export type TopicsSurvey = Survey<any>;
+
+/** A {@link TopicsSurvey} as a peer returns it. */
+export type TopicsResult = Survey<true>;
+
+const surveyTimeoutMs = 1_000;
+
+/** Those of the peers that have the abilities. `peers` is read when the table is up to date. */
+export async function findPeers(
+  { schedule, requests, server }: PeerInbox,
+  peers: () => NativePeerState[],
+  options: FindOptions,
+): Promise<NativePeerState[]> {
+  const { subscribes, answers, works, signal, timeoutMs = surveyTimeoutMs } = options;
+  const abilities = { subscribes, answers, works };
+  for (const topic of [subscribes, answers, works]) if (topic !== undefined) checkTopic(topic);
+  const deadline = schedule.now + timeLimit(timeoutMs);
+  const table = schedule.runner.call(({ topics }) => topics);
+  await schedule.wait(signal, ({ resolve }) => {
+    const polled = schedule.resuming(resolve);
+    schedule.runner.call((_core, now) => table.poll(now, "read", () => polled()));
+    return [
+      // The other half is for the peers that must be asked.
+      schedule.after(timeoutMs / 2, () => table.knowsPeers && resolve()),
+      schedule.after(timeoutMs, resolve),
+    ];
+  });
+  if (schedule.isEnded) throw closedError();
+  if (!table.knowsPeers) {
+    throw new HearsayError("timeout", "this peer does not know all others yet: it is joining, or was away for long");
+  }
+  const verdicts = new Map(
+    peers().map((peer): [NativePeerState, Verdict] => {
+      if (peer.isSelf) return [peer, server.can(abilities) ? "yes" : "no"];
+      return [peer, table.isBehind(peer.id) ? "unknown" : verdictOf(table.of(peer.id, peer.epoch), abilities)];
+    }),
+  );
+  const asked = [...verdicts].flatMap(([peer, verdict]) =>
+    verdict === "likely" || verdict === "unknown" || (table.isMixed && !peer.isSelf) ? [peer] : [],
+  );
+  const how = { timeoutMs: Math.max(1, deadline - schedule.now), signal };
+  const said = await requests.ask(asked, contentOf({ type: "find", ...abilities }), how);
+  for (const { peer, payload } of said.answers) {
+    verdicts.set(peer as NativePeerState, readControl(payload) === true ? "yes" : "no");
+  }
+  for (const { peer, reason } of said.missing) {
+    if (reason === "dead" || reason === "left") verdicts.delete(peer as NativePeerState);
+    else if (reason === "timeout" && verdicts.get(peer as NativePeerState) === "unknown" && peer.status === "alive") {
+      throw new HearsayError("timeout", `${peer.address} has not reported its topics within ${timeoutMs} ms`);
+    }
+  }
+  return [...verdicts].flatMap(([peer, verdict]) => (verdict === "yes" || verdict === "likely" ? [peer] : []));
+}
+
+/** Those of the peers that the table does not rule out as responders. */
+export function mayAnswer({ schedule, server }: PeerInbox, peers: NativePeerState[], topic: string): NativePeerState[] {
+  checkTopic(topic);
+  const table = schedule.runner.call(({ topics }) => topics);
+  const abilities = { answers: topic };
+  return peers.filter(({ id, epoch, isSelf }) => {
+    if (isSelf) return server.can(abilities);
+    return table.isMixed || table.isBehind(id) || verdictOf(table.of(id, epoch), abilities) !== "no";
+  });
+}
+
+/** `likely`: an entry matches that may stand for more topics than its peer uses. */
+type Verdict = "yes" | "no" | "likely" | "unknown";
+
+function verdictOf(topics: TopicSet | undefined, abilities: Abilities): Verdict {
+  if (topics === undefined) return "unknown";
+  let verdict: Verdict = "yes";
+  for (const role of topicRoles) {
+    const topic = abilities[role];
+    const value = topic === undefined ? undefined : topics.match(role, topic);
+    if (value === 0) return "no";
+    if (value === approximate && role !== "works") verdict = "likely";
+  }
+  return verdict;
+}
+
+/** The topics of each peer with their counters. These change with every message, so they are asked for. */
+export async function topicsOf(
+  requests: Requests,
+  peers: NativePeerState[],
+  { limit, timeoutMs = surveyTimeoutMs, signal }: TopicsOptions,
+): Promise<TopicsSurvey> {
+  if (limit !== undefined) checkedCount("limit", limit);
+  const how = { timeoutMs: timeLimit(timeoutMs), signal };
+  const { answers, missing } = await requests.ask(peers, contentOf({ type: "topics", limit }), how);
+  const said = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
+  const survey = peers.flatMap((peer) => {
+    const topics = said.get(peer);
+    return Array.isArray(topics) ? { peer, topics: topics.map(withJobOutcomes).filter(isTopicState) } : [];
+  });
+  return Object.defineProperty(survey, "missing", { value: missing });
+}
+
+/** Peers before 0.5 do not report them. */
+function withJobOutcomes(state: object): unknown {
+  return { completedJobs: 0, failedJobs: 0, ...state };
+}
+
+const fields = Object.entries(noCounts(""));
+
+function isTopicState(value: unknown): value is TopicState {
+  return fields.every(([name, example]) => typeof Object(value)[name] === typeof example);
+}

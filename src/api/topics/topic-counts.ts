@@ -1,0 +1,109 @@
+/** What one peer does with each topic, for dashboards and metrics. */
+import type { Added } from "../added.js";
+import type { Reader } from "../subscribe/subscription-index.js";
+
+/** How a peer's own calls of `dispatch` have ended. Always set, and 0 for peers before 0.5. */
+interface JobOutcomes {
+  /** Total of its jobs that have succeeded, on whichever attempt. */
+  readonly completedJobs?: number;
+  /** Total of its jobs that have failed permanently, timed out or expired. Aborted jobs do not count. */
+  readonly failedJobs?: number;
+}
+
+/** What a peer does with one topic, or with one pattern. Totals count from the start of the peer. */
+export interface TopicState extends Added<JobOutcomes> {
+  readonly topic: string;
+  /** Total of messages that it has published, and of their payload bytes. A message in parts counts for each part. */
+  readonly published: number;
+  readonly publishedBytes: number;
+  /** Total of its calls of `ask`, `request` and `dispatch`. */
+  readonly requested: number;
+  /** Total of questions and jobs that its handlers have finished, and of those that ended in an error. */
+  readonly handled: number;
+  readonly failed: number;
+  /** Questions and jobs that its handlers work on now. */
+  readonly running: number;
+  /** Its own jobs that wait for a worker. */
+  readonly waitingJobs: number;
+  /** Whether it has a responder, and whether it has a worker. */
+  readonly answers: boolean;
+  readonly works: boolean;
+  /** Its subscriptions and listeners. */
+  readonly subscriptions: number;
+  /** Messages that wait in these subscriptions, and those that they have lost because they were full. */
+  readonly buffered: number;
+  readonly dropped: number;
+}
+
+type Counts = { -readonly [Name in keyof TopicState]-?: TopicState[Name] };
+
+/** Limit for the topics with totals, and for those in a list. There may be a topic for each user. */
+const topicsMax = 1_000;
+
+/** The totals of one peer, by topic. */
+export class TopicCounts {
+  readonly #counts = new Map<string, Counts>();
+
+  /** The totals of a topic, to be changed. With too many topics, the half with the fewest calls is forgotten. */
+  of(topic: string): Counts {
+    const known = this.#counts.get(topic);
+    if (known !== undefined) return known;
+    if (this.#counts.size >= topicsMax) {
+      const quiet = [...this.#counts.values()].sort(byUse).slice(topicsMax / 2);
+      for (const counts of quiet) this.#counts.delete(counts.topic);
+    }
+    const counts = noCounts(topic);
+    this.#counts.set(topic, counts);
+    return counts;
+  }
+
+  published(topic: string, count: number, bytes: number): void {
+    const counts = this.of(topic);
+    counts.published += count;
+    counts.publishedBytes += bytes;
+  }
+
+  /** The totals, with the present state. Topics with a backlog come first, then the most used. */
+  list(readers: Iterable<Reader>, present: Iterable<Pick<TopicState, "topic"> & Partial<TopicState>>): TopicState[] {
+    const all = new Map(Array.from(this.#counts, ([topic, counts]) => [topic, { ...counts }]));
+    const rowOf = (topic: string): Counts => all.get(topic) ?? all.set(topic, noCounts(topic)).get(topic)!;
+    for (const { running = 0, ...state } of present) Object.assign(rowOf(state.topic), state).running += running;
+    for (const { filter, buffered, dropped } of readers) {
+      for (const name of filter.names) {
+        const row = rowOf(name);
+        row.subscriptions++;
+        row.buffered += buffered;
+        row.dropped += dropped;
+      }
+    }
+    return [...all.values()].sort((a, b) => backlogOf(b) - backlogOf(a) || byUse(a, b)).slice(0, topicsMax);
+  }
+}
+
+/** The state of a topic that is not used. */
+export function noCounts(topic: string): Counts {
+  const totals = {
+    published: 0,
+    publishedBytes: 0,
+    requested: 0,
+    handled: 0,
+    failed: 0,
+    completedJobs: 0,
+    failedJobs: 0,
+  };
+  const calls = { running: 0, waitingJobs: 0, answers: false, works: false };
+  return { topic, ...totals, ...calls, subscriptions: 0, buffered: 0, dropped: 0 };
+}
+
+function backlogOf({ buffered, dropped, waitingJobs }: TopicState): number {
+  return buffered + dropped + waitingJobs;
+}
+
+function byUse(one: TopicState, other: TopicState): number {
+  return useOf(other) - useOf(one);
+}
+
+function useOf(state: TopicState): number {
+  const { published, requested, handled, waitingJobs, buffered, dropped, answers, works } = state;
+  return published + requested + handled + waitingJobs + buffered + dropped + Number(answers || works);
+}

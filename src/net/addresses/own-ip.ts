@@ -1,0 +1,123 @@
+/**
+ * The IP at which others reach a peer that listens on all interfaces: the local end of the route to them.
+ *
+ * The first connection to another machine shows it. From then on, the system is asked regularly for the route to that
+ * machine. Connections with other local ends change nothing, so a machine with several networks keeps one address.
+ */
+
+import { createSocket, type Socket } from "node:dgram";
+import { once } from "node:events";
+import { isIP } from "node:net";
+import { canonicalIp, isLoopback } from "../../core/model/address.js";
+import { isolated } from "../platform/async-context.js";
+import { knownInterfaces } from "./interfaces.js";
+import { netDenial } from "../platform/permissions.js";
+import { isBridgeIp, isEverywhere, isLocalIp, likelyIp } from "./socket-address.js";
+
+const discardPort = 9;
+/** A move must be known before the neighbors suspect this peer, which takes them two seconds or more. */
+const lookMs = 500;
+/** Without a route to watch, only the list of interfaces is read, at every so many looks. */
+const guessEvery = 10;
+
+/** The two ends of a connection. */
+export interface Ends {
+  readonly localAddress?: string | undefined;
+  readonly remoteAddress?: string | undefined;
+}
+
+/** Follows the IP of one peer. */
+export class OwnIp {
+  #ip: string;
+  readonly #isIPv4Only: boolean;
+  readonly #moved: (ip: string, before: string) => void;
+  readonly #timer: NodeJS.Timeout;
+  /** The machine whose route counts. Undefined while the IP is a guess. */
+  #reference: string | undefined;
+  #hasRoute = false;
+  /** Whether a connection has had this IP. */
+  #isUsed = false;
+  #guess: string;
+  #looks = 0;
+  #isStopped = false;
+
+  /** @param moved - never called during a call of the core */
+  constructor(guess: string, isIPv4Only: boolean, moved: (ip: string, before: string) => void) {
+    this.#ip = this.#guess = guess;
+    this.#isIPv4Only = isIPv4Only;
+    this.#moved = moved;
+    this.#timer = isolated(() => setTimeout(() => this.#look(), lookMs).unref());
+  }
+
+  /** A connection to a peer or seed is up, and has not carried a hello yet. */
+  connected({ localAddress = "", remoteAddress = "" }: Ends): void {
+    const [local, remote] = [canonicalIp(localAddress), canonicalIp(remoteAddress)];
+    if (local === undefined || remote === undefined || !this.#isOfUse(local)) return;
+    if (local !== this.#ip && (this.#hasRoute || isBridgeIp(local))) return;
+    // A connection within this machine only shows which of its IPs somebody has named. That beats only a guess.
+    if (local === remote && local !== this.#ip && this.#isUsed) return;
+    if (local !== remote && !this.#hasRoute) {
+      this.#reference = remote;
+      this.#hasRoute = true;
+    }
+    this.#isUsed = true;
+    this.#take(local);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+  }
+
+  #look(): void {
+    this.#timer.refresh();
+    const reference = this.#reference;
+    if (reference !== undefined) {
+      void routeTo(reference).then((local) => {
+        if (reference !== this.#reference) return;
+        const isKnown = local !== undefined && this.#isOfUse(local);
+        // Without an answer, the next connection decides once the IP is gone.
+        this.#hasRoute = isKnown || isLocalIp(this.#ip) || knownInterfaces() === undefined;
+        this.#isUsed &&= this.#hasRoute;
+        if (isKnown) this.#take(local);
+      });
+    } else if (++this.#looks % guessEvery === 0) {
+      const guess = likelyIp();
+      if (guess === this.#guess) return;
+      this.#guess = guess;
+      this.#isUsed = false;
+      this.#take(guess);
+    }
+  }
+
+  #isOfUse(ip: string): boolean {
+    return !isLoopback(ip) && !isEverywhere(ip) && !(this.#isIPv4Only && isIP(ip) === 6);
+  }
+
+  #take(ip: string): void {
+    const before = this.#ip;
+    this.#ip = ip;
+    if (ip !== before && !this.#isStopped) this.#moved(ip, before);
+  }
+}
+
+/**
+ * The local IP of the route to another one. Connecting a UDP socket sends nothing. Undefined without a route, and where
+ * the runtime or a sandbox allows no such socket.
+ */
+async function routeTo(ip: string): Promise<string | undefined> {
+  let socket: Socket | undefined;
+  try {
+    if (netDenial(isIP(ip) === 6 ? "::" : "0.0.0.0", 0, "optional") ?? netDenial(ip, discardPort, "optional"))
+      return undefined;
+    socket = createSocket(isIP(ip) === 6 ? "udp6" : "udp4").unref();
+    // Without `exclusive`, a worker of `node:cluster` would ask its primary for a shared socket.
+    await Promise.all([once(socket, "listening"), socket.bind({ port: 0, exclusive: true })]);
+    await Promise.all([once(socket, "connect"), socket.connect(discardPort, ip)]);
+    return canonicalIp(socket.address().address);
+  } catch {
+    return undefined;
+  } finally {
+    socket?.close();
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Resolves names, with one lookup for a name under way at a time.
+ *
+ * A lookup can't be cancelled, and takes one of the few threads that the whole process has for them. While DNS is
+ * silent, each repeated dial would queue another one in front of the application's own.
+ */
+import { type LookupAddress, type LookupOptions, lookup } from "node:dns";
+import type { LookupFunction } from "node:net";
+import { netDenial } from "../platform/permissions.js";
+
+/** For all peers of the process, as they share those threads. No answer is kept: the next dial asks again. */
+const underWay = new Map<string, Promise<readonly LookupAddress[]>>();
+
+/** All addresses of a name. Rejects with the resolver's error. */
+export function lookupAll(
+  name: string,
+  { family = 0, hints = 0 }: LookupOptions = {},
+): Promise<readonly LookupAddress[]> {
+  const key = `${name.toLowerCase()} ${family} ${hints}`;
+  let answer = underWay.get(key);
+  if (answer === undefined) {
+    answer = new Promise<LookupAddress[]>((resolve, reject) => {
+      lookup(name, { family, hints, all: true }, (error, all) => (error ? reject(error) : resolve(all)));
+    }).finally(() => underWay.delete(key));
+    underWay.set(key, answer);
+  }
+  return answer;
+}
+
+/**
+ * A `lookup` for `socket.connect`, by {@link lookupAll}.
+ *
+ * @param port - the port that the socket dials
+ * @param choose - picks the addresses to dial, in their order. It returns at least one, or throws
+ */
+export function sharedLookup(
+  port: number,
+  choose: (all: readonly LookupAddress[], name: string) => LookupAddress[] = (all) => [...all],
+): LookupFunction {
+  return (name, options, callback) => {
+    lookupAll(name, options)
+      .then((all) => permitted(choose(all, name), port))
+      .then(
+        (chosen) => (options.all ? callback(null, chosen) : callback(null, chosen[0]!.address, chosen[0]!.family)),
+        (error: NodeJS.ErrnoException) => callback(error, ""),
+      );
+  };
+}
+
+/** The addresses that the runtime lets this process dial. Throws if there is none. */
+function permitted(all: readonly LookupAddress[], port: number): LookupAddress[] {
+  const denials = all.map(({ address }) => netDenial(address, port, "required"));
+  if (denials.length > 0 && !denials.includes(undefined)) throw denials[0];
+  return all.filter((_, index) => denials[index] === undefined);
+}

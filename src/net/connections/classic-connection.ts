@@ -1,0 +1,114 @@
+/**
+ * A connection of the classic protocol, whose texts have no frames. A text that may be complete counts as complete
+ * after a short silence, or at once if the sender ends its side, as Hearsay does.
+ */
+import type { Socket } from "node:net";
+import type { ClassicMessage } from "../../core/classic.js";
+import type { LinkId } from "../../core/effects.js";
+import { type Address, isWildcard, splitAddress, withIp } from "../../core/model/address.js";
+import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../../wire/classic.js";
+import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
+
+/** A connection with more unsent bytes than this does not read at all. */
+const maxUnreadBytes = 262_144;
+
+/** Receives the events of a classic connection. */
+export interface ClassicOwner extends ConnectionOwner {
+  /** The text so far may be complete. Call {@link ClassicConnection.quiet} if nothing more arrives for a moment. */
+  settling(connection: ClassicConnection): void;
+  /** Cancels the wait that {@link settling} started. */
+  settled(connection: ClassicConnection): void;
+}
+
+/** A connection of the classic dialect. */
+export class ClassicConnection extends Connection {
+  readonly dialect = "classic";
+  readonly #owner: ClassicOwner;
+  /** Undefined on a dialed link until the first message is sent, which decides what answer to expect. */
+  #reader: ClassicReader | undefined;
+  #hasSpoken = false;
+
+  constructor(owner: ClassicOwner, socket: Socket, link: LinkId, remote: Address, isInbound: boolean) {
+    super(owner, socket, link, remote, isInbound);
+    this.#owner = owner;
+    if (isInbound) this.#reader = new ClassicReader({ expects: "requests", remoteIp: splitAddress(remote).ip });
+  }
+
+  take(bytes: Uint8Array): void {
+    if (!this.isKnown || this.#reader === undefined) return;
+    this.#owner.settled(this);
+    this.#read(this.#reader.push(bytes));
+    if (this.isKnown && this.#reader.waiting) this.#owner.settling(this);
+  }
+
+  /** Nothing has arrived for a moment: a text that may be complete now counts as complete. */
+  quiet(): void {
+    if (this.#reader !== undefined) this.#read(this.#reader.quiet());
+  }
+
+  send(anyMessage: AnyMessage): void {
+    if (!this.isOpen || this.socket.writableEnded) return;
+    const message = this.#addressed(anyMessage as ClassicMessage);
+    if (!this.isInbound) {
+      const expects = answerTo(message);
+      const ownPort = message.type === "registration" ? splitAddress(message.address).port : undefined;
+      this.#reader = new ClassicReader({ expects, remoteIp: "", ownPort });
+    }
+    this.socket.write(encodeClassic(message));
+    if (this.socket.writableLength > maxUnreadBytes) {
+      // Answers pile up because the other side does not read. 'close' follows, and tells the core.
+      this.#owner.turned({ remote: this.remote, why: "does-not-read" });
+      this.doom("reset");
+    }
+  }
+
+  end(): void {
+    this.socket.end();
+  }
+
+  close(): void {
+    this.#owner.settled(this);
+    if (this.socket.connecting) this.socket.destroy();
+    else this.socket.destroySoon();
+  }
+
+  expire(): void {
+    if (this.isKnown && this.isInbound) {
+      const why = this.#hasSpoken ? "stayed-too-long" : "took-too-long";
+      this.#owner.turned({ remote: this.remote, why });
+    }
+    this.#owner.closed(this);
+    this.#owner.down(this, "timeout");
+    this.socket.destroy();
+  }
+
+  /** A peer that does not know its own IP yet registers with the local IP of this connection. */
+  #addressed(message: ClassicMessage): ClassicMessage {
+    const { localAddress } = this.socket;
+    if (message.type !== "registration" || !isWildcard(message.address) || localAddress === undefined) return message;
+    return { ...message, address: withIp(message.address, localAddress.replace(/%.*$/, "")) ?? message.address };
+  }
+
+  protected remoteEnded(): void {
+    this.#owner.settled(this);
+    if (this.isKnown && this.#reader !== undefined) this.#read(this.#reader.end());
+    if (!this.isKnown) this.socket.destroySoon();
+    else if (this.isInbound) this.#owner.ended(this);
+    else {
+      this.#owner.down(this, "closed");
+      this.socket.destroySoon();
+    }
+  }
+
+  #read(reading: ClassicReading): void {
+    if (reading.messages.length > 0) {
+      this.#hasSpoken = true;
+      this.#owner.received(this, reading.messages);
+    }
+    if (reading.refusal === undefined || !this.isOpen) return;
+    this.#owner.turned({ remote: this.remote, refusal: reading.refusal });
+    this.#owner.settled(this);
+    this.#owner.down(this, "garbage");
+    this.socket.destroySoon();
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * What connections of both dialects have in common: a socket, and an owner that feeds the core.
+ *
+ * A *link* is what the core knows. A *connection* is the socket below it. It may outlive the link for a moment, until
+ * all sent bytes are out.
+ *
+ * Where a network runs on one machine, a connection can be blocked, to simulate a broken cable: see wires.ts.
+ */
+
+import type { Socket } from "node:net";
+import type { ClassicMessage } from "../../core/classic.js";
+import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
+import { type Address, canonicalIp } from "../../core/model/address.js";
+import type { Message } from "../../core/model/message.js";
+import { onBytes } from "./direct-reads.js";
+import { isDenial } from "../platform/permissions.js";
+import { warnOnce } from "../platform/process-warning.js";
+import type { Turned } from "./refusals.js";
+import type { Proof } from "../security/security.js";
+import { downReasonOf } from "../addresses/socket-address.js";
+
+/** A message on a link: native or classic, like the dialect of the link. */
+export type AnyMessage = Message | ClassicMessage;
+
+/** Receives the events of a connection. `received`, `ended`, `down` and `closed` never come during a core's input. */
+export interface ConnectionOwner {
+  /** Messages that arrived together. Feed them to the core while the link {@link Connection.isOpen | is open}. */
+  received(from: Connection, messages: readonly AnyMessage[]): void;
+  /** The other side will send nothing more. */
+  ended(connection: Connection): void;
+  /** The link is gone. The owner tells the core, if the core still knows the link. */
+  down(connection: Connection, reason: DownReason): void;
+  closed(connection: Connection): void;
+  turned(turned: Turned): void;
+}
+
+/** One socket, and the link that it carries. */
+export abstract class Connection {
+  /** Changes only before the link is up, if another dial takes the connection over: see tls-handshakes.ts. */
+  link: LinkId;
+  readonly remote: Address;
+  /** Whether the other side has dialed. */
+  readonly isInbound: boolean;
+  /** What the TLS handshake has proven about the other side; undefined without encryption. */
+  proof: Proof | undefined;
+  /** Whether the core knows this link, or (if this side dialed) still waits for it. */
+  isKnown = true;
+  protected readonly socket: Socket;
+  /** This side broke the link while the core handled an input. The core is told when the socket has closed. */
+  protected isDoomed = false;
+  protected isUnref = false;
+  #failure: DownReason | undefined;
+  #isBlocked = false;
+  /** Delayed until {@link unblock}: the dial, and the report that the socket has closed. */
+  #undone: (() => void) | undefined;
+  #untold: (() => void) | undefined;
+
+  constructor(
+    owner: Pick<ConnectionOwner, "closed" | "down">,
+    socket: Socket,
+    link: LinkId,
+    remote: Address,
+    isInbound: boolean,
+  ) {
+    this.link = link;
+    this.remote = remote;
+    this.isInbound = isInbound;
+    this.socket = socket;
+    onBytes(socket, this.take.bind(this));
+    socket.on("end", () => this.remoteEnded());
+    socket.on("error", (error) => {
+      this.#failure ??= downReasonOf(error);
+      if (isDenial(error)) warnOnce("the runtime denied a connection: --allow-net must cover all peers and seeds");
+    });
+    socket.on("close", () => {
+      const tell = () => {
+        owner.closed(this);
+        owner.down(this, this.#failure ?? "closed");
+      };
+      if (this.#isBlocked) this.#untold = tell;
+      else tell();
+    });
+  }
+
+  abstract readonly dialect: Dialect;
+
+  /** Whether the core may still send messages here, and receive them. */
+  get isOpen(): boolean {
+    return this.isKnown && !this.isDoomed;
+  }
+
+  /** Whether TCP has not connected yet. */
+  get isConnecting(): boolean {
+    return this.socket.connecting || this.#undone !== undefined;
+  }
+
+  /** The IP of this side; undefined before the socket has one. */
+  get localIp(): string | undefined {
+    return canonicalIp(this.socket.localAddress ?? "");
+  }
+
+  /** Reads bytes that have arrived. Nobody may change these bytes any more. */
+  abstract take(bytes: Uint8Array): void;
+
+  /** Sends a message. Ignored when the link is broken, or this side has ended it. */
+  abstract send(message: AnyMessage): void;
+
+  /** This side sends nothing more, but still reads. */
+  abstract end(): void;
+
+  /** Sends what is waiting, and closes. Ignores everything that still arrives. */
+  abstract close(): void;
+
+  /** Called when the time of the connection is over. */
+  abstract expire(): void;
+
+  protected abstract remoteEnded(): void;
+
+  /**
+   * Blocks the connection in both directions, and reports nothing about the socket until {@link unblock}: see wires.ts.
+   *
+   * @param later - called by {@link unblock}
+   */
+  block(later?: () => void): void {
+    this.#undone ??= later;
+    if (this.#isBlocked) return;
+    this.#isBlocked = true;
+    this.socket.cork();
+    this.socket.pause();
+  }
+
+  /** Ends {@link block}. Everything that was delayed continues. */
+  unblock(): void {
+    if (!this.#isBlocked) return;
+    this.#isBlocked = false;
+    this.#undone?.();
+    this.#undone = undefined;
+    this.socket.uncork();
+    this.socket.resume();
+    this.#tell();
+  }
+
+  pauseReading(): void {
+    this.socket.pause();
+  }
+
+  resumeReading(): void {
+    if (!this.#isBlocked) this.socket.resume();
+  }
+
+  unref(): void {
+    this.isUnref = true;
+    this.socket.unref();
+  }
+
+  destroy(): void {
+    this.#isBlocked = false;
+    this.socket.destroy();
+    this.#tell();
+  }
+
+  /** Breaks the link while the core handles an input. */
+  protected doom(reason: DownReason): void {
+    this.#failure = reason;
+    this.isDoomed = true;
+    this.#isBlocked = false;
+    this.socket.destroy();
+  }
+
+  #tell(): void {
+    const untold = this.#untold;
+    this.#untold = undefined;
+    untold?.();
+  }
+}

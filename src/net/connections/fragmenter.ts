@@ -1,0 +1,61 @@
+/** Cuts frames into the fragments that the core asks for: see `core/links/send-queue.ts`. */
+import { Queue } from "../../core/collections/queue.js";
+import type { Message } from "../../core/model/message.js";
+import { fragmentCode, fragmentMaxBytes } from "../../wire/native/fragments.js";
+import { FrameWriter } from "../../wire/native.js";
+
+/** The fragments of one connection. */
+export class Fragmenter {
+  readonly #writer: FrameWriter;
+  readonly #encoder = new FrameWriter();
+  /** The rest of the current frame. */
+  #pieces: Uint8Array[] = [];
+  #frameBytes = 0;
+  /** For each unacknowledged fragment, whether the core awaits its ack. A part can take several fragments. */
+  readonly #unacked = new Queue<boolean>();
+
+  constructor(writer: FrameWriter) {
+    this.#writer = writer;
+  }
+
+  /** See `FragmentEffects.send`. @throws RangeError like `FrameWriter.add`. The parts of that frame are then empty */
+  write(message: Message, from: number, to: number): void {
+    try {
+      if (from === 0) this.#encode(message);
+    } finally {
+      this.#cut(Math.floor(to * this.#frameBytes) - Math.floor(from * this.#frameBytes));
+    }
+  }
+
+  /** Writes an empty fragment. */
+  requestAck(): void {
+    this.#writer.addRaw(fragmentCode);
+    this.#unacked.push(true);
+  }
+
+  /** An ack has come. @returns whether the core must be told */
+  acked(): boolean {
+    return this.#unacked.shift() === true;
+  }
+
+  #encode(message: Message): void {
+    this.#frameBytes = 0;
+    this.#encoder.add(message);
+    this.#frameBytes = this.#encoder.bytes;
+    this.#pieces = this.#encoder.take();
+    // Never released: its memory is left to the garbage collector, which knows when the last fragment is sent.
+    if ("batch" in message) message.batch.hold?.();
+  }
+
+  #cut(bytes: number): void {
+    if (bytes === 0) this.requestAck();
+    for (let leftBytes = bytes; leftBytes > 0; ) {
+      const piece = this.#pieces.shift()!;
+      const body = piece.subarray(0, Math.min(leftBytes, fragmentMaxBytes));
+      if (body.length < piece.length) this.#pieces.unshift(piece.subarray(body.length));
+      leftBytes -= body.length;
+      this.#writer.addRaw(fragmentCode, body);
+      this.#unacked.push(leftBytes === 0);
+    }
+  }
+}

@@ -1,0 +1,401 @@
+/**
+ * A connection of the native protocol. It stays open, and carries many messages.
+ *
+ * A write to a socket costs some 10 µs, for one message as for a thousand. So this collects messages, and the driver
+ * writes them once after each input.
+ */
+
+import type { Socket } from "node:net";
+import { type LinkId, progressBytes } from "../../core/effects.js";
+import type { Address } from "../../core/model/address.js";
+import type { Batch } from "../../core/model/batch.js";
+import { type Message, sessionCapability } from "../../core/model/message.js";
+import type { AckTiming } from "../../core/timing/ack-delay.js";
+import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../../wire/native.js";
+import { now } from "../platform/clock.js";
+import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
+import { Fragmenter } from "./fragmenter.js";
+import type { ReadBreak } from "../pacing/read-break.js";
+import type { ReadSlices } from "../pacing/read-slices.js";
+import type { StallWatch } from "../pacing/stall-watch.js";
+
+/** With this many bytes, messages are written at once, so that the kernel can begin to send. */
+const flushAtBytes = 131_072;
+
+/** A read of this size may have dozens of signatures to check. A read or write of this size may fill a window. */
+const bulkBytes = 4_096;
+/** A fast link brings {@link progressBytes} many times in a millisecond, and the core needs no input for each. */
+const progressPauseMs = 10;
+
+/** A link carries a stream after this many writes in a row, each within this time, and no batch in the other direction. */
+const streamWritesMin = 8;
+const streamPauseMaxMs = 2;
+
+const isStraight = ({ type }: Message): boolean => type === "straight";
+
+type TlsInternals = { readonly _handle?: { readonly _parent?: { readonly bytesRead?: number } } };
+
+/** Limits of one native link. */
+export interface NativeLimits {
+  /** Largest payload in bytes; larger ones are refused. Undefined: the default of the wire format. */
+  readonly maxPayloadBytes: number | undefined;
+  /** A link with more unsent bytes than this is congested, until less than a quarter is left. */
+  readonly queueMaxBytes: number;
+  /** A link with more unsent bytes than this is closed. */
+  readonly queueHardMaxBytes: number;
+}
+
+/** Receives the events of a native connection. */
+export interface NativeOwner extends ConnectionOwner {
+  /** The time of the latest input to the core. */
+  readonly inputAt: number;
+  readonly reads: ReadSlices;
+  readonly readBreak: Pick<ReadBreak, "bulkRead">;
+  readonly stalls: Pick<StallWatch, "watch" | "stalledMs">;
+  /** Gets the connections that have something to write. The owner has them flushed after the input. */
+  readonly writes: { add(connection: NativeConnection): void };
+  /** Whether the application awaits each `publish` in a loop. */
+  readonly isInPublishLoop: boolean;
+  /** See `Core.fragmentAcked`. */
+  fragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void;
+  /** See `Core.receiving`. */
+  receiving(connection: NativeConnection): void;
+  /** The link has become congested, or is no longer. May be called during a flush. */
+  congestionChanged(connection: NativeConnection): void;
+  /** The core has closed the link. Call {@link NativeConnection.expire} if the other side does not end it soon. */
+  lingers(connection: NativeConnection): void;
+}
+
+/** A connection of the native protocol. */
+export class NativeConnection extends Connection {
+  readonly dialect = "native";
+  readonly #owner: NativeOwner;
+  readonly #limits: NativeLimits;
+  readonly #reader: NativeReader;
+  readonly #writer = new FrameWriter();
+  #fragmenter: Fragmenter | undefined;
+  /** What the last read has brought: a fragment, any ack for one, and the acks that the core awaits. */
+  #owesAck = false;
+  #hasReadAck = false;
+  #acks: (AckTiming | undefined)[] = [];
+  /** Whether a bulk read is being handled. */
+  #isReadingBulk = false;
+  /** The batches that `#writer` has not copied. They are held until the socket no longer needs their bytes. */
+  #held: Batch[] = [];
+  /** Sent with the first frames. */
+  #preamble: Uint8Array | undefined = nativePreamble();
+  /** Whether the first message has arrived. It says who the other side is. */
+  #isIntroduced = false;
+  #isFlushDue = false;
+  #isCongested = false;
+  #isCongestionTold = false;
+  #streamWrites = 0;
+  #collectedBatches = 0;
+  /** When the last new batch was sent, by the clock of the core. */
+  #batchAt = Number.NEGATIVE_INFINITY;
+  #unreportedBytes = 0;
+  #encryptedBytes = 0;
+  #hasReadSincePoll = false;
+  #reportedAt = Number.NEGATIVE_INFINITY;
+  /** Whether a message waits to be written that must not be delayed. */
+  isAwaited = false;
+  /** Whether the last write had batches of a publish loop, or more than one per millisecond, as only a loop makes. */
+  isInLoop = false;
+  /** Time of the last write, by `performance.now()`. */
+  writtenAt = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    owner: NativeOwner,
+    limits: NativeLimits,
+    socket: Socket,
+    link: LinkId,
+    remote: Address,
+    isInbound: boolean,
+  ) {
+    super(owner, socket, link, remote, isInbound);
+    this.#owner = owner;
+    this.#limits = limits;
+    const fragments = {
+      received: () => {
+        owner.stalls.watch();
+        this.#writer.addFragmentAck({ sentAt: now(), delayMs: owner.stalls.stalledMs });
+        this.#owesAck = true;
+      },
+      acked: (timing: AckTiming | undefined) => {
+        this.#hasReadAck = true;
+        if (this.#fragmenter?.acked()) this.#acks.push(timing);
+      },
+    };
+    this.#reader = new NativeReader({ maxPayloadBytes: limits.maxPayloadBytes, fragments });
+  }
+
+  /** Whether too many bytes wait to be sent. */
+  get isCongested(): boolean {
+    return this.#isCongested;
+  }
+
+  get queuedBytes(): number {
+    return this.#writer.bytes + this.socket.writableLength;
+  }
+
+  /** Whether {@link isCongested} has changed since the last call. The core must be told then. */
+  takeCongestion(): boolean {
+    if (!this.isOpen || this.#isCongested === this.#isCongestionTold) return false;
+    this.#isCongestionTold = this.#isCongested;
+    return true;
+  }
+
+  /** The socket is connected: sends the preamble. */
+  open(): void {
+    this.#isFlushDue = true;
+    this.#owner.writes.add(this);
+  }
+
+  take(bytes: Uint8Array): void {
+    if (!this.isOpen) return;
+    const isBulk = this.#reader.heldBytes + bytes.length >= bulkBytes;
+    if (isBulk) {
+      this.#owner.stalls.watch();
+      this.#owner.readBreak.bulkRead();
+    }
+    const begunAt = isBulk ? performance.now() : 0;
+    this.#hasReadSincePoll = true;
+    this.#hasReadAck = false;
+    const reading = this.#reader.push(bytes);
+    const { messages } = reading;
+    if (this.#owesAck) this.#write();
+    if (messages.length > 0) {
+      if (!this.#isIntroduced && !this.#introduce(messages)) return;
+      if (messages[0]!.type === "straight") this.#streamWrites = 0;
+      this.#isReadingBulk = isBulk;
+      this.#owner.received(this, messages);
+      this.#isReadingBulk = false;
+      // Straight batches need no check, and their receipts must not wait: the publisher would blame its uplink.
+      if (isBulk && !messages.some(isStraight)) this.#owner.reads.handled(this, begunAt);
+    }
+    this.#unreportedBytes += bytes.length;
+    if (this.#acks.length > 0) this.#owner.fragmentsAcked(this, this.#acks.splice(0));
+    const isPartial = messages.length === 0 && !this.#hasReadAck && this.#isIntroduced;
+    if (isPartial || this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());
+    if (reading.refusal === undefined || !this.isOpen) return;
+    this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
+    this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
+    this.#endSoon();
+  }
+
+  /** TLS hands over only whole records, which take seconds on a slow link. @returns whether one is arriving */
+  pollPartialRecord(): boolean {
+    // Node.js has no public count of encrypted bytes. Without this one, progress is seen record by record.
+    const bytes = (this.socket as TlsInternals)._handle?._parent?.bytesRead ?? 0;
+    const isArriving = bytes > this.#encryptedBytes && !this.#hasReadSincePoll;
+    this.#encryptedBytes = bytes;
+    this.#hasReadSincePoll = false;
+    return isArriving && this.#isIntroduced && this.isOpen && !this.socket.isPaused();
+  }
+
+  #reportProgress(at: number): void {
+    this.#unreportedBytes %= progressBytes;
+    if (at - this.#reportedAt < progressPauseMs) return;
+    this.#reportedAt = at;
+    this.#owner.receiving(this);
+  }
+
+  /**
+   * Adds the names from the certificate to the first message.
+   *
+   * @returns false if that message does not prove who the other side is. The link has then ended
+   */
+  #introduce(messages: Message[]): boolean {
+    const { proof } = this;
+    const first = messages[0]!;
+    this.#isIntroduced = true;
+    this.#writer.hasNoteFields = first.type === "hello" && (first.capabilities & sessionCapability) !== 0;
+    if (proof === undefined) return true;
+    if (first.type === "hello" && proof.confirms(first)) {
+      if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };
+      return true;
+    }
+    this.#owner.turned({ remote: this.remote, why: "impostor" });
+    this.#owner.down(this, "untrusted");
+    this.#write();
+    this.socket.write(distrustNotice());
+    this.#endSoon();
+    return false;
+  }
+
+  send(message: AnyMessage): void {
+    if (!this.isOpen) return;
+    const writer = this.#writer;
+    const bytesBefore = writer.bytes;
+    try {
+      writer.add(message.type === "hello" ? (this.proof?.sign(message) ?? message) : (message as Message));
+    } catch (error) {
+      // The core has made a message that no reader would accept. Only this message is lost.
+      if (!(error instanceof RangeError)) throw error;
+      this.#owner.turned({ remote: this.remote, why: "unwritable", error });
+      return;
+    }
+    if (writer.bytes - bytesBefore >= referencedBytes && "batch" in message) {
+      message.batch.hold?.();
+      this.#held.push(message.batch);
+    }
+    if (message.type === "straight") {
+      // A single new batch goes before the publisher's own work. So does any whose receipt the publisher waits for.
+      const isSingle = message.ageMs === 0 && this.#owner.inputAt - this.#batchAt >= streamPauseMaxMs;
+      if (message.ageMs === 0) this.#batchAt = this.#owner.inputAt;
+      if (message.wantsReceipt || (isSingle && !this.#owner.isInPublishLoop)) {
+        this.#write();
+        return;
+      }
+      this.#collectedBatches++;
+    }
+    const isAwaited = !this.isAwaited && this.#isUrgent(message);
+    if (isAwaited) this.isAwaited = true;
+    // Such a message does not wait, even if the connection waits for its next write.
+    if (isAwaited || !this.#isFlushDue) this.#owner.writes.add(this);
+    this.#isFlushDue = true;
+    if (writer.bytes >= flushAtBytes) this.#write();
+  }
+
+  /** After `unref`, the process may end before an ack comes. */
+  get canAwaitAcks(): boolean {
+    return !this.isUnref;
+  }
+
+  /** See `FragmentEffects.send`. */
+  sendFragment(message: AnyMessage, from: number, to: number): void {
+    if (!this.isOpen) return;
+    try {
+      this.#beginFragment().write(message as Message, from, to);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      this.#owner.turned({ remote: this.remote, why: "unwritable", error });
+    }
+    // A fragment that shared a TLS record with the next one would be acknowledged only with that.
+    this.#write();
+  }
+
+  /** See `FragmentEffects.requestAck`. */
+  requestAck(): void {
+    if (!this.isOpen) return;
+    this.#beginFragment().requestAck();
+    if (!this.isAwaited) this.#owner.writes.add(this);
+    this.isAwaited = this.#isFlushDue = true;
+  }
+
+  #beginFragment(): Fragmenter {
+    this.#fragmenter ??= new Fragmenter(this.#writer);
+    return this.#fragmenter;
+  }
+
+  /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
+  #isUrgent({ type }: AnyMessage): boolean {
+    // The sender's window waits for these. If they waited for a timer, a busy process would stall before it fires.
+    if (type === "timed-receipt" || (type === "receipt" && this.#isReadingBulk)) return true;
+    // A second write in a row is mostly the last one, and waiting would only add a timer and its wake-up.
+    if (type !== "straight") return this.#streamWrites === 0 || type === "direct" || type === "straight-receipt";
+    // After `unref`, the process may end before a later write.
+    return this.#streamWrites < streamWritesMin || this.isUnref;
+  }
+
+  end(): void {
+    this.#write();
+    this.socket.end();
+  }
+
+  close(): void {
+    if (this.socket.connecting) this.socket.destroy();
+    else this.#endSoon();
+  }
+
+  /** Bytes that the next {@link flush} will write. */
+  get collectedBytes(): number {
+    return this.#writer.bytes;
+  }
+
+  /** Writes the collected messages. `at`: now, by `performance.now()`. */
+  flush(at: number): void {
+    this.#isFlushDue = false;
+    this.isAwaited = false;
+    this.isInLoop = this.#collectedBatches > (this.#owner.isInPublishLoop ? 0 : Math.max(1, at - this.writtenAt));
+    this.#collectedBatches = 0;
+    this.#streamWrites = this.isInLoop || at - this.writtenAt < streamPauseMaxMs ? this.#streamWrites + 1 : 0;
+    this.writtenAt = at;
+    this.#write();
+  }
+
+  expire(): void {
+    this.#owner.closed(this);
+    this.#owner.down(this, "timeout");
+    this.socket.destroy();
+  }
+
+  protected remoteEnded(): void {
+    // An incomplete frame at the end is no offence: the other side was probably killed.
+    if (this.isKnown) this.#owner.ended(this);
+  }
+
+  /**
+   * Ends this side, but reads on until the other side ends too. Otherwise the kernel would answer new bytes with a
+   * reset, and the other side would lose what it has not read yet.
+   */
+  #endSoon(): void {
+    this.#write();
+    this.socket.end();
+    this.#owner.lingers(this);
+  }
+
+  #write(): void {
+    const { socket } = this;
+    this.#owesAck = false;
+    const unsentBytes = this.#writer.bytes + socket.writableLength;
+    if (unsentBytes >= bulkBytes) this.#owner.stalls.watch();
+    const mayCongest = this.#isCongested || unsentBytes > this.#limits.queueMaxBytes / 8;
+    const pieces = this.#writer.take();
+    if (!socket.writable) {
+      this.#held = [];
+      return;
+    }
+    if (this.#preamble !== undefined) {
+      pieces.unshift(this.#preamble);
+      this.#preamble = undefined;
+    }
+    const last = pieces.length - 1;
+    if (last < 0) {
+      if (mayCongest) this.#congest();
+      return;
+    }
+    if (last > 0) {
+      socket.cork();
+      for (let i = 0; i < last; i++) socket.write(pieces[i]!);
+    }
+    // A callback costs a further task, and most writes need none.
+    if (this.#held.length === 0 && !mayCongest) socket.write(pieces[last]!);
+    else {
+      const held = this.#held.splice(0);
+      socket.write(pieces[last]!, (error) => {
+        if (!error) for (const batch of held) batch.release?.();
+        this.#written();
+      });
+    }
+    if (last > 0) socket.uncork();
+    if (mayCongest) this.#congest();
+  }
+
+  #congest(): void {
+    if (this.socket.writableLength <= this.#limits.queueMaxBytes) return;
+    if (this.socket.writableLength > this.#limits.queueHardMaxBytes) {
+      this.#owner.turned({ remote: this.remote, why: "does-not-read" });
+      this.doom("reset");
+    } else if (!this.#isCongested) {
+      this.#isCongested = true;
+      this.#owner.congestionChanged(this);
+    }
+  }
+
+  #written(): void {
+    if (!this.#isCongested || !this.isOpen || this.socket.writableLength >= this.#limits.queueMaxBytes / 4) return;
+    this.#isCongested = false;
+    this.#owner.congestionChanged(this);
+  }
+}

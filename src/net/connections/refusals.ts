@@ -1,0 +1,88 @@
+/**
+ * Every reason to refuse a connection, with the text that logs show. `wire/refusals.ts` has the reasons to refuse bytes.
+ *
+ * A core adds two, when it has read a valid message. `mismatched`: the hello names another network. `misbehaved`: the
+ * other side has sent a message that it must not send on this link. A peer also closes a link without a report: if it has
+ * dialed itself or a seed by mistake, or if too many handshakes are open.
+ */
+import type { SeedEvent } from "../../seed/seed-core.js";
+import type { ClassicRefusal, NativeRefusal } from "../../wire/refusals.js";
+
+/** Reasons that have nothing to do with trust. */
+export const nuisances = {
+  "too-many-connections": "too many connections are open",
+  /** They have not shown what they speak, or who they are. The oldest is closed. */
+  "too-many-silent": "too many connections have sent nothing yet",
+  "not-spoken": "it speaks a protocol that is turned off here",
+  "took-too-long": "it sent no complete message in time",
+  /** Classic connections only. */
+  "stayed-too-long": "it stayed open too long",
+  /** Too many bytes were waiting for it. */
+  "does-not-read": "it does not read its answers",
+  unwritable: "this program made a message that can't be encoded, which is a bug",
+};
+
+const causes = {
+  ...nuisances,
+  "wrong-secret": "it has another secret",
+  "no-certificate": "it sent no certificate",
+  /** The certificate is not for a peer's key, or (with `tls`) the authorities do not vouch for it. */
+  "bad-certificate": "its certificate is not accepted",
+  "handshake-failed": "the TLS handshake failed",
+  "too-many-handshakes": "too many handshakes from its IP have failed: more are refused for a second",
+  "not-encrypted": "it has no secret, and this program has one",
+  encrypted: "it has a secret, and this program has none",
+  /** It was not dialed: a program without a secret stays on its own machine. */
+  "other-machine": "it may be another machine, and this program has no secret",
+  impostor: "it does not prove that it is the peer that it claims to be",
+};
+
+/** Why a seed refuses a valid request. */
+export const seedCauses: Readonly<Record<Extract<SeedEvent, { type: "refused" }>["why"], string>> = {
+  unexpected: "that is for peers",
+  stale: "that peer was restarted, and is registered at another address",
+  "registrations-full": "too many registrations",
+  "reports-full": "too many death reports",
+  "conversations-full": "too many conversations",
+};
+
+/** A refusal: of bytes that are not a message, or of a connection. */
+export interface Turned {
+  /** Address of the other side, or `unknown`. */
+  readonly remote: string;
+  /** Refused classic bytes. */
+  readonly refusal?: ClassicRefusal;
+  /** Refused native bytes. */
+  readonly nativeRefusal?: NativeRefusal;
+  /** The reason, if no bytes were refused. */
+  readonly why?: keyof typeof causes;
+  /** The cause of `unwritable`, `handshake-failed` and `bad-certificate`. */
+  readonly error?: Error;
+}
+
+/** The reason in one word. */
+export function reasonOf({ why, nativeRefusal, refusal }: Turned): string {
+  return why ?? nativeRefusal?.reason ?? refusal?.reason ?? "unknown";
+}
+
+/** The reason, for people. */
+export function causeOf({ why, nativeRefusal, refusal, error }: Turned): string {
+  if (why === undefined) return nativeRefusal?.message ?? refusal?.preview ?? "unknown";
+  if (error === undefined) return causes[why];
+  // Errors of OpenSSL have a reason in words, and a message full of numbers.
+  const { message, reason = message } = error as Error & { readonly reason?: string };
+  return `${causes[why]} (${reason})`;
+}
+
+/** Number of refusals by reason. */
+export class Refusals {
+  readonly #counts = new Map<string, number>();
+
+  get counts(): ReadonlyMap<string, number> {
+    return this.#counts;
+  }
+
+  add(reason: string): void {
+    this.#counts.set(reason, (this.#counts.get(reason) ?? 0) + 1);
+  }
+}

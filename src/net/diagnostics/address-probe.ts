@@ -1,0 +1,214 @@
+/**
+ * Finds out what is at an address, in more detail than a peer needs. It never asks to join, so the other side does
+ * not take it for a member.
+ */
+
+import { connect, isIP, type Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { type Address, canonicalIp, splitAddress } from "../../core/model/address.js";
+import {
+  type DialOutcome,
+  type Hello,
+  type Message,
+  relayCapability,
+  straightCapability,
+} from "../../core/model/message.js";
+import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../wire/native.js";
+import { askerHello } from "./directory-query.js";
+import { endWith } from "../connections/end-with.js";
+import { authorityName } from "../security/secret.js";
+import type { Proof, Security } from "../security/security.js";
+import { lookupAll, sharedLookup } from "../addresses/shared-lookup.js";
+
+/** How to introduce oneself. */
+export interface ProbeOptions {
+  readonly network: string;
+  /** Default: plain text. */
+  readonly security?: Security | undefined;
+  /** Limit for the dial, and then for the answer. */
+  readonly timeoutMs: number;
+}
+
+/** What is at an address. */
+export type Probed =
+  /** A peer or seed, of any network. `localIp`: this machine's IP on the route to it. */
+  | { readonly type: "hello"; readonly hello: Hello; readonly localIp: string }
+  /** The dial failed, with an error code of the system. `ETIMEDOUT` also after the time limit. */
+  | { readonly type: "dial-failed"; readonly code: string }
+  /** It accepts the connection, and then: says nothing; closes before this side has spoken; closes after that. */
+  | { readonly type: "mute" | "closes-at-once" | "closes-after-hello" }
+  /** Another protocol. `sample`: its first bytes, or the error of TLS. */
+  | { readonly type: "foreign"; readonly sample: string }
+  | { readonly type: "other-version"; readonly message: string }
+  /** A peer or seed without encryption, while this side has a secret or certificate. */
+  | { readonly type: "plain" }
+  /** It does not accept this side's secret or certificate, or the lack of one. */
+  | { readonly type: "refuses-us" }
+  /** This side does not accept its certificate. `mark` is that of its secret, if it uses one. */
+  | { readonly type: "untrusted"; readonly mark: string | undefined; readonly issuer: string; readonly reason: string };
+
+/** The end of one connection. The reason for `closed` and `tls-failed` takes another one. */
+type Attempt =
+  | Probed
+  | { readonly type: "closed" }
+  | { readonly type: "tls-failed"; readonly reason: string }
+  | { readonly type: "report"; readonly outcome: DialOutcome };
+
+/** Time that a proxy gets to find that nothing is behind it. Peers and seeds wait longer for a first byte. */
+const listenMs = 1_500;
+/** Time that a peer may take for a dial on request. */
+const reportMs = 3_000;
+const sampleBytes = 40;
+
+/** The IPs of a name, or the error code of the resolver. An IP resolves to itself. */
+export async function resolveName(name: string, timeoutMs: number): Promise<readonly string[] | string> {
+  if (isIP(name) !== 0) return [name];
+  let timer: NodeJS.Timeout | undefined;
+  const limit = new Promise<string>((resolve) => {
+    timer = setTimeout(resolve, timeoutMs, "ETIMEDOUT");
+  });
+  const found = lookupAll(name).then(
+    (all) => [...new Set(all.flatMap(({ address }) => canonicalIp(address) ?? []))],
+    (error: NodeJS.ErrnoException) => error.code ?? error.message,
+  );
+  return Promise.race([found, limit]).finally(() => clearTimeout(timer));
+}
+
+/** Dials an address at most three times. Never rejects. */
+export async function probeAddress(address: Address, options: ProbeOptions): Promise<Probed> {
+  const first = await attempt(address, options.timeoutMs, (socket, end) => greet(socket, options, end));
+  if (first.type !== "closed" && first.type !== "tls-failed") return first as Probed;
+  if (first.type === "tls-failed") {
+    // Says no more than an empty hello in plain text: the network's name is only for those who have the secret.
+    const plain = { ...options, network: "?", security: undefined };
+    const second = await attempt(address, options.timeoutMs, (socket, end) => greet(socket, plain, end));
+    if (second.type === "hello") return { type: "plain" };
+    if (second.type === "refuses-us" || second.type === "other-version" || second.type === "foreign") return second;
+    return { type: "foreign", sample: first.reason };
+  }
+  const silent = await attempt(address, Math.min(listenMs, options.timeoutMs), (socket, end) => {
+    socket.once("data", (bytes: Buffer) => end(foreign(bytes)));
+    socket.once("close", () => end({ type: "closed" }));
+  });
+  if (silent.type === "foreign") return silent;
+  return { type: silent.type === "mute" ? "closes-after-hello" : "closes-at-once" };
+}
+
+/**
+ * Asks a peer to dial an address. Whatever answers there is `replaced`, because it has not the asker's id. Undefined
+ * if the peer sends no report, as those of release 0.2 don't.
+ */
+export async function askToDial(
+  tester: Address,
+  address: Address,
+  options: ProbeOptions,
+): Promise<DialOutcome | undefined> {
+  const result = await attempt(tester, options.timeoutMs + reportMs, (socket, end) =>
+    greet(socket, options, end, address),
+  );
+  return result.type === "report" ? result.outcome : undefined;
+}
+
+/** Dials, and lets `talk` use the connection until it ends the attempt. */
+function attempt(
+  address: Address,
+  timeoutMs: number,
+  talk: (socket: Socket, end: (result: Attempt) => void) => void,
+): Promise<Attempt> {
+  const { ip: host, port } = splitAddress(address);
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, lookup: sharedLookup(port), noDelay: true });
+    let isConnected = false;
+    let isOver = false;
+    const end = (result: Attempt): void => {
+      if (isOver) return;
+      isOver = true;
+      clearTimeout(timer);
+      // The other side has been told of the distrust, and closes the connection itself.
+      if (result.type !== "untrusted") socket.destroy();
+      resolve(result);
+    };
+    const timer = setTimeout(
+      () => end(isConnected ? { type: "mute" } : { type: "dial-failed", code: "ETIMEDOUT" }),
+      timeoutMs,
+    );
+    socket.on("error", ({ code = "unknown error" }: NodeJS.ErrnoException) => {
+      // A reset may arrive before this process has seen the connection.
+      if (!isConnected) end(code === "ECONNRESET" ? { type: "closed" } : { type: "dial-failed", code });
+    });
+    socket.once("connect", () => {
+      isConnected = true;
+      timer.refresh();
+      talk(socket, end);
+    });
+  });
+}
+
+/** @param toDial - goes on after the hellos, and asks for a dial to this address */
+function greet(
+  tcp: Socket,
+  { network, security }: ProbeOptions,
+  end: (result: Attempt) => void,
+  toDial?: Address,
+): void {
+  const localIp = canonicalIp(tcp.localAddress?.replace(/%.*$/, "") ?? "") ?? "";
+  const socket = security?.dial({ socket: tcp }) ?? tcp;
+  const reader = new NativeReader();
+  let proof: Proof | undefined;
+  const sayHello = (): void => {
+    const capabilities = toDial === undefined ? 0 : straightCapability | relayCapability;
+    const asker = askerHello(network, security?.id);
+    // A peer dials only the address that the hello names.
+    const own = { ...asker, capabilities, self: { ...asker.self, address: toDial ?? asker.self.address } };
+    socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(own) ?? own)]));
+  };
+  if (security === undefined) sayHello();
+  socket.once("secureConnect", () => {
+    const judged = security!.judge(socket as TLSSocket, false, security!.marks);
+    if ("why" in judged) {
+      end(untrusted(socket as TLSSocket, judged.error?.message ?? "it has another secret"));
+      endWith(socket, distrustNotice());
+    } else {
+      proof = judged;
+      sayHello();
+    }
+  });
+  let isGreeted = false;
+  const heard = (message: Message): void => {
+    if (message.type === "dial-report" && toDial !== undefined) end({ type: "report", outcome: message.outcome });
+    else if (isGreeted) return;
+    else if (message.type !== "hello" || proof?.confirms(message) === false)
+      end({ type: "foreign", sample: "no valid hello" });
+    else if (toDial === undefined || (message.capabilities & relayCapability) === 0)
+      end({ type: "hello", hello: message, localIp });
+    else socket.write(encodeNative({ type: "dial-request", address: toDial }));
+    isGreeted = true;
+  };
+  socket.on("data", (bytes: Buffer) => {
+    const { messages, refusal } = reader.push(bytes);
+    for (const message of messages) heard(message);
+    if (refusal?.reason === "untrusted") end({ type: "refuses-us" });
+    else if (refusal?.reason === "other-version") end({ type: "other-version", message: refusal.message });
+    else if (refusal !== undefined) end(foreign(bytes));
+  });
+  socket.on("error", ({ code = "", reason = code }: NodeJS.ErrnoException & { readonly reason?: string }) => {
+    end(/^ERR_SSL_|^EPROTO$/.test(code) ? { type: "tls-failed", reason } : { type: "closed" });
+  });
+  socket.once("end", () => end({ type: "closed" })).once("close", () => end({ type: "closed" }));
+}
+
+function untrusted(socket: TLSSocket, reason: string): Probed {
+  const issuer = String(socket.getPeerCertificate()?.issuer?.CN ?? "");
+  const mark = /[0-9a-f]{16}$/.exec(issuer)?.[0];
+  return {
+    type: "untrusted",
+    mark: mark !== undefined && issuer === authorityName(mark) ? mark : undefined,
+    issuer,
+    reason,
+  };
+}
+
+function foreign(bytes: Buffer): Probed {
+  const [line = ""] = bytes.toString("latin1", 0, sampleBytes).split(/[\r\n]/);
+  return { type: "foreign", sample: line.replace(/[^\x20-\x7e]/g, ".") };
+}

@@ -1,0 +1,194 @@
+/** Asks a running peer or seed for its directory, without joining the network. */
+
+import { randomBytes } from "node:crypto";
+import { connect } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
+import { HearsayError } from "../../api/errors.js";
+import { abortable } from "../../api/scheduling/waiting.js";
+import { helloOf } from "../../core/links/handshake.js";
+import { type Address, joinAddress, splitAddress } from "../../core/model/address.js";
+import { type PeerId, parsePeerId } from "../../core/model/identity.js";
+import {
+  type DirectoryEntry,
+  type DirectoryPage,
+  entryKey,
+  type Hello,
+  type Message,
+  seedCapability,
+} from "../../core/model/message.js";
+import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../wire/native.js";
+import { now } from "../platform/clock.js";
+import { endWith } from "../connections/end-with.js";
+import { distrustText, type Proof, type Security } from "../security/security.js";
+import { sharedLookup } from "../addresses/shared-lookup.js";
+import { downReasonOf } from "../addresses/socket-address.js";
+
+/** The address to ask, and how. */
+export interface DirectoryQuery {
+  readonly address: Address;
+  readonly network: string;
+  /** Limit for the whole query, from the dial to the last page. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+  /** Encrypts the connection. Default: plain text. */
+  readonly security?: Security | undefined;
+  /** Reads one page only: the entries after this key. Default: all pages. */
+  readonly pageAfter?: string | undefined;
+}
+
+/** The answer to a {@link DirectoryQuery}. */
+export interface DirectoryAnswer {
+  /** Whether a seed answered. A seed knows which peers are registered, but not their tags and round trips. */
+  readonly isSeed: boolean;
+  /** The peer or seed that answered. A peer is in its own directory, too. */
+  readonly asked: PeerId;
+  /** In ascending order of ids. Classic peers have none, and come last. */
+  readonly entries: readonly DirectoryEntry[];
+}
+
+/** Limit of entries: as many as a seed may have registered. */
+const entriesMax = 250_000;
+/** Pause after the other side has refused to answer more questions. */
+const busyMs = 250;
+/** Longest key that can be asked for: the longest text on the wire. */
+const keyMaxBytes = 255;
+
+/**
+ * Reads the whole directory.
+ *
+ * @throws HearsayError `wrong-network`; `wrong-secret`; `timeout` if the answer did not come completely in time;
+ *   `alone` if no peer or seed answers there; `aborted`
+ */
+export async function queryDirectory(query: DirectoryQuery): Promise<DirectoryAnswer> {
+  const deadline = now() + query.timeoutMs;
+  const entries: DirectoryEntry[] = [];
+  for (;;) {
+    const before = entries.length;
+    const { isComplete, ...answer } = await readPages(query, Math.max(1, deadline - now()), entries);
+    if (isComplete || entries.length >= entriesMax) return { ...answer, entries };
+    // The other side limits the length of a conversation. The next one continues after the last entry.
+    if (entries.length > before) continue;
+    if (entries.length === 0) throw new HearsayError("timeout", `${query.address} hung up without an answer`);
+    // The other side limits its answers per second, for all askers together.
+    await pause(busyMs, undefined, query.signal === undefined ? {} : { signal: query.signal }).catch(() => {});
+  }
+}
+
+function readPages(
+  query: DirectoryQuery,
+  timeoutMs: number,
+  entries: DirectoryEntry[],
+): Promise<Omit<DirectoryAnswer, "entries"> & { readonly isComplete: boolean }> {
+  const { address, network, signal, security, pageAfter } = query;
+  const { ip, port } = splitAddress(address);
+  const reader = new NativeReader();
+  let theirs: Hello | undefined;
+  let isSettled = false;
+  return abortable(signal, ({ resolve, reject }) => {
+    const to = { host: ip, port, lookup: sharedLookup(port), noDelay: true };
+    const marks = security?.marks ?? [];
+    const socket = security?.dial(to) ?? connect(to);
+    let isDistrusted = false;
+    const settle = (error?: Error, isComplete = false) => {
+      isDistrusted = error instanceof HearsayError && error.code === "wrong-secret";
+      if (error !== undefined || theirs === undefined) reject(error ?? stranger(address));
+      else resolve({ isSeed: (theirs.capabilities & seedCapability) !== 0, asked: theirs.self.id, isComplete });
+    };
+    const timer = setTimeout(() => {
+      const what =
+        entries.length === 0 ? "does not answer" : `has sent ${entries.length} peers so far, and takes too long`;
+      settle(new HearsayError("timeout", `${address} ${what}`));
+    }, timeoutMs);
+    const ask = () => {
+      const last = entries.at(-1);
+      const after = last === undefined ? (pageAfter ?? "") : entryKey(last);
+      socket.write(encodeNative({ type: "directory-request", after }));
+    };
+    let proof: Proof | undefined;
+    const heard = (message: Message) => {
+      if (isSettled) return;
+      if (message.type === "hello" && theirs === undefined) {
+        if (proof?.confirms(message) === false) return settle(distrusted(query));
+        theirs = message;
+        if (message.network === network) ask();
+        else settle(wrongNetwork(address, message.network, network));
+      } else if (message.type === "directory-page" && theirs !== undefined) {
+        if (!isNext(entries, message)) settle(new HearsayError("alone", `${address} sends invalid answers`));
+        else {
+          for (const entry of message.entries) entries.push(entry);
+          if (message.isLast || pageAfter !== undefined || entries.length >= entriesMax) settle(undefined, true);
+          else ask();
+        }
+      } else settle(new HearsayError("alone", `${address} does not answer questions about its directory`));
+    };
+    socket.once(security === undefined ? "connect" : "secureConnect", () => {
+      const judged = security?.judge(socket as TLSSocket, false, marks);
+      if (judged !== undefined && "why" in judged) return settle(distrusted(query, judged));
+      proof = judged;
+      const own = askerHello(network, security?.id);
+      socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(own) ?? own)]));
+    });
+    socket.on("data", (bytes) => {
+      const { messages, refusal } = reader.push(bytes);
+      for (const message of messages) heard(message);
+      if (refusal !== undefined) settle(refusal.reason === "untrusted" ? distrusted(query) : stranger(address));
+    });
+    socket.once("error", (cause) => {
+      const isDistrust = downReasonOf(cause) === "untrusted";
+      settle(
+        isDistrust
+          ? distrusted(query, { why: "handshake-failed" })
+          : new HearsayError("alone", failureText(address, cause), { cause }),
+      );
+    });
+    socket.once("close", () => settle());
+    return () => {
+      isSettled = true;
+      clearTimeout(timer);
+      // Ends without a reset, so that the other side gets this side's certificate, and can name the cause too.
+      if (isDistrusted) endWith(socket, distrustNotice());
+      else socket.destroy();
+    };
+  });
+}
+
+function stranger(address: Address): HearsayError {
+  return new HearsayError("alone", `${address} does not speak this protocol`);
+}
+
+function distrusted(
+  { address, security }: DirectoryQuery,
+  cause: { readonly why?: string; readonly error?: Error } = {},
+): HearsayError {
+  return new HearsayError("wrong-secret", `${address} ${distrustText(security !== undefined, cause)}`);
+}
+
+function failureText(address: Address, { code, message }: NodeJS.ErrnoException): string {
+  if (code === "ECONNREFUSED") return `${address} refuses connections`;
+  if (code === "ENOTFOUND") return `${address}: the hostname does not resolve`;
+  return `${address} cannot be reached: ${message}`;
+}
+
+/** Whether a page continues the earlier ones. A page that does not would be asked for again without end. */
+function isNext(entries: readonly DirectoryEntry[], { entries: more, isLast }: DirectoryPage): boolean {
+  const last = more.at(-1);
+  if (last === undefined) return isLast;
+  if (!isLast && Buffer.byteLength(entryKey(last)) > keyMaxBytes) return false;
+  let before = entries.length === 0 ? "" : entryKey(entries.at(-1)!);
+  for (const entry of more) {
+    const key = entryKey(entry);
+    if (key <= before) return false;
+    before = key;
+  }
+  return true;
+}
+
+function wrongNetwork(address: Address, theirs: string, ours: string): HearsayError {
+  return new HearsayError("wrong-network", `${address} belongs to the network "${theirs}", and not to "${ours}"`);
+}
+
+/** The hello of this program. Its address is not real, because nobody dials a program that only asks. */
+export function askerHello(network: string, id = parsePeerId(randomBytes(16).toString("hex"))!): Hello {
+  return helloOf({ contact: { id, address: joinAddress("0.0.0.0", 1)! }, epoch: now(), network });
+}

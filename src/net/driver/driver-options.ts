@@ -1,0 +1,20 @@
+/** Where a driver listens, and its limits. */
+import type { Wires } from "../faults/wires.js";
+
+/** Where to listen, and the limits on sockets. */
+export interface DriverOptions {
+  /** 0 takes any free port. */
+  readonly port: number;
+  /** IP or name of the interface to listen on. Default: all interfaces. */
+  readonly host?: string | undefined;
+  /** Local IP for outgoing connections, if the machine has several. */
+  readonly localIp?: string | undefined;
+  /** Paths to other drivers of this process. They can be cut: see wires.ts. */
+  readonly wires?: Wires | undefined;
+  /** Limit of open inbound connections. Further ones are closed at once. */
+  readonly connectionsMax?: number;
+  /** Longest life of a classic connection, and longest time for a dial. */
+  readonly connectionLifeMs?: number;
+  /** A classic text that may be complete counts as complete after this time of silence. */
+  readonly settleMs?: number;
+}

@@ -1,0 +1,93 @@
+/** Simulates faults on real sockets, for `hearsay up` and for tests: a frozen process, and cut paths (see wires.ts). */
+import type { Socket } from "node:net";
+import { splitAddress } from "../../core/model/address.js";
+import type { Connection } from "../connections/connection.js";
+import type { Wires } from "./wires.js";
+
+/** What fault injection needs of a driver. */
+export interface FaultTarget {
+  /** The listening port, which identifies the driver on its wires. */
+  readonly port: number;
+  connections(): Iterable<Connection>;
+  /** Stops all timers and relayed traffic. */
+  suspend(): void;
+  /** Undoes {@link suspend}, and runs overdue timers. */
+  resume(): void;
+  /** Writes what the connections have collected. */
+  flush(): void;
+}
+
+/** The injected faults of one driver. */
+export class FaultInjection {
+  /** Only this class changes it. */
+  isFrozen = false;
+  readonly #target: FaultTarget;
+  readonly #wires: Wires | undefined;
+  readonly #deferred: (() => void)[] = [];
+  #isStopped = false;
+
+  constructor(target: FaultTarget, wires: Wires | undefined) {
+    this.#target = target;
+    this.#wires = wires;
+    wires?.attach(target.port, () => this.#applyCuts());
+  }
+
+  /**
+   * Stops the driver like a process after SIGSTOP: it reads and writes nothing, runs no timers, and does not answer new
+   * connections. The core must not be called until {@link thaw}.
+   */
+  freeze(): void {
+    if (this.#isStopped || this.isFrozen) return;
+    this.isFrozen = true;
+    this.#target.suspend();
+    for (const connection of this.#target.connections()) connection.block();
+  }
+
+  /** Continues after {@link freeze}. The time in between has passed for the driver, too. */
+  thaw(): void {
+    if (!this.isFrozen) return;
+    this.isFrozen = false;
+    // The timer runs first. It is late, which shows the core that all unread bytes may be old.
+    this.#target.resume();
+    this.#applyCuts();
+    this.#target.flush();
+    for (const event of this.#deferred.splice(0)) this.run(event);
+  }
+
+  /** Handles an event now, or after {@link thaw} if the driver is frozen. */
+  run(event: () => void): void {
+    if (this.isFrozen) this.#deferred.push(event);
+    else event();
+  }
+
+  /** Whether the path to the program that listens on `port` is cut. */
+  isCut(port: number | undefined): boolean {
+    return this.#wires?.isCut(this.#target.port, port) === true;
+  }
+
+  /** A dial has connected. Lets the other side find out which program it comes from. */
+  dialed(socket: Socket): void {
+    const wires = this.#wires;
+    if (wires === undefined) return;
+    const { localPort } = socket;
+    if (localPort === undefined) return;
+    socket.once("close", () => wires.hungUp(localPort));
+    wires.dialed(localPort, this.#target.port);
+  }
+
+  /** The driver has closed. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#wires?.detach(this.#target.port);
+  }
+
+  /** Blocks the connections whose path is cut, and unblocks the others. */
+  #applyCuts(): void {
+    if (this.isFrozen || this.#isStopped) return;
+    for (const connection of this.#target.connections()) {
+      const { port } = splitAddress(connection.remote);
+      if (this.isCut(connection.isInbound ? this.#wires?.dialerAt(port) : port)) connection.block();
+      else connection.unblock();
+    }
+  }
+}

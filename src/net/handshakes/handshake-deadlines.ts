@@ -1,0 +1,64 @@
+/**
+ * Deadlines for a step of a handshake, which {@link LocalLoad} extends while this process stalls or is overloaded.
+ *
+ * A process that runs late can't tell a silent remote from one whose bytes are still unread, or that waits for the same
+ * cores. If it closed the connection, the remote would dial again, and add to the load.
+ */
+import type { LocalLoad } from "../../core/timing/local-load.js";
+
+/** Overload extends a timeout up to this. It outlasts a burst of load, and still frees the socket of a dead remote. */
+export const handshakeMaxMs = 30_000;
+
+/** Deadlines of things that all have the same timeout. The oldest is always the next to expire. */
+export class HandshakeDeadlines<Thing> {
+  readonly #timeoutMs: number;
+  readonly #maxMs: number;
+  readonly #load: LocalLoad;
+  /** Oldest first. */
+  readonly #startedAt = new Map<Thing, number>();
+
+  /** @param maxMs - the longest timeout under overload. Stalls count toward neither */
+  constructor(timeoutMs: number, load: LocalLoad, maxMs: number = handshakeMaxMs) {
+    this.#timeoutMs = timeoutMs;
+    this.#maxMs = Math.max(timeoutMs, maxMs);
+    this.#load = load;
+  }
+
+  get size(): number {
+    return this.#startedAt.size;
+  }
+
+  /** The thing that has waited longest. */
+  get first(): Thing | undefined {
+    return this.#startedAt.keys().next().value;
+  }
+
+  /** When to call {@link takeDue}; `Infinity` if nothing waits. */
+  get next(): number {
+    for (const since of this.#startedAt.values()) {
+      return Math.min(this.#load.deadline(since, this.#timeoutMs), this.#load.after(since, this.#maxMs));
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  start(thing: Thing, now: number): void {
+    this.#startedAt.delete(thing);
+    this.#startedAt.set(thing, now);
+  }
+
+  /** Cancels the deadline of a thing, if it has one. */
+  stop(thing: Thing): void {
+    this.#startedAt.delete(thing);
+  }
+
+  /** Returns the things that have timed out, and forgets them. */
+  takeDue(now: number): Thing[] {
+    const due: Thing[] = [];
+    for (const thing of this.#startedAt.keys()) {
+      if (this.next > now) break;
+      this.#startedAt.delete(thing);
+      due.push(thing);
+    }
+    return due;
+  }
+}

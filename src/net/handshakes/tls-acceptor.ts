@@ -1,0 +1,168 @@
+/** Answers TLS handshakes on a port that several dialects share. */
+import type { Socket } from "node:net";
+import type { Server, TLSSocket } from "node:tls";
+import { type Address, splitAddress } from "../../core/model/address.js";
+import type { LocalLoad } from "../../core/timing/local-load.js";
+import { distrustNotice } from "../../wire/native.js";
+import { now } from "../platform/clock.js";
+import { HandshakeDeadlines } from "./handshake-deadlines.js";
+import { endWith } from "../connections/end-with.js";
+import { inNextTurn } from "../platform/next-turn.js";
+import type { Turned } from "../connections/refusals.js";
+import { remoteAddress } from "../addresses/socket-address.js";
+import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.js";
+import type { Proof, Security } from "../security/security.js";
+
+/** Time for the dialer's part of a handshake: one round trip, with room for retransmissions. */
+const handshakeTimeoutMs = 5_000;
+/** Handshakes that begin in one turn of the event loop: some 5 ms of work. */
+const turnHandshakesMax = 4;
+/** Limit of unfinished handshakes. Beyond it, the oldest is closed: a stranger can start one with a few bytes. */
+const unfinishedMax = 1_024;
+
+/** Receives the events of a {@link TlsAcceptor}. */
+export interface TlsAcceptorOwner {
+  /** The other side has proven its identity. The owner must now listen to the socket. */
+  proven(socket: TLSSocket, remote: Address, proof: Proof): void;
+  /** A handshake has failed, and the socket is closed. */
+  turned(turned: Turned): void;
+}
+
+interface Unproven {
+  readonly socket: Socket;
+  readonly remote: Address;
+  /** The marks that were accepted when the handshake began. */
+  readonly marks: readonly string[];
+}
+
+/** Both ends: all connections through one relay have its address. A closed socket has none any more. */
+function keyOf(socket: Socket): string {
+  return `${remoteAddress(socket)} ${socket.localPort}`;
+}
+
+/** The encrypted connections that others have opened to one port. */
+export class TlsAcceptor {
+  readonly #owner: TlsAcceptorOwner;
+  readonly #security: Security;
+  readonly #server: Server;
+  /** All sockets, from the first byte of the handshake until they are closed. */
+  readonly #sockets = new Set<Socket>();
+  /** Unfinished handshakes by {@link keyOf}, oldest first. */
+  readonly #unproven = new Map<string, Unproven>();
+  readonly #deadlines: HandshakeDeadlines<string>;
+  /** Sockets that wait for their handshake. */
+  readonly #queue: Socket[] = [];
+  #begunInTurn = 0;
+  readonly #bans = new HandshakeBans();
+
+  constructor(security: Security, owner: TlsAcceptorOwner, load: LocalLoad) {
+    this.#deadlines = new HandshakeDeadlines(handshakeTimeoutMs, load);
+    this.#security = security;
+    this.#owner = owner;
+    this.#server = security.listen({
+      secured: (socket) => this.#secured(socket),
+      failed: (socket, error) => this.#refuse(keyOf(socket), failureOf(error), { why: "handshake-failed", error }),
+    });
+  }
+
+  /** When {@link expire} is due; `Infinity` if no handshake is under way. */
+  get next(): number {
+    return this.#deadlines.next;
+  }
+
+  /** Closes the handshakes whose time is over. */
+  expire(at: number): void {
+    for (const key of this.#deadlines.takeDue(at)) {
+      const socket = this.#unproven.get(key)?.socket;
+      this.#refuse(key, "abandoned", { why: "handshake-failed", error: new Error("TLS handshake timeout") });
+      socket?.destroy();
+    }
+  }
+
+  /** Takes a connection that begins with TLS. Closes it at once if too many handshakes from its IP have failed. */
+  answer(socket: Socket, remote: Address, first: Uint8Array): void {
+    if (this.#bans.isBanned(splitAddress(remote).ip, now())) {
+      socket.destroy();
+      return;
+    }
+    this.#sockets.add(socket);
+    const key = keyOf(socket);
+    this.#unproven.set(key, { socket, remote, marks: this.#security.marks });
+    this.#deadlines.start(key, now());
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      if (this.#unproven.get(key)?.socket !== socket) return;
+      this.#refuse(key, "abandoned", { why: "handshake-failed", error: new Error("it hung up during the handshake") });
+    });
+    if (this.#unproven.size > unfinishedMax) {
+      const [oldest, { socket: silent }] = this.#unproven.entries().next().value!;
+      this.#refuse(oldest, "rejected", { why: "too-many-silent" });
+      silent.destroy();
+    }
+    // The server gets it like a new connection. Wrapping the socket by hand accepts any certificate on some runtimes.
+    socket.pause();
+    socket.unshift(first);
+    socket.on("error", () => {
+      // `close` follows.
+    });
+    this.#queue.push(socket);
+    this.#answerSome();
+  }
+
+  /**
+   * A few handshakes in each turn of the event loop. A peer that many dial at once would otherwise leave its probes and
+   * its application's messages unanswered until all of them are done.
+   */
+  #answerSome(): void {
+    while (this.#queue.length > 0 && this.#begunInTurn < turnHandshakesMax) {
+      const socket = this.#queue.shift()!;
+      if (socket.destroyed) continue;
+      this.#server.emit("connection", socket);
+      if (this.#begunInTurn++ > 0) continue;
+      inNextTurn(() => {
+        this.#begunInTurn = 0;
+        this.#answerSome();
+      });
+    }
+  }
+
+  /** Closes all connections, proven or not. */
+  destroy(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #secured(socket: TLSSocket): void {
+    const key = keyOf(socket);
+    const { remote, marks } = this.#unproven.get(key) ?? {};
+    if (remote === undefined || marks === undefined) {
+      socket.destroy();
+      return;
+    }
+    const judged = this.#security.judge(socket, true, marks);
+    if ("why" in judged) {
+      this.#refuse(key, "rejected", judged);
+      endWith(socket, distrustNotice());
+    } else {
+      this.#unproven.delete(key);
+      this.#deadlines.stop(key);
+      this.#bans.proven(splitAddress(remote).ip);
+      this.#owner.proven(socket, remote, judged);
+    }
+  }
+
+  /** Reports once why a handshake has failed, and counts it. */
+  #refuse(key: string, failure: HandshakeFailure, cause: Omit<Turned, "remote">): void {
+    const remote = this.#unproven.get(key)?.remote;
+    if (remote === undefined) return;
+    this.#unproven.delete(key);
+    this.#deadlines.stop(key);
+    this.#owner.turned({ remote, ...cause });
+    if (this.#bans.failed(splitAddress(remote).ip, failure, now())) {
+      this.#owner.turned({ remote, why: "too-many-handshakes" });
+    }
+  }
+}
+
+function failureOf({ code }: NodeJS.ErrnoException): HandshakeFailure {
+  return code === "ECONNRESET" || code === "EPIPE" ? "abandoned" : "rejected";
+}

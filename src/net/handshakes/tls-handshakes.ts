@@ -1,0 +1,77 @@
+/**
+ * One TLS handshake at a time with each address, and none is thrown away.
+ *
+ * The core dials again if a link does not come up soon, because a SYN may be lost. But once TCP is connected, the other
+ * side is slow or frozen. More handshakes would make a slow peer slower, until none ends in time and the whole network
+ * does nothing else. So further dials wait, and take the connection over if the core has given up on the first one.
+ * Otherwise they follow one by one.
+ */
+import { isIP } from "node:net";
+import type { LinkId } from "../../core/effects.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
+import type { Connection } from "../connections/connection.js";
+
+interface Handshake {
+  readonly connection: Connection;
+  readonly queued: Set<LinkId>;
+  /** `connecting` only for a dial that has waited, and has others behind it. */
+  state: "connecting" | "handshaking" | "complete";
+}
+
+/** The dialed connections of one driver that are between TCP's handshake and the end of TLS'. */
+export class TlsHandshakes {
+  readonly #byAddress = new Map<Address, Handshake>();
+
+  /** TCP has connected. A name does not count: its next dial may reach another machine. */
+  begin(connection: Connection): void {
+    const { remote } = connection;
+    const before = this.#byAddress.get(remote);
+    if (before !== undefined && before.state !== "connecting") return;
+    if (isIP(splitAddress(remote).ip) === 0) return;
+    this.#byAddress.set(remote, { connection, queued: before?.queued ?? new Set(), state: "handshaking" });
+  }
+
+  /** A dial that has waited is connecting now. The dials behind it, from {@link end}, keep waiting. */
+  handOver(connection: Connection, queued: readonly LinkId[]): void {
+    this.#byAddress.set(connection.remote, { connection, queued: new Set(queued), state: "connecting" });
+  }
+
+  isUnderWay(connection: Connection): boolean {
+    return this.#of(connection)?.state === "handshaking";
+  }
+
+  /** Lets a dial wait if a handshake with its address is under way. @returns whether it waits */
+  queue(address: Address, link: LinkId): boolean {
+    const handshake = this.#byAddress.get(address);
+    if (handshake === undefined || handshake.state === "connecting") return false;
+    handshake.queued.add(link);
+    return true;
+  }
+
+  /** The core has closed a link. */
+  cancel(link: LinkId): void {
+    for (const { queued } of this.#byAddress.values()) queued.delete(link);
+  }
+
+  /** A handshake is complete. @returns the waiting dial that takes it over, if the core has given up on it */
+  complete(connection: Connection): LinkId | undefined {
+    const handshake = this.#of(connection);
+    if (handshake === undefined) return undefined;
+    handshake.state = "complete";
+    const [link] = connection.isKnown ? [] : handshake.queued;
+    handshake.queued.delete(link!);
+    return link;
+  }
+
+  /** The handshake has ended, in whichever way. @returns the dials that still wait for it */
+  end(connection: Connection): LinkId[] {
+    const queued = this.#of(connection)?.queued;
+    if (queued !== undefined) this.#byAddress.delete(connection.remote);
+    return [...(queued ?? [])];
+  }
+
+  #of(connection: Connection): Handshake | undefined {
+    const handshake = this.#byAddress.get(connection.remote);
+    return handshake?.connection === connection ? handshake : undefined;
+  }
+}

@@ -1,0 +1,37 @@
+/**
+ * Detects a loop that awaits each `publish`: it opens its next batch in the microtasks that follow an ack.
+ *
+ * The rate of batches is not enough to tell. A loop that writes each batch to many readers is slow because of these
+ * writes, and would never reach the rate at which they are coalesced.
+ */
+import { afterMicrotasks } from "../platform/next-turn.js";
+
+/** A few awaited calls in a row are not a loop. */
+const roundsMin = 8;
+/** A loop yields to the event loop now and then, so a miss only halves the count. Two in a row end the loop. */
+const roundsMax = 2 * roundsMin;
+
+/** Watches the batches and acks of one publisher. */
+export class PublishLoop {
+  /** Only this class changes it. */
+  isRunning = false;
+  #rounds = 0;
+  #followsAck = false;
+
+  /** A reader's ack has arrived. */
+  acked(): void {
+    this.#followsAck = true;
+    afterMicrotasks(this.#forgetAck);
+  }
+
+  /** The application has published the first message of a batch. */
+  batchOpened(): void {
+    this.#rounds = this.#followsAck ? Math.min(roundsMax, this.#rounds + 1) : this.#rounds >> 1;
+    this.#followsAck = false;
+    this.isRunning = this.#rounds >= roundsMin;
+  }
+
+  readonly #forgetAck = (): void => {
+    this.#followsAck = false;
+  };
+}

@@ -1,0 +1,77 @@
+/**
+ * Decides when native connections write what the core has sent: right after the input, but a busy one at most once a
+ * millisecond. A write costs some 10 µs here, and as much at the reader, for one message as for hundreds.
+ */
+import type { NativeConnection } from "../connections/native-connection.js";
+
+/** Shortest time between two writes on a link, in milliseconds. */
+const pauseMs = 1;
+/**
+ * The same while a loop awaits each `publish`. Only one reader's ack holds the loop up, but with seven readers the
+ * writes to the other six took more than half of all processor time.
+ */
+const loopPauseMs = 3;
+/** With this many bytes, a connection writes at once. */
+const worthwhileBytes = 65_536;
+
+/** The connections of one driver that have something to write. */
+export class WriteCoalescing {
+  /** Whether connections were added since the last flush. Only this class changes it. */
+  hasNew = false;
+  readonly #onWritten: () => void;
+  #unflushed: NativeConnection[] = [];
+  /** Connections that have just written, and wait for the timer. */
+  #waiting: NativeConnection[] = [];
+  #timer: NodeJS.Timeout | undefined;
+
+  /** @param onWritten - called after the waiting connections have written */
+  constructor(onWritten: () => void) {
+    this.#onWritten = onWritten;
+  }
+
+  add(connection: NativeConnection): void {
+    this.#unflushed.push(connection);
+    this.hasNew = true;
+  }
+
+  /** Writes on all added connections. Those that have just written follow after their pause. */
+  flush(): void {
+    if (!this.hasNew) return;
+    const unflushed = this.#unflushed;
+    this.hasNew = false;
+    this.#unflushed = [];
+    const at = performance.now();
+    let waitMs = loopPauseMs;
+    for (let i = 0; i < unflushed.length; i++) {
+      const connection = unflushed[i]!;
+      const itsMs = connection.isInLoop ? loopPauseMs : pauseMs;
+      const mayWait = !connection.isAwaited && at - connection.writtenAt < itsMs && connection.isOpen;
+      if (mayWait && connection.collectedBytes < worthwhileBytes) {
+        this.#waiting.push(connection);
+        waitMs = Math.min(waitMs, itsMs);
+      } else connection.flush(at);
+    }
+    if (this.#waiting.length === 0) return;
+    this.#timer ??= setTimeout(() => {
+      this.#flushWaiting();
+      this.#onWritten();
+    }, waitMs).unref();
+  }
+
+  flushAll(): void {
+    this.hasNew = false;
+    for (const connection of this.#unflushed.splice(0)) connection.flush(performance.now());
+    this.#flushWaiting();
+  }
+
+  /** Stops the timer. Connections that wait for it need {@link flushAll} then. */
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #flushWaiting(): void {
+    this.stop();
+    for (const connection of this.#waiting.splice(0)) connection.flush(performance.now());
+  }
+}
